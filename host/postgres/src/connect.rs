@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
+use pumphouse_contract::ports::ReadUrl;
 use pumphouse_contract::with_causes;
 use tokio::task::spawn_blocking;
 use tokio_postgres::{Client, Config};
@@ -15,9 +16,7 @@ use crate::url::Url;
 use crate::{OpenError, schema};
 
 /// After this time, a connection is replaced. So a changed URL takes effect without a restart.
-const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
-
-pub(crate) type ReadUrl = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
+pub(crate) const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
 
 /// Knows where the database is. All pools of a store share it.
 #[derive(Clone)]
@@ -99,7 +98,7 @@ impl Manager for PoolManager {
     }
 }
 
-async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
+pub(crate) async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
     let read = move || {
         let url = Url::parse(&read_url()?)?;
         let tls = MakeRustlsConnect::new(url.tls_config()?);
@@ -120,11 +119,13 @@ fn set_defaults(config: &mut Config, timeout: Duration) {
 
 /// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
 pub(crate) fn describe(error: &tokio_postgres::Error) -> String {
-    let text = match error.as_db_error() {
+    with_advice(match error.as_db_error() {
         Some(error) => error.message().to_owned(),
         None => with_causes(error),
-    };
+    })
+}
 
+pub(crate) fn with_advice(text: String) -> String {
     // tokio-postgres has no kinds of errors for these.
     let advice = if text.contains("UnknownIssuer") {
         "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"

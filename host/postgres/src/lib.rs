@@ -1,4 +1,5 @@
-//! The store that several hosts share, in PostgreSQL.
+//! The store that several hosts share, in PostgreSQL. Also the [`databases`] of handlers, which have
+//! only URLs and TLS in common with it.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_postgres::OpenError> {
@@ -21,6 +22,7 @@ mod cluster;
 mod connect;
 mod database;
 mod dead_letters;
+mod handlers;
 mod jobs;
 mod logs;
 mod prepared;
@@ -41,6 +43,7 @@ use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
 use crate::dead_letters::PostgresIndex;
+pub use crate::handlers::databases;
 use crate::jobs::PostgresJobs;
 use crate::logs::PostgresLogs;
 use crate::state::PostgresState;

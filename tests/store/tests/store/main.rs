@@ -24,6 +24,7 @@ macro_rules! on_every_store {
 
 mod common;
 mod dead_letters;
+mod handlers;
 mod jobs;
 mod leases;
 mod logs;

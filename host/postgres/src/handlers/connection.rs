@@ -1,0 +1,253 @@
+//! One session of a handler's role, and what makes it as good as new after each call.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{DatabaseGrant, Statement};
+use tokio::time::{Instant, timeout};
+use tokio_postgres::Config;
+use tokio_postgres::config::TargetSessionAttrs;
+
+use super::address::ANSWER_TIMEOUT;
+use super::backend::Backend;
+use super::cache::StatementCache;
+use super::login::Server;
+use super::marks::MarkStatements;
+use super::reply::Reply;
+use super::roles::{RoleGuard, Roles};
+use super::statement::Kind;
+use super::wire::{MAX_REPLY_BYTES, ONCE, TransactionStatus, Wire, WireError};
+use crate::connect::read_settings;
+
+/// Settings at login override those of the role, and `RESET ALL` returns to them.
+const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=UTC \
+    -c extra_float_digits=3 -c bytea_output=hex -c standard_conforming_strings=on \
+    -c client_min_messages=error -c client_connection_check_interval=1s \
+    -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=10 -c tcp_keepalives_count=3";
+/// The server accepts at most 24 days.
+const MAX_IDLE_TIME: Duration = Duration::from_hours(20 * 24);
+
+/// A name and a text. `COMMIT` and `ROLLBACK` must never be among the prepared statements: a handler
+/// could run them with `EXECUTE`.
+pub(super) type HostStatement<'a> = (&'a str, &'a str);
+
+const BEGIN: HostStatement = ("pumphouse_begin", "BEGIN");
+/// The message is acknowledged next, so the commit must be durable. If `$1` is set, the host also
+/// needs its role back, to write the mark.
+const BEFORE_COMMIT: HostStatement = (
+    "pumphouse_before_commit",
+    "SELECT
+        CASE WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) 'off'
+            THEN pg_catalog.set_config('synchronous_commit', 'on', true) END,
+        CASE WHEN $1 THEN pg_catalog.set_config('role', NULL, true) END",
+);
+/// With `FINISH_RESET`, this is `DISCARD ALL` without the loss of prepared statements and plans.
+const RESET: [HostStatement; 5] = [
+    ("pumphouse_reset", "RESET ALL"),
+    ("pumphouse_close", "CLOSE ALL"),
+    ("pumphouse_unlisten", "UNLISTEN *"),
+    ("pumphouse_discard_temp", "DISCARD TEMP"),
+    ("pumphouse_discard_sequences", "DISCARD SEQUENCES"),
+];
+/// Also counts the prepared statements, to find out whether the handler has removed or replaced
+/// one. This is the session's unnamed statement, the only one that SQL can't replace.
+const FINISH_RESET: &str = "
+    SELECT pg_catalog.count(*), pg_catalog.count(*) FILTER (WHERE NOT from_sql),
+        pg_catalog.set_config('role', NULL, false), pg_catalog.pg_advisory_unlock_all(),
+        pg_catalog.setseed($1)
+    FROM pg_catalog.pg_prepared_statement()";
+
+pub(super) struct Connection {
+    pub(super) backend: Backend,
+    pub(super) role: Arc<RoleGuard>,
+    /// The server and the database, for errors.
+    pub(super) location: String,
+    pub(super) opened_at: Instant,
+    /// `None` until a mark is needed.
+    pub(super) marks: Option<Arc<MarkStatements>>,
+    /// The longest wait for a reply. It allows for a lock that a frozen host holds.
+    pub(super) max_wait: Duration,
+    /// In this transaction, the handler may have changed tables, settings or prepared statements.
+    /// So the prepared statements aren't used.
+    pub(super) is_modified: bool,
+    cache: StatementCache,
+    is_reset_requested: bool,
+}
+
+impl Connection {
+    /// Connects to the first suitable server of the URL, and checks the role.
+    pub(super) async fn open(grant: &DatabaseGrant, roles: &Roles) -> Result<Self, String> {
+        let (mut url, tls) = read_settings(grant.read_url.clone()).await?;
+        let location = url.location();
+        let at_location = |error: String| format!("{location}: {error}");
+
+        let max_idle_time = grant.deadline.min(MAX_IDLE_TIME / 2) * 2 + ANSWER_TIMEOUT;
+        set_options(&mut url.config, max_idle_time);
+        let mut backend = Server::try_each(&url.config, &tls, start).await.map_err(at_location)?;
+        let role = roles.admit(&grant.handler, &mut backend).await.map_err(at_location)?;
+
+        Ok(Self {
+            backend,
+            role,
+            location,
+            opened_at: Instant::now(),
+            marks: None,
+            max_wait: max_idle_time * 2 + ANSWER_TIMEOUT,
+            is_modified: false,
+            cache: StatementCache::default(),
+            is_reset_requested: false,
+        })
+    }
+
+    pub(super) fn wire(&mut self) -> &mut Wire {
+        &mut self.backend.wire
+    }
+
+    /// Adds `BEGIN` to the batch.
+    pub(super) fn begin(&mut self, cache_generation: u64) {
+        self.cache.refresh(cache_generation, &mut self.backend.wire);
+        self.execute(BEGIN, &[]);
+    }
+
+    /// Adds one of the host's prepared statements to the batch.
+    pub(super) fn execute(&mut self, (name, text): HostStatement<'_>, values: &[&[u8]]) {
+        if self.is_modified {
+            self.wire().execute_once(text, values);
+        } else {
+            self.wire().execute(name, values);
+        }
+    }
+
+    /// Ends the batch, and waits for its reply while the server is alive.
+    pub(super) async fn run(&mut self, max_bytes: usize) -> Result<Reply, WireError> {
+        self.wire().end_batch();
+        self.exchange(max_bytes).await?.into_result()
+    }
+
+    async fn exchange(&mut self, max_bytes: usize) -> Result<Reply, WireError> {
+        let Backend { wire, server, .. } = &mut self.backend;
+        tokio::select! {
+            biased;
+            reply = wire.exchange(max_bytes) => reply,
+            () = server.address.wait_for_silence(self.max_wait) => Err(WireError::Silent),
+        }
+    }
+
+    /// Runs a statement of the handler. Also returns whether it was prepared earlier.
+    pub(super) async fn query(
+        &mut self,
+        statement: &Statement,
+        kind: Kind,
+    ) -> Result<(Reply, bool), WireError> {
+        self.is_modified |= kind == Kind::Other;
+        let uses_cache = kind == Kind::Data && !self.is_modified;
+        let cached = if uses_cache { self.cache.find(statement) } else { None };
+        let was_cached = cached.is_some();
+        let new_name = if uses_cache && !was_cached { self.cache.new_name(statement) } else { None };
+
+        let wire = &mut self.backend.wire;
+        let name = cached.or(new_name.as_deref()).unwrap_or(ONCE);
+        if !was_cached {
+            wire.deallocate(name);
+            wire.prepare(name, &statement.text, &statement.parameters);
+        }
+        wire.execute_with_text(name, &statement.parameters);
+        wire.end_batch();
+
+        let reply = self.exchange(MAX_REPLY_BYTES).await?;
+        self.is_modified |= reply.changed_setting;
+        if let Some(name) = new_name.filter(|_| reply.was_parsed) {
+            self.cache.insert(name, statement);
+        }
+        Ok((reply, was_cached))
+    }
+
+    /// Runs a last statement, if there is one, and commits. The reset is sent with it, but its reply
+    /// is read later.
+    pub(super) async fn commit(
+        &mut self,
+        last: Option<(HostStatement<'_>, &[&[u8]])>,
+    ) -> Result<Reply, WireError> {
+        self.execute(BEFORE_COMMIT, &[&[u8::from(last.is_some())]]);
+        if let Some((statement, values)) = last {
+            self.execute(statement, values);
+        }
+        self.wire().execute_once("COMMIT", &[]);
+        self.wire().end_batch();
+
+        self.request_reset();
+        self.exchange(MAX_REPLY_BYTES).await?.into_result()
+    }
+
+    /// Rolls back, and removes the session's state. Returns whether another call can use it.
+    pub(super) async fn reset(&mut self) -> bool {
+        if self.backend.wire.pending != usize::from(self.is_reset_requested) {
+            return false;
+        }
+        if !self.is_reset_requested {
+            if self.backend.wire.status != TransactionStatus::Idle {
+                self.wire().execute_once("ROLLBACK", &[]);
+            }
+            self.request_reset();
+        }
+
+        let reply = timeout(ANSWER_TIMEOUT, self.wire().exchange(MAX_REPLY_BYTES)).await;
+        let Ok(Ok(reply)) = reply else { return false };
+        (self.is_reset_requested, self.is_modified) = (false, false);
+
+        let for_marks = self.marks.as_ref().map_or(0, |marks| marks.all().len());
+        let expected = host_statements().count() + for_marks + self.cache.count();
+        let expected = (expected as u64).to_be_bytes();
+        reply.error.is_none()
+            && self.backend.wire.status == TransactionStatus::Idle
+            && reply.value(0) == expected
+            && reply.value(1) == expected
+    }
+
+    fn request_reset(&mut self) {
+        let wire = self.wire();
+        wire.deallocate(ONCE);
+        for (name, _) in RESET {
+            wire.execute(name, &[]);
+        }
+        wire.execute("", &[&rand::random::<f64>().to_be_bytes()]);
+        wire.end_batch();
+        self.is_reset_requested = true;
+    }
+}
+
+fn host_statements() -> impl Iterator<Item = HostStatement<'static>> {
+    [BEGIN, BEFORE_COMMIT].into_iter().chain(RESET)
+}
+
+fn set_options(config: &mut Config, max_idle_time: Duration) {
+    let options = format!(
+        "{} {SETTINGS} -c idle_in_transaction_session_timeout={limit} -c tcp_user_timeout={limit}",
+        config.get_options().unwrap_or_default(),
+        limit = max_idle_time.as_millis(),
+    );
+    config.options(options);
+
+    if config.get_application_name().is_none() {
+        config.application_name("pumphouse handler");
+    }
+}
+
+async fn start(server: Arc<Server>) -> Result<Backend, String> {
+    let only_reads = server.config().get_target_session_attrs() == TargetSessionAttrs::ReadOnly;
+    let mut backend = Backend::start(server).await?;
+    if backend.is_read_only && !only_reads {
+        return Err("the database is read-only; if the handler only reads, add \
+            `target_session_attrs=read-only` to the URL"
+            .to_owned());
+    }
+    if only_reads && !backend.is_read_only {
+        return Err("the database isn't read-only, as `target_session_attrs` requires".to_owned());
+    }
+
+    for (name, text) in host_statements().chain([("", FINISH_RESET)]) {
+        backend.wire.prepare(name, text, &[]);
+    }
+    backend.wire.run().await.map_err(|error| error.to_string())?;
+    Ok(backend)
+}

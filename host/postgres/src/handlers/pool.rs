@@ -1,0 +1,156 @@
+//! The connections of one handler.
+//!
+//! Each connection that isn't idle has a permit, also while it is being closed. A new one is opened
+//! only if none is idle. So the server never has more than `max_connections` of them.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::Instant;
+
+use super::connection::Connection;
+use super::roles::{RoleGuard, Roles};
+use crate::connect::MAX_CONNECTION_AGE;
+
+pub(super) struct Pool {
+    pub(super) grant: DatabaseGrant,
+    /// Increases when prepared statements may no longer fit the schema.
+    pub(super) cache_generation: AtomicU64,
+    pub(super) is_purge_scheduled: AtomicBool,
+    roles: Arc<Roles>,
+    /// Keeps the role from other handlers while no connection is open.
+    role: Mutex<Option<Arc<RoleGuard>>>,
+    permits: Arc<Semaphore>,
+    idle: Mutex<Vec<Connection>>,
+    /// Connections from before this time aren't used again.
+    last_outage: Mutex<Option<Instant>>,
+    /// Tells the waiting calls that the server is away, so that each needn't wait for a timeout.
+    failures: watch::Sender<String>,
+    terminating: tokio::sync::Mutex<()>,
+}
+
+impl Pool {
+    pub(super) fn new(grant: DatabaseGrant, roles: Arc<Roles>) -> Self {
+        Self {
+            permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
+            grant,
+            cache_generation: AtomicU64::new(0),
+            is_purge_scheduled: AtomicBool::new(false),
+            roles,
+            role: Mutex::default(),
+            idle: Mutex::default(),
+            last_outage: Mutex::default(),
+            failures: watch::Sender::new(String::new()),
+            terminating: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Waits for a connection.
+    pub(super) async fn acquire(self: &Arc<Self>) -> Result<Lease, DatabaseUnavailable> {
+        loop {
+            let permit = self.wait_for_permit().await.map_err(DatabaseUnavailable)?;
+            let idle = self.idle.lock().pop();
+            let is_new = idle.is_none();
+            let connection = match idle {
+                Some(connection) => connection,
+                None => Box::pin(self.connect()).await?,
+            };
+
+            let is_expired = !is_new && self.is_expired(&connection);
+            let parts = Some((Box::new(connection), permit));
+            let (pool, runtime) = (self.clone(), Handle::current());
+            let lease = Lease { parts, pool, runtime, is_new, is_discarded: is_expired };
+            if !is_expired {
+                return Ok(lease);
+            }
+        }
+    }
+
+    /// After a failover, all open connections may lead to a dead or read-only server.
+    pub(super) fn expire_connections(&self) {
+        *self.last_outage.lock() = Some(Instant::now());
+    }
+
+    /// Fails the calls that wait for a connection.
+    pub(super) fn report_outage(&self, text: String) -> DatabaseUnavailable {
+        self.failures.send_replace(text.clone());
+        DatabaseUnavailable(text)
+    }
+
+    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, String> {
+        let mut failures = self.failures.subscribe();
+        tokio::select! {
+            biased;
+            permit = self.permits.clone().acquire_owned() => permit.map_err(|it| it.to_string()),
+            _ = failures.changed() => Err(self.failures.borrow().clone()),
+        }
+    }
+
+    async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
+        let connection = Connection::open(&self.grant, &self.roles).await;
+        let connection = connection.map_err(|text| self.report_outage(text))?;
+        *self.role.lock() = Some(connection.role.clone());
+        Ok(connection)
+    }
+
+    /// Only new connections notice that the role's privileges have changed.
+    fn is_expired(&self, connection: &Connection) -> bool {
+        connection.opened_at.elapsed() > MAX_CONNECTION_AGE
+            || self.last_outage.lock().is_some_and(|outage| connection.opened_at <= outage)
+    }
+}
+
+/// A connection in use. Dropping it rolls back, and returns it to the pool in the background.
+pub(super) struct Lease {
+    parts: Option<(Box<Connection>, OwnedSemaphorePermit)>,
+    pub(super) pool: Arc<Pool>,
+    /// The sandbox may drop a lease on a thread outside the runtime.
+    runtime: Handle,
+    /// The connection was opened for this lease.
+    pub(super) is_new: bool,
+    is_discarded: bool,
+}
+
+impl Lease {
+    /// Closes the connection.
+    pub(super) fn discard(mut self) {
+        self.is_discarded = true;
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        let Some((mut connection, permit)) = self.parts.take() else { return };
+        let (pool, is_discarded) = (self.pool.clone(), self.is_discarded);
+
+        self.runtime.spawn(async move {
+            if !is_discarded && connection.reset().await {
+                pool.idle.lock().push(*connection);
+            } else {
+                Box::pin(connection.backend.stop(&pool.terminating)).await;
+            }
+            drop(permit);
+        });
+    }
+}
+
+#[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
+impl Deref for Lease {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.parts.as_ref().expect("the lease has a connection").0
+    }
+}
+
+#[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
+impl DerefMut for Lease {
+    fn deref_mut(&mut self) -> &mut Connection {
+        &mut self.parts.as_mut().expect("the lease has a connection").0
+    }
+}

@@ -1,0 +1,135 @@
+//! What the server answers to a batch.
+
+use std::io;
+
+use postgres_protocol::message::backend::{
+    DataRowBody, ErrorResponseBody, Message, RowDescriptionBody,
+};
+use pumphouse_contract::ports::{Column, QueryResult, SqlError};
+use tokio_postgres::fallible_iterator::FallibleIterator;
+
+use super::wire::WireError;
+
+/// Longer parts of an error are cut off.
+const MAX_ERROR_FIELD_BYTES: usize = 8 << 10;
+
+#[derive(Default)]
+pub(super) struct Reply {
+    columns: Option<RowDescriptionBody>,
+    /// The rows of all statements.
+    pub(super) rows: Vec<DataRowBody>,
+    /// The tag of the last statement that succeeded, such as `UPDATE 2`.
+    pub(super) tag: String,
+    pub(super) error: Option<ServerError>,
+    pub(super) was_parsed: bool,
+    /// The server has planned the statement and accepted its parameters.
+    pub(super) was_bound: bool,
+    /// One of the settings that the server reports, such as the time zone, has changed.
+    pub(super) changed_setting: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct ServerError {
+    pub(super) error: Box<SqlError>,
+    /// It comes from a `RAISE`, so its code says nothing about the server.
+    pub(super) was_raised: bool,
+}
+
+impl Reply {
+    /// Fails if the message means that the session is over.
+    pub(super) fn add(&mut self, message: Message) -> io::Result<()> {
+        match message {
+            Message::ParseComplete => self.was_parsed = true,
+            Message::BindComplete => self.was_bound = true,
+            Message::RowDescription(columns) => self.columns = Some(columns),
+            Message::DataRow(row) => self.rows.push(row),
+            Message::CommandComplete(body) => body.tag()?.clone_into(&mut self.tag),
+            Message::ErrorResponse(body) => self.error = Some(ServerError::parse(&body)?),
+            Message::ParameterStatus(_) => self.changed_setting = true,
+            Message::CloseComplete
+            | Message::EmptyQueryResponse
+            | Message::NoData
+            | Message::NoticeResponse(_)
+            | Message::NotificationResponse(_) => {}
+            _ => return Err(io::Error::other("the server sent an unexpected message")),
+        }
+        Ok(())
+    }
+
+    pub(super) fn into_result(mut self) -> Result<Self, WireError> {
+        self.error.take().map_or(Ok(self), |error| Err(WireError::Refused(error)))
+    }
+
+    /// A value in the last row. Empty if it is `NULL` or missing.
+    pub(super) fn value(&self, column: usize) -> &[u8] {
+        let find = |row: &DataRowBody| row.ranges().nth(column).ok()??;
+        self.rows.last().and_then(|row| row.buffer().get(find(row)?)).unwrap_or_default()
+    }
+
+    pub(super) fn text(&self, column: usize) -> String {
+        String::from_utf8_lossy(self.value(column)).into_owned()
+    }
+
+    /// The number of rows that the last statement returned or changed.
+    pub(super) fn row_count(&self) -> u64 {
+        let count = self.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+        count.unwrap_or(self.rows.len() as u64)
+    }
+
+    /// Fails if a text isn't UTF-8.
+    pub(super) fn to_query_result(&self) -> io::Result<QueryResult> {
+        let columns = match &self.columns {
+            Some(columns) => columns
+                .fields()
+                .map(|it| Ok(Column { name: it.name().to_owned(), type_oid: it.type_oid() }))
+                .collect()?,
+            None => Vec::new(),
+        };
+
+        Ok(QueryResult {
+            rows: self.rows.iter().map(to_texts).collect::<io::Result<_>>()?,
+            columns,
+            command: self.tag.split(' ').next().unwrap_or_default().to_owned(),
+            row_count: self.row_count(),
+        })
+    }
+}
+
+fn to_texts(row: &DataRowBody) -> io::Result<Vec<Option<String>>> {
+    let to_text = |range: std::ops::Range<usize>| {
+        let bytes = row.buffer().get(range).unwrap_or_default();
+        str::from_utf8(bytes).map(str::to_owned).map_err(io::Error::other)
+    };
+    row.ranges().map(|range| range.map(to_text).transpose()).collect()
+}
+
+impl ServerError {
+    /// Fails if the error ends the session.
+    fn parse(body: &ErrorResponseBody) -> io::Result<Self> {
+        let mut error = Box::<SqlError>::default();
+        let (mut is_fatal, mut was_raised) = (false, false);
+
+        let mut fields = body.fields();
+        while let Some(field) = fields.next()? {
+            let bytes = field.value_bytes();
+            let text = String::from_utf8_lossy(bytes.get(..MAX_ERROR_FIELD_BYTES).unwrap_or(bytes));
+            match field.type_() {
+                b'C' => error.code = text.into_owned(),
+                b'M' => error.message = text.into_owned(),
+                b'D' => error.detail = Some(text.into_owned()),
+                b'H' => error.hint = Some(text.into_owned()),
+                b'n' => error.constraint = Some(text.into_owned()),
+                b'V' => is_fatal = text != "ERROR",
+                b'R' => was_raised = text == "exec_stmt_raise",
+                _ => {}
+            }
+        }
+
+        if is_fatal { Err(io::Error::other(error)) } else { Ok(Self { error, was_raised }) }
+    }
+
+    /// A serialization failure or a deadlock.
+    pub(super) fn is_conflict(&self) -> bool {
+        matches!(self.error.code.as_str(), "40001" | "40P01")
+    }
+}

@@ -1,0 +1,105 @@
+//! Decides whether a handler may use a role.
+
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::ReadUrl;
+use tokio::time::{Instant, timeout};
+
+use super::address::ANSWER_TIMEOUT;
+use super::backend::{Backend, Identity};
+use super::login::Server;
+use super::wire::WireError;
+use crate::connect::{MAX_CONNECTION_AGE, read_settings};
+
+const FIND_DANGER: &str = include_str!("roles.sql");
+
+/// What all pools of a host know about roles.
+pub(super) struct Roles {
+    store_url: Option<ReadUrl>,
+    /// Where the store is, and when the host last asked.
+    store: Mutex<Option<(Identity, Instant)>>,
+    in_use: Mutex<Vec<Weak<RoleGuard>>>,
+}
+
+/// While it exists, no other handler can use the role.
+pub(super) struct RoleGuard {
+    handler: String,
+    identity: Identity,
+}
+
+impl Roles {
+    pub(super) fn new(store_url: Option<ReadUrl>) -> Self {
+        Self { store_url, store: Mutex::default(), in_use: Mutex::default() }
+    }
+
+    /// Checks the role of a new connection.
+    pub(super) async fn admit(
+        &self,
+        handler: &str,
+        backend: &mut Backend,
+    ) -> Result<Arc<RoleGuard>, String> {
+        let store = self.store().await?.filter(|store| store.system == backend.identity.system);
+        let (role, database) = store.map(|it| (it.role, it.database)).unwrap_or_default();
+
+        backend.wire.execute_in_catalog(FIND_DANGER, &[role.as_bytes(), database.as_bytes()]);
+        let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
+        let reply = reply.unwrap_or(Err(WireError::Silent)).map_err(|error| error.to_string())?;
+
+        let admitted = if reply.rows.is_empty() {
+            self.reserve(handler, &backend.identity)
+        } else {
+            Err(reply.text(0))
+        };
+        admitted.map_err(|reason| {
+            format!(
+                "refused the role \"{}\", because it {reason}; give the handler its own role with \
+                 only the privileges that it needs, as docs/sql.md shows",
+                backend.identity.role
+            )
+        })
+    }
+
+    fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, String> {
+        let mut in_use = self.in_use.lock();
+        in_use.retain(|guard| guard.strong_count() > 0);
+
+        let existing = in_use.iter().filter_map(Weak::upgrade).find(|guard| {
+            guard.identity.system == identity.system && guard.identity.role == identity.role
+        });
+        match existing {
+            Some(guard) if guard.handler == handler => Ok(guard),
+            Some(_) => Err("is used by another handler".to_owned()),
+            None => {
+                let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };
+                let guard = Arc::new(guard);
+                in_use.push(Arc::downgrade(&guard));
+                Ok(guard)
+            }
+        }
+    }
+
+    /// While the store is away, its last answer counts.
+    async fn store(&self) -> Result<Option<Identity>, String> {
+        let Some(read_url) = &self.store_url else { return Ok(None) };
+        let known = self.store.lock().clone();
+        if let Some((identity, asked_at)) = &known
+            && asked_at.elapsed() < MAX_CONNECTION_AGE
+        {
+            return Ok(Some(identity.clone()));
+        }
+
+        // The reason is left out, because tenants can read this error.
+        let identity = identify(read_url.clone()).await.or(known.map(|(identity, _)| identity));
+        let identity = identity.ok_or("can't check the role while `host.store` is unavailable")?;
+        *self.store.lock() = Some((identity.clone(), Instant::now()));
+        Ok(Some(identity))
+    }
+}
+
+async fn identify(read_url: ReadUrl) -> Option<Identity> {
+    let (url, tls) = read_settings(read_url).await.ok()?;
+    let mut backend = Server::try_each(&url.config, &tls, Backend::start).await.ok()?;
+    backend.wire.request_close().await;
+    Some(backend.identity)
+}

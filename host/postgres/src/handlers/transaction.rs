@@ -1,0 +1,224 @@
+//! The transaction of one call.
+
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pumphouse_contract::BoxFuture;
+use pumphouse_contract::ports::{
+    CommitError, Interruption, QueryResult, SqlError, Statement, Transaction,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::marks::{self, MAX_MESSAGES_BYTES, MarkRow};
+use super::pool::Lease;
+use super::reply::{Reply, ServerError};
+use super::statement::{
+    self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, PROGRAM_LIMIT_EXCEEDED,
+};
+use super::wire::{TransactionStatus, WireError};
+
+const CONNECTION_FAILURE: &str = "08006";
+const IN_FAILED_TRANSACTION: &str = "25P02";
+const ENDED: &str = "the transaction has ended, or one of its statements was abandoned";
+
+pub(super) struct PostgresTransaction {
+    mark: Option<MarkRow>,
+    state: Mutex<State>,
+    /// Lets one statement run at a time.
+    running: tokio::sync::Mutex<()>,
+    rolled_back: CancellationToken,
+}
+
+#[derive(Default)]
+struct State {
+    /// A running statement takes it. If its future is dropped, so is the lease.
+    lease: Option<Lease>,
+    interruption: Option<Interruption>,
+    /// The error that has failed the transaction.
+    failure: Option<String>,
+}
+
+impl Transaction for PostgresTransaction {
+    fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        Box::pin(async move {
+            let result = self.rolled_back.run_until_cancelled(self.run(&statement)).await;
+            result.unwrap_or_else(|| Err(ended()))
+        })
+    }
+
+    fn interruption(&self) -> Option<Interruption> {
+        self.state.lock().interruption.clone()
+    }
+
+    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+        Box::pin(async move {
+            // A statement that is still running has the lease, so this fails instead of waiting.
+            let lease = self.state.lock().lease.take();
+            self.rolled_back.cancel();
+            match lease {
+                Some(lease) if lease.backend.wire.status == TransactionStatus::Open => {
+                    self.commit_open(lease, &messages).await
+                }
+                _ => Err(self.why_failed()),
+            }
+        })
+    }
+
+    fn roll_back(&self) {
+        self.rolled_back.cancel();
+        self.state.lock().lease = None;
+    }
+}
+
+impl PostgresTransaction {
+    pub(super) fn new(lease: Lease, mark: Option<MarkRow>) -> Self {
+        Self {
+            mark,
+            state: Mutex::new(State { lease: Some(lease), ..State::default() }),
+            running: tokio::sync::Mutex::default(),
+            rolled_back: CancellationToken::new(),
+        }
+    }
+
+    async fn run(&self, statement: &Statement) -> Result<QueryResult, Box<SqlError>> {
+        let kind = statement::classify(statement)?;
+        let _running = self.running.lock().await;
+        let mut lease = self.state.lock().lease.take().ok_or_else(ended)?;
+
+        let (mut reply, was_cached) = match lease.query(statement, kind).await {
+            Ok(answer) => answer,
+            Err(error) => return Err(self.abandon(&lease, &error)),
+        };
+        if lease.backend.wire.status == TransactionStatus::Idle {
+            lease.discard();
+            let message = "the statement ended the transaction, which a handler must not do";
+            return Err(self.fail(SqlError::new(INVALID_TRANSACTION_TERMINATION, message), None));
+        }
+
+        let result = match reply.error.take() {
+            Some(error) => {
+                let is_stale = was_cached && !reply.was_bound && handle_stale(&mut lease, &error);
+                let interruption = if is_stale {
+                    Some(Interruption::Conflict(format!("the schema changed: {}", error.error)))
+                } else {
+                    to_interruption(&lease, &error)
+                };
+                Err(self.fail(*error.error, interruption))
+            }
+            None => to_result(&reply),
+        };
+
+        let mut state = self.state.lock();
+        if !self.rolled_back.is_cancelled() {
+            state.lease = Some(lease);
+        }
+        result
+    }
+
+    async fn commit_open(&self, mut lease: Lease, messages: &[u8]) -> Result<(), CommitError> {
+        let reply = match (&self.mark, lease.marks.clone()) {
+            (Some(_), _) if messages.len() > MAX_MESSAGES_BYTES => {
+                let text = "the outgoing messages need more than 32 MiB in the table of marks";
+                return Err(CommitError::Refused(text.to_owned()));
+            }
+            (Some(mark), Some(statements)) if !messages.is_empty() => {
+                statements.commit(&mut lease, mark, messages).await
+            }
+            _ => lease.commit(None).await,
+        };
+
+        match reply {
+            Ok(reply) if reply.tag == "COMMIT" => {
+                if let Some(mark) = &self.mark {
+                    marks::schedule_purge(&lease.pool, mark);
+                }
+                Ok(())
+            }
+            Ok(_) => Err(self.why_failed()),
+            Err(WireError::Refused(error)) => Err(match to_interruption(&lease, &error) {
+                Some(interruption) => CommitError::Interrupted(interruption),
+                None => CommitError::Refused(error.error.to_string()),
+            }),
+            Err(error) => Err(CommitError::Interrupted(outage(&lease, &error))),
+        }
+    }
+
+    /// Records that the connection can't be used any more.
+    fn abandon(&self, lease: &Lease, error: &WireError) -> Box<SqlError> {
+        if matches!(error, WireError::TooLarge) {
+            let message = format!("{error}, so the transaction was rolled back; select less");
+            return self.fail(SqlError::new(PROGRAM_LIMIT_EXCEEDED, message), None);
+        }
+        self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(lease, error)))
+    }
+
+    fn fail(&self, error: SqlError, interruption: Option<Interruption>) -> Box<SqlError> {
+        let mut state = self.state.lock();
+        // That code only repeats that an earlier statement failed.
+        if error.code != IN_FAILED_TRANSACTION {
+            state.failure = Some(error.to_string());
+        }
+        if interruption.is_some() {
+            state.interruption = interruption;
+        }
+        Box::new(error)
+    }
+
+    fn why_failed(&self) -> CommitError {
+        let state = self.state.lock();
+        match (&state.interruption, &state.failure) {
+            (Some(interruption), _) => CommitError::Interrupted(interruption.clone()),
+            (None, Some(failure)) => CommitError::Refused(format!(
+                "a statement failed, and the handler didn't return to a savepoint: {failure}"
+            )),
+            (None, None) => CommitError::Refused(ENDED.to_owned()),
+        }
+    }
+}
+
+fn ended() -> Box<SqlError> {
+    Box::new(SqlError::new(IN_FAILED_TRANSACTION, ENDED))
+}
+
+fn to_result(reply: &Reply) -> Result<QueryResult, Box<SqlError>> {
+    reply.to_query_result().map_err(|_| {
+        let message = "the result isn't UTF-8; don't change `client_encoding`";
+        Box::new(SqlError::new(CHARACTER_NOT_IN_REPERTOIRE, message))
+    })
+}
+
+/// Called when the server refuses a statement that was prepared earlier. Its types are fixed, so a
+/// change of the schema may be the cause. Returns whether that is likely.
+fn handle_stale(lease: &mut Lease, error: &ServerError) -> bool {
+    let code = error.error.code.as_str();
+    let is_likely = code != "42501" && ["0A", "26", "42"].iter().any(|it| code.starts_with(it));
+
+    // A value that doesn't fit its parameter is usually just a wrong value.
+    if is_likely || code.starts_with("22") {
+        lease.pool.cache_generation.fetch_add(1, Ordering::Relaxed);
+        lease.is_modified = true;
+    }
+    is_likely
+}
+
+/// `None` if the handler is to blame.
+fn to_interruption(lease: &Lease, error: &ServerError) -> Option<Interruption> {
+    if error.is_conflict() {
+        return Some(Interruption::Conflict(error.error.to_string()));
+    }
+
+    let is_outage = match error.error.code.as_str() {
+        // The disk is full or broken.
+        "53100" | "58030" => true,
+        // The transaction is read-only, and neither the URL nor the handler asked for that.
+        "25006" => !lease.backend.is_read_only && !lease.is_modified,
+        _ => false,
+    };
+    (is_outage && !error.was_raised).then(|| outage(lease, &error.error))
+}
+
+fn outage(lease: &Lease, error: &impl std::fmt::Display) -> Interruption {
+    lease.pool.expire_connections();
+    Interruption::Outage(format!("{}: {error}", lease.location))
+}

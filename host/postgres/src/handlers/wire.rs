@@ -1,0 +1,222 @@
+//! PostgreSQL's extended protocol. Requests are collected in batches, and each batch has one reply.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{BufMut, BytesMut};
+use postgres_protocol::IsNull;
+use postgres_protocol::message::backend::{Header, Message};
+use postgres_protocol::message::frontend;
+use pumphouse_contract::ports::Parameter;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
+use tokio::time::timeout;
+
+use super::address::Stream;
+use super::reply::{Reply, ServerError};
+
+/// The size of a reply, with its notices and errors.
+pub(super) const MAX_REPLY_BYTES: usize = 10 << 20;
+const MAX_ROWS: usize = 100_000;
+/// The name of each statement that runs only once.
+pub(super) const ONCE: &str = "pumphouse_once";
+
+const BUFFER_SIZE: usize = 16 << 10;
+/// How long, and for how many bytes, to wait until the server closes the connection.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_DISCARDED_BYTES: u64 = 4 << 20;
+
+const TEXT: i16 = 0;
+const BINARY: i16 = 1;
+
+/// Why a batch failed. After all but `Refused`, the connection is useless.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WireError {
+    #[error("connection lost: {0}")]
+    Lost(#[from] io::Error),
+    #[error("the server doesn't answer")]
+    Silent,
+    #[error("the result has more than 100,000 rows or 10 MiB")]
+    TooLarge,
+    #[error("{}", .0.error)]
+    Refused(ServerError),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TransactionStatus {
+    Idle,
+    Open,
+    Failed,
+}
+
+pub(super) struct Wire {
+    stream: Stream,
+    input: BytesMut,
+    output: BytesMut,
+    /// A request in `output` couldn't be encoded.
+    is_malformed: bool,
+    /// The number of batches whose replies weren't read to the end.
+    pub(super) pending: usize,
+    /// As of the last reply.
+    pub(super) status: TransactionStatus,
+}
+
+impl Wire {
+    pub(super) fn new(stream: Stream) -> Self {
+        Self {
+            stream,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            is_malformed: false,
+            pending: 0,
+            status: TransactionStatus::Idle,
+        }
+    }
+
+    pub(super) fn prepare(&mut self, name: &str, text: &str, parameters: &[Parameter]) {
+        let types = parameters.iter().map(|parameter| parameter.type_oid);
+        self.is_malformed |= frontend::parse(name, text, types, &mut self.output).is_err();
+    }
+
+    /// Removes a prepared statement, if it exists.
+    pub(super) fn deallocate(&mut self, name: &str) {
+        self.is_malformed |= frontend::close(b'S', name, &mut self.output).is_err();
+    }
+
+    /// Runs a prepared statement of the handler. Its values are text.
+    pub(super) fn execute_with_text(&mut self, name: &str, parameters: &[Parameter]) {
+        self.bind(name, TEXT, parameters.iter().map(|it| it.value.as_ref().map(String::as_bytes)));
+        self.is_malformed |= frontend::describe(b'P', "", &mut self.output).is_err();
+        self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
+    }
+
+    /// Runs a prepared statement of the host. Its values are binary, so no setting changes them.
+    pub(super) fn execute(&mut self, name: &str, values: &[&[u8]]) {
+        self.bind(name, BINARY, values.iter().copied().map(Some));
+        self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
+    }
+
+    /// Like [`execute`](Self::execute), for a statement that isn't prepared.
+    pub(super) fn execute_once(&mut self, text: &str, values: &[&[u8]]) {
+        self.deallocate(ONCE);
+        self.prepare(ONCE, text, &[]);
+        self.execute(ONCE, values);
+    }
+
+    /// Like [`execute_once`](Self::execute_once), but ignores the role's own settings until the
+    /// transaction ends. With its `search_path`, a role could replace the catalog's functions.
+    pub(super) fn execute_in_catalog(&mut self, text: &str, values: &[&[u8]]) {
+        const SETTINGS: &str = "
+            SELECT FROM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true) AS path,
+                pg_catalog.set_config('role', 'none', true) AS role,
+                pg_catalog.set_config('jit', 'off', true) AS jit
+            OFFSET 1";
+        self.execute_once(SETTINGS, &[]);
+        self.execute_once(text, values);
+    }
+
+    fn bind<'a>(&mut self, name: &str, format: i16, values: impl Iterator<Item = Option<&'a [u8]>>) {
+        let write = |value: Option<&[u8]>, output: &mut BytesMut| {
+            output.put_slice(value.unwrap_or_default());
+            Ok(if value.is_some() { IsNull::No } else { IsNull::Yes })
+        };
+        let bound = frontend::bind("", name, [format], values, write, [format], &mut self.output);
+        self.is_malformed |= bound.is_err();
+    }
+
+    /// After an error, the server skips the rest of the batch.
+    pub(super) fn end_batch(&mut self) {
+        frontend::sync(&mut self.output);
+        self.pending += 1;
+    }
+
+    /// Ends the batch, and waits for its reply. An error of the server is an `Err`.
+    pub(super) async fn run(&mut self) -> Result<Reply, WireError> {
+        self.end_batch();
+        self.exchange(MAX_REPLY_BYTES).await?.into_result()
+    }
+
+    /// Sends all batches, and reads the next reply.
+    pub(super) async fn exchange(&mut self, max_bytes: usize) -> Result<Reply, WireError> {
+        self.send().await?;
+
+        let mut reply = Reply::default();
+        let mut bytes_left = max_bytes;
+        loop {
+            match self.receive(&mut bytes_left).await? {
+                Message::ReadyForQuery(body) => {
+                    self.status = match body.status() {
+                        b'I' => TransactionStatus::Idle,
+                        b'T' => TransactionStatus::Open,
+                        _ => TransactionStatus::Failed,
+                    };
+                    break;
+                }
+                Message::DataRow(_) if reply.rows.len() == MAX_ROWS => {
+                    return Err(WireError::TooLarge);
+                }
+                message => reply.add(message)?,
+            }
+        }
+
+        self.pending = self.pending.saturating_sub(1);
+        if max_bytes - bytes_left > BUFFER_SIZE {
+            // An idle connection shouldn't keep a large buffer.
+            self.input = BytesMut::from(&*self.input);
+        }
+        Ok(reply)
+    }
+
+    async fn send(&mut self) -> io::Result<()> {
+        if self.is_malformed {
+            return Err(io::Error::other("a request can't be encoded"));
+        }
+
+        let is_large = self.output.len() > BUFFER_SIZE;
+        self.stream.write_all_buf(&mut self.output).await?;
+        if is_large {
+            self.output = BytesMut::new();
+        }
+        self.stream.flush().await
+    }
+
+    /// Checks the size of each message before it is buffered.
+    async fn receive(&mut self, bytes_left: &mut usize) -> Result<Message, WireError> {
+        loop {
+            if let Some(header) = Header::parse(&self.input)? {
+                let size = usize::try_from(header.len()).unwrap_or(usize::MAX).saturating_add(1);
+                let rest = bytes_left.checked_sub(size).ok_or(WireError::TooLarge)?;
+                if let Some(message) = Message::parse(&mut self.input)? {
+                    *bytes_left = rest;
+                    return Ok(message);
+                }
+            }
+
+            if self.input.capacity() == self.input.len() {
+                self.input.reserve(BUFFER_SIZE);
+            }
+            if self.stream.read_buf(&mut self.input).await? == 0 {
+                return Err(io::Error::other("the server closed it").into());
+            }
+        }
+    }
+
+    /// Asks the server to end the session after the running statement.
+    pub(super) async fn request_close(&mut self) {
+        self.input = BytesMut::new();
+        // A batch that wasn't sent completely must not be completed now.
+        if std::mem::take(&mut self.output).is_empty() {
+            frontend::terminate(&mut self.output);
+            let _ = timeout(CLOSE_TIMEOUT, self.send()).await;
+        }
+    }
+
+    /// Waits briefly for the server to close the connection, which it does when its process exits.
+    pub(super) async fn is_closed(&mut self) -> bool {
+        let mut rest = (&mut self.stream).take(MAX_DISCARDED_BYTES);
+        match timeout(CLOSE_TIMEOUT, copy(&mut rest, &mut sink())).await {
+            Ok(Ok(discarded)) => discarded < MAX_DISCARDED_BYTES,
+            Ok(Err(_)) => true,
+            Err(_) => false,
+        }
+    }
+}
