@@ -143,7 +143,8 @@ impl Connection {
         let uses_cache = kind == Kind::Data && !self.is_modified;
         let cached = if uses_cache { self.cache.find(statement) } else { None };
         let was_cached = cached.is_some();
-        let new_name = if uses_cache && !was_cached { self.cache.new_name(statement) } else { None };
+        let new_name =
+            if uses_cache && !was_cached { self.cache.new_name(statement) } else { None };
 
         let wire = &mut self.backend.wire;
         let name = cached.or(new_name.as_deref()).unwrap_or(ONCE);

@@ -5,8 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::BoxFuture;
-use pumphouse_contract::ports::{Begun, Database, DatabaseUnavailable, Mark};
+use pumphouse_contract::ports::{Begun, BoxFuture, Database, DatabaseUnavailable, Mark};
 use tokio::time::{Instant, sleep};
 
 use super::marks::{self, MarkRow};

@@ -79,8 +79,10 @@ impl Words<'_> {
         self.skip_separators();
 
         let mut word = String::new();
-        while let [byte @ (b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'$' | 0x80..=0xff), rest @ ..] =
-            self.0
+        while let [
+            byte @ (b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'$' | 0x80..=0xff),
+            rest @ ..,
+        ] = self.0
             && word.len() < Self::MAX_WORD_BYTES
         {
             word.push(byte.to_ascii_lowercase().into());

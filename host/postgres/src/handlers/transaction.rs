@@ -4,9 +4,8 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pumphouse_contract::BoxFuture;
 use pumphouse_contract::ports::{
-    CommitError, Interruption, QueryResult, SqlError, Statement, Transaction,
+    BoxFuture, CommitError, Interruption, QueryResult, SqlError, Statement, Transaction,
 };
 use tokio_util::sync::CancellationToken;
 

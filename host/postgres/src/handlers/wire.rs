@@ -114,7 +114,12 @@ impl Wire {
         self.execute_once(text, values);
     }
 
-    fn bind<'a>(&mut self, name: &str, format: i16, values: impl Iterator<Item = Option<&'a [u8]>>) {
+    fn bind<'a>(
+        &mut self,
+        name: &str,
+        format: i16,
+        values: impl Iterator<Item = Option<&'a [u8]>>,
+    ) {
         let write = |value: Option<&[u8]>, output: &mut BytesMut| {
             output.put_slice(value.unwrap_or_default());
             Ok(if value.is_some() { IsNull::No } else { IsNull::Yes })

@@ -1,1 +1,136 @@
+//! The databases of handlers, which are hostile.
 
+mod marks;
+mod outages;
+mod roles;
+mod sessions;
+mod statements;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{
+    Begun, CommitError, Database, DatabaseGrant, Databases, Mark, Parameter, QueryResult, ReadUrl,
+    SqlError, Statement, Transaction,
+};
+use pumphouse_postgres::databases;
+use pumphouse_test_brokers::{Postgres, unique};
+
+use crate::common::{HOUR, eventually};
+use crate::shared::{database, execute};
+
+const PASSWORD: &str = "sesame";
+
+/// A new role with its own schema, in a database that it doesn't own.
+struct Role {
+    name: String,
+    url: String,
+    admin_url: String,
+    _server: Option<Arc<Postgres>>,
+}
+
+impl Role {
+    async fn new() -> Self {
+        let (admin_url, server) = database().await;
+        Self { _server: Some(server), ..Self::in_database(&admin_url).await }
+    }
+
+    async fn in_database(admin_url: &str) -> Self {
+        let name = unique("role").to_lowercase().replace('-', "_");
+        let url = admin_url.replace("postgres@", &format!("{name}:{PASSWORD}@"));
+        let role = Self { name, url, admin_url: admin_url.to_owned(), _server: None };
+        role.admin("CREATE ROLE @role LOGIN PASSWORD 'sesame'; CREATE SCHEMA AUTHORIZATION @role")
+            .await;
+        role
+    }
+
+    /// Replaces `@role` and `@database`.
+    fn expand(&self, sql: &str) -> String {
+        let database = format!("\"{}\"", self.admin_url.rsplit('/').next().unwrap());
+        sql.replace("@role", &self.name).replace("@database", &database)
+    }
+
+    async fn admin(&self, sql: &str) {
+        execute(&self.admin_url, &self.expand(sql)).await;
+    }
+
+    async fn count(&self, rows: &str) -> i64 {
+        let client = Postgres::connect(&self.admin_url).await.unwrap();
+        let sql = self.expand(&format!("SELECT count(*) FROM {rows}"));
+        client.query_one(&sql, &[]).await.unwrap().get(0)
+    }
+
+    /// Waits until one of the role's backends has this wait event.
+    async fn wait_for_event(&self, event: &str) {
+        let rows = format!("pg_stat_activity WHERE usename = '@role' AND wait_event = '{event}'");
+        eventually(event, async || (self.count(&rows).await > 0).then_some(())).await;
+    }
+
+    /// A pool on a new host.
+    fn pool(&self, max_connections: usize) -> Arc<dyn Database> {
+        open(&*databases(None), "acme/ledger", &self.url, max_connections)
+    }
+}
+
+fn read_url(url: &str) -> ReadUrl {
+    let url = url.to_owned();
+    Arc::new(move || Ok(url.clone()))
+}
+
+fn open(
+    host: &dyn Databases,
+    handler: &str,
+    url: &str,
+    max_connections: usize,
+) -> Arc<dyn Database> {
+    let (handler, read_url) = (handler.to_owned(), read_url(url));
+    let deadline = Duration::from_mins(1);
+    host.open(DatabaseGrant { handler, read_url, max_connections, deadline })
+}
+
+fn mark(key: &str) -> Mark {
+    Mark { scope: "acme/transfers/ledger".into(), key: key.to_owned(), ttl: HOUR }
+}
+
+/// The transaction of one call.
+struct Call(Arc<dyn Transaction>);
+
+impl Call {
+    async fn begin(pool: &Arc<dyn Database>) -> Self {
+        Self::from(pool.begin(None).await.unwrap())
+    }
+
+    async fn with_mark(pool: &Arc<dyn Database>, mark: Mark) -> Self {
+        Self::from(pool.begin(Some(mark)).await.unwrap())
+    }
+
+    fn from(begun: Begun) -> Self {
+        match begun {
+            Begun::Open(transaction) => Self(transaction),
+            Begun::Handled(_) => panic!("the mark exists"),
+        }
+    }
+
+    async fn query(&self, text: &str, values: &[&str]) -> Result<QueryResult, Box<SqlError>> {
+        let to_parameter = |value: &&str| Parameter { type_oid: 0, value: Some((*value).into()) };
+        let parameters = values.iter().map(to_parameter).collect();
+        self.0.query(Statement { text: text.to_owned(), parameters }).await
+    }
+
+    async fn run(&self, text: &str) -> QueryResult {
+        self.query(text, &[]).await.unwrap_or_else(|error| panic!("{text}: {error}"))
+    }
+
+    /// The first value, or the error's code.
+    async fn value(&self, text: &str) -> String {
+        match self.query(text, &[]).await {
+            Ok(result) => result.rows.concat().into_iter().flatten().next().unwrap_or_default(),
+            Err(error) => error.code,
+        }
+    }
+
+    async fn commit(&self) -> Result<(), CommitError> {
+        self.0.commit(Bytes::new()).await
+    }
+}

@@ -1,0 +1,126 @@
+//! The table `pumphouse_marks`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use pumphouse_contract::ports::{Begun, Database, Mark};
+
+use super::{Call, Role, mark};
+use crate::common::{HOUR, eventually};
+
+/// `None` if the mark is new.
+async fn messages(pool: &Arc<dyn Database>, mark: Mark) -> Option<Bytes> {
+    match pool.begin(Some(mark)).await.unwrap() {
+        Begun::Open(_) => None,
+        Begun::Handled(messages) => Some(messages),
+    }
+}
+
+#[tokio::test]
+async fn a_duplicate_waits_for_the_first_call_and_gets_its_messages() {
+    let role = Role::new().await;
+    let sent = Bytes::from_static(b"\0\xff sent");
+
+    for isolation in ["read committed", "repeatable read", "serializable"] {
+        role.admin(&format!("ALTER ROLE @role SET default_transaction_isolation = '{isolation}'"))
+            .await;
+        let (a, b) = (role.pool(1), role.pool(1));
+
+        for commits in [false, true] {
+            let first = Call::with_mark(&a, mark(isolation)).await;
+            assert_eq!(first.value("SHOW transaction_isolation").await, isolation);
+            let finish = async {
+                role.wait_for_event("transactionid").await;
+                if commits {
+                    first.0.commit(sent.clone()).await.unwrap();
+                }
+                first.0.roll_back();
+            };
+
+            let (found, ()) = tokio::join!(messages(&b, mark(isolation)), finish);
+            assert_eq!(found, commits.then(|| sent.clone()), "{isolation}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn every_key_and_scope_has_its_own_mark() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    let long: String = (0..20_000).map(|number| number.to_string()).collect();
+    let hash_of_space = "sha256:36a9e7f1c95b82ffb99743e0c5c4ce95d83c9a430aac59f84ef3cbfab6145068";
+    let keys = ["", "a", "A", "a\0", "ä", "'", " ", hash_of_space, &long, &format!("{long}.")];
+    let mut marks = keys.map(mark).to_vec();
+    marks.push(Mark { scope: "other".into(), ttl: Duration::MAX, ..mark("a") });
+
+    for (number, mark) in marks.iter().enumerate() {
+        let call = Call::with_mark(&pool, mark.clone()).await;
+        call.0.commit("x".repeat(number).into()).await.unwrap();
+    }
+    for (number, mark) in marks.into_iter().enumerate() {
+        assert_eq!(messages(&pool, mark).await.unwrap().len(), number);
+    }
+}
+
+#[tokio::test]
+async fn expired_marks_are_removed_unless_they_were_found_again() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    pool.check(true).await.unwrap();
+    role.admin(
+        "INSERT INTO @role.pumphouse_marks (scope, key, expires_at)
+         SELECT 'acme/transfers/ledger', n, now() - interval '1 day' FROM generate_series(1, 2500) n",
+    )
+    .await;
+    assert_eq!(messages(&pool, mark("7")).await, Some(Bytes::new()));
+
+    // A short life shortens the delay before the removal.
+    let short = Mark { ttl: Duration::ZERO, ..mark("short") };
+    Call::with_mark(&pool, short).await.commit().await.unwrap();
+    let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short')";
+    eventually("removal", async || (role.count(others).await == 0).then_some(())).await;
+
+    let extended = format!("expires_at > now() + interval '{} s'", (HOUR / 2).as_secs());
+    assert_eq!(role.count(&format!("@role.pumphouse_marks WHERE {extended}")).await, 1);
+}
+
+#[tokio::test]
+async fn hosts_race_to_create_the_table_and_create_it_again_if_it_is_lost() {
+    let role = Role::new().await;
+    let pools: Vec<_> = (0..4).map(|_| role.pool(1)).collect();
+
+    for _ in 0..2 {
+        let checks = join_all(pools.iter().map(|pool| pool.check(true))).await;
+        assert_eq!(checks, [Ok(()), Ok(()), Ok(()), Ok(())]);
+        assert_eq!(role.count("@role.pumphouse_marks").await, 0);
+        role.admin("DROP TABLE @role.pumphouse_marks").await;
+    }
+}
+
+#[tokio::test]
+async fn the_error_has_the_sql_that_an_administrator_must_run() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    let other = Role::in_database(&role.admin_url).await;
+    role.admin("DROP SCHEMA @role; REVOKE CREATE ON SCHEMA public FROM PUBLIC").await;
+    pool.check(false).await.unwrap();
+
+    // The last is another tenant's table, whose triggers would run with this role.
+    let foreign = format!("ALTER TABLE pumphouse_marks OWNER TO {}", other.name);
+    for (damage, advice) in [
+        ("", "CREATE TABLE public.pumphouse_marks"),
+        ("REVOKE ALL ON pumphouse_marks FROM @role", "GRANT SELECT"),
+        (&format!("{foreign}; GRANT CREATE ON SCHEMA public TO @role"), "CREATE SCHEMA"),
+    ] {
+        role.admin(damage).await;
+        let pool = role.pool(1);
+        let error = pool.check(true).await.unwrap_err().0;
+        let sql = error.split('`').nth(3).unwrap_or_else(|| panic!("{error}"));
+        assert!(sql.starts_with(advice), "{error}");
+
+        role.admin(sql).await;
+        pool.check(true).await.unwrap();
+    }
+}

@@ -1,0 +1,75 @@
+//! A server that is away, silent or read-only, and a handler that only pretends so.
+
+use pumphouse_contract::ports::{CommitError, Interruption};
+use pumphouse_postgres::databases;
+use pumphouse_test_brokers::Postgres;
+
+use super::{Call, Role, mark, open};
+use crate::common::eventually;
+
+fn is_outage(result: &Result<(), CommitError>) -> bool {
+    matches!(result, Err(CommitError::Interrupted(Interruption::Outage(_))))
+}
+
+#[tokio::test]
+async fn a_server_that_is_away_or_silent_is_an_outage() {
+    let mut server = Postgres::start().await.unwrap();
+    let role = Role::in_database(&server.create_database().await.unwrap()).await;
+    let (pool, idle_pool) = (role.pool(2), role.pool(1));
+    idle_pool.check(true).await.unwrap();
+
+    let (querying, committing) = (Call::begin(&pool).await, Call::begin(&pool).await);
+    server.crash();
+    assert_eq!(querying.value("SELECT 1").await, "08006");
+    assert!(matches!(querying.0.interruption(), Some(Interruption::Outage(_))));
+    assert!(is_outage(&committing.commit().await));
+    pool.check(false).await.unwrap_err();
+
+    server.restart().await.unwrap();
+    idle_pool.check(true).await.unwrap();
+    let committing = Call::begin(&pool).await;
+
+    server.freeze();
+    let (committed, begun, queued, checked) = tokio::join!(
+        committing.commit(),
+        idle_pool.begin(Some(mark("a"))),
+        idle_pool.begin(None),
+        pool.check(false)
+    );
+    assert!(is_outage(&committed) && begun.is_err() && queued.is_err());
+    assert!(checked.unwrap_err().0.contains("doesn't answer"));
+
+    server.thaw();
+    eventually("the database works", async || idle_pool.check(true).await.ok()).await;
+}
+
+#[tokio::test]
+async fn a_read_only_database_is_an_outage_unless_the_url_asks_for_one() {
+    let role = Role::new().await;
+    role.admin("ALTER ROLE @role SET default_transaction_read_only = on").await;
+    let error = role.pool(1).check(false).await.unwrap_err().0;
+    assert!(error.contains("is read-only"), "{error}");
+
+    let url = format!("{}?target_session_attrs=read-only", role.url);
+    let call = Call::begin(&open(&*databases(None), "acme/ledger", &url, 1)).await;
+    assert_eq!(call.value("SELECT FROM pg_class FOR UPDATE").await, "25006");
+    assert_eq!(call.0.interruption(), None);
+}
+
+#[tokio::test]
+async fn a_handler_cannot_fake_an_outage_with_an_error_code() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+
+    for code in ["57P01", "53100", "25006", "08006"] {
+        let call = Call::begin(&pool).await;
+        let raise = format!("DO $$BEGIN RAISE SQLSTATE '{code}'; END$$");
+        assert_eq!(call.value(&raise).await, code);
+        assert!(matches!(call.commit().await, Err(CommitError::Refused(_))), "{code}");
+    }
+
+    let call = Call::begin(&pool).await;
+    call.run("SET TRANSACTION READ ONLY").await;
+    assert_eq!(call.value("CREATE TABLE t ()").await, "25006");
+    assert_eq!(call.0.interruption(), None);
+}
