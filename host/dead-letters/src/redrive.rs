@@ -245,7 +245,7 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
 }
 
 /// Fails if the message could reach other readers, or be dropped, after its dead letter was removed
-/// (D-1).
+/// (D-1). Also fails if the new id that the source gives it would hide earlier work (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), String> {
     let subscription = pump.subscription();
     let may_be_duplicate = match subscription.deduplicate.as_ref().map(|settings| &settings.key) {
@@ -259,6 +259,10 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
         "the subscription has no `dead_letter`, so another rejection could discard it"
     } else if may_be_duplicate {
         "`deduplicate.key` could drop it as a duplicate"
+    } else if subscription.has_marks_in_database() {
+        "it would get a new id, so a transaction that is already committed could be repeated"
+    } else if !subscription.grants.destinations.is_empty() {
+        "it would get a new id, and so would the messages that its handler may have published"
     } else {
         return Ok(());
     };

@@ -1,10 +1,16 @@
 //! Whether a pump can receive. Logs each problem once when it starts and once when it ends.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use pumphouse_contract::ports::{Condition, ReceiveError, StateError};
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::ports::{Condition, ReceiveError};
 use pumphouse_contract::{Backoff, Jitter, Mono};
+use tracing::{error, info, warn};
+
+use crate::log::MAX_TEXT_BYTES;
 
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -13,13 +19,26 @@ const RECEIVE_BACKOFF: Backoff = Backoff {
     jitter: Jitter::Equal,
 };
 
+/// The delay between tries while a database or a destination is away.
+pub(crate) const OUTAGE_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Something that a subscription needs to handle its messages.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Dependency {
+    StateStore,
+    /// The handler's database.
+    Database,
+    /// The destination with this name in `grants.publish`.
+    Destination(Arc<str>),
+}
+
 #[derive(Debug)]
 struct State {
     condition: Condition,
     /// Why the last receive failed.
     receive_error: Option<ReceiveError>,
-    /// Why the state store can't be used. The pump receives nothing meanwhile.
-    state_store_error: Option<String>,
+    /// The dependencies that are away, and why. The pump receives nothing meanwhile.
+    outages: BTreeMap<Dependency, String>,
     /// When the last receive ended, or the last pause.
     last_receive: Mono,
 }
@@ -32,7 +51,7 @@ impl Default for Health {
         Self(Mutex::new(State {
             condition: Condition::Starting,
             receive_error: None,
-            state_store_error: None,
+            outages: BTreeMap::new(),
             last_receive: Mono(Duration::ZERO),
         }))
     }
@@ -46,7 +65,7 @@ impl Health {
     /// The condition, and why the pump waits.
     pub(crate) fn status(&self) -> (Condition, Option<String>) {
         let state = self.state();
-        match (state.condition, &state.state_store_error) {
+        match (state.condition, state.outages.values().next()) {
             (Condition::Starting | Condition::Running, Some(error)) => {
                 (Condition::Waiting, Some(error.clone()))
             }
@@ -63,7 +82,7 @@ impl Health {
             | Condition::Paused
             | Condition::Held
             | Condition::Probing
-            | Condition::Stalled => state.state_store_error.is_none(),
+            | Condition::Stalled => state.outages.is_empty(),
             Condition::Draining | Condition::Stopped => true,
         }
     }
@@ -91,8 +110,8 @@ impl Health {
         let mut state = self.state();
         state.last_receive = now;
         match state.condition {
-            Condition::Starting => tracing::info!(subscription, "receiving"),
-            Condition::Waiting => tracing::info!(subscription, "receiving again"),
+            Condition::Starting => info!(subscription, "receiving"),
+            Condition::Waiting => info!(subscription, "receiving again"),
             _ => return,
         }
 
@@ -108,7 +127,7 @@ impl Health {
 
         let kind = error.label();
         if state.receive_error.as_ref().is_none_or(|before| before.label() != kind) {
-            tracing::warn!(
+            warn!(
                 subscription,
                 kind,
                 problem = %error,
@@ -120,25 +139,45 @@ impl Health {
         state.receive_error = Some(error);
     }
 
-    pub(crate) fn state_store_failed(&self, subscription: &str, error: &StateError) {
-        let problem = error.to_string();
-        if self.state().state_store_error.replace(problem.clone()).is_none() {
-            tracing::error!(
-                subscription,
-                problem,
-                "state store failed; receiving stops until it works"
-            );
+    pub(crate) fn record_outage(&self, subscription: &str, dependency: &Dependency, problem: &str) {
+        let problem = shorten(problem, MAX_TEXT_BYTES);
+        if self.state().outages.insert(dependency.clone(), problem.clone()).is_some() {
+            return;
+        }
+
+        match dependency {
+            Dependency::StateStore => {
+                error!(subscription, problem, "state store failed; receiving stops until it works");
+            }
+            Dependency::Database => {
+                error!(subscription, problem, "database failed; receiving stops until it works");
+            }
+            Dependency::Destination(_) => {
+                error!(subscription, problem, "destination failed; receiving stops until it works");
+            }
         }
     }
 
-    pub(crate) fn state_store_works(&self, subscription: &str) {
-        if self.state().state_store_error.take().is_some() {
-            tracing::info!(subscription, "state store works again");
+    pub(crate) fn end_outage(&self, subscription: &str, dependency: &Dependency) {
+        if self.state().outages.remove(dependency).is_none() {
+            return;
+        }
+
+        match dependency {
+            Dependency::StateStore => info!(subscription, "state store works again"),
+            Dependency::Database => info!(subscription, "database works again"),
+            Dependency::Destination(name) => {
+                info!(subscription, destination = &**name, "destination works again");
+            }
         }
     }
 
-    pub(crate) fn has_state_store_failed(&self) -> bool {
-        self.state().state_store_error.is_some()
+    pub(crate) fn is_away(&self, dependency: &Dependency) -> bool {
+        self.state().outages.contains_key(dependency)
+    }
+
+    pub(crate) fn has_outage(&self) -> bool {
+        !self.state().outages.is_empty()
     }
 }
 

@@ -30,6 +30,7 @@ mod context;
 mod health;
 mod lanes;
 mod log;
+mod outbox;
 mod outcomes;
 mod pause;
 mod process;
@@ -49,6 +50,7 @@ mod status;
 mod tail;
 
 pub use clock::SystemClock;
+pub use outbox::{AddressedMessage, CallOutbox};
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
 pub use redrive::RedriveError;

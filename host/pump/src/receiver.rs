@@ -89,11 +89,11 @@ impl Receiver {
     }
 
     async fn wait_for_batch(&self) -> Batch<'_> {
-        let Context { binding, pause, .. } = &*self.context;
+        let Context { binding, pause, health, .. } = &*self.context;
         loop {
             pause.wait_until_resumed().await;
             binding.hold().wait_until_over().await;
-            binding.wait_for_state_store().await;
+            binding.wait_for_dependencies().await;
 
             let probe = self.wait_for_probe().await;
             let mut reservation = self.capacity.reserve().await;
@@ -101,8 +101,10 @@ impl Receiver {
                 reservation.slots.truncate(1);
             }
 
-            // A pause or a hold may have begun meanwhile, or the pump may have slowed down.
-            let may_receive = !pause.is_paused() && !binding.hold().is_active();
+            // A pause, a hold or an outage may have begun meanwhile, or the pump may have slowed
+            // down.
+            let may_receive =
+                !pause.is_paused() && !binding.hold().is_active() && !health.has_outage();
             if may_receive && (probe.is_some() || !self.is_slowed_down()) {
                 return Batch { reservation, probe };
             }

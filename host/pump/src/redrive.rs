@@ -39,6 +39,9 @@ const ABORTED: RedriveError = RedriveError::Host(
 const TIMED_OUT: RedriveError = RedriveError::Host(
     "the handler or the state store is busy; the handler may have done its work, and another redrive calls it again",
 );
+const OUTAGE: RedriveError = RedriveError::Host(
+    "the subscription waits for a store, database or destination; the handler may have done its work; try again when `pumphouse status` shows no problem",
+);
 const BUSY: RedriveError = RedriveError::Host("the handler or the state store is busy; try again");
 const DUPLICATE: RedriveError = RedriveError::Host(
     "a message with the same `deduplicate.key` has been handled; discard this one",
@@ -58,7 +61,7 @@ pub(crate) async fn redrive(context: &Context, message: Message) -> Result<(), R
     if let Some(key) = key {
         context.lanes.leave(&key, &None);
     }
-    result.unwrap_or(Err(TIMED_OUT))
+    result.unwrap_or_else(|_| Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }))
 }
 
 /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
@@ -92,6 +95,8 @@ async fn handle(context: &Context, message: Message, slot: Slot) -> Result<(), R
 
     let result = match attempt.call() {
         Some(call) => result_of_call(call, &decision),
+        // It has found its mark, and published the messages in it.
+        None if decision == Decision::Ack && attempt.has_published() => Ok(()),
         None => result_without_call(context, &decision),
     };
     if result.is_ok() {
@@ -123,7 +128,7 @@ fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<(), RedriveE
 fn result_without_call(context: &Context, decision: &Decision) -> Result<(), RedriveError> {
     let key = context.subscription.deduplicate.as_ref().map(|settings| &settings.key);
     match (decision, key) {
-        // An earlier attempt of the same redrive has handled it.
+        // An earlier call has handled this very message.
         (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(()),
         (Decision::Ack, _) => Err(DUPLICATE),
         (Decision::Release { .. }, _) => Err(ABORTED),

@@ -78,7 +78,7 @@ pub struct EffectGrants {
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
-    /// Where keys are leased, and handled messages are marked.
+    /// Where keys are leased, and handled messages are marked. Unused if the handler has a database.
     pub state: Arc<dyn State>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
@@ -138,6 +138,17 @@ pub struct Subscription {
 }
 
 impl Subscription {
+    /// Whether each transaction of the handler includes the mark of its message (T-2).
+    #[must_use]
+    pub fn has_marks_in_database(&self) -> bool {
+        self.deduplicate.is_some() && self.grants.database.is_some()
+    }
+
+    /// The settings for deduplication, if its marks are in the state store.
+    pub(crate) fn deduplication_in_store(&self) -> Option<&Deduplicate> {
+        self.deduplicate.as_ref().filter(|_| self.grants.database.is_none())
+    }
+
     /// Whether the message is a dead letter that keeps the delivery count of its original (C-7).
     pub(crate) fn reads_as_dead_letter(&self, message: &Message) -> bool {
         self.settings.reads_dead_letters && is_dead_letter(&message.headers)

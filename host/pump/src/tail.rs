@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::log::MAX_TEXT_BYTES;
 
-/// A record has up to 7 KiB.
+/// A record has up to 7 KiB, and about 100 bytes for each message that its handler has published.
 const MAX_RECORDS: usize = 512;
 /// How long recording continues after a read.
 const WATCH_TIME: Duration = Duration::from_secs(30);

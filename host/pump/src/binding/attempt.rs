@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::activity::CallRecord;
+use pumphouse_contract::activity::{CallRecord, PublishedMessage};
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::store::KeyLease;
+use tokio::sync::OwnedMutexGuard;
 
 use super::canary::Trial;
 use super::limits::Slot;
@@ -19,6 +20,14 @@ pub(crate) struct Attempt {
     /// Set until the call starts, if the handler has a canary.
     pub(super) trial: Option<Trial>,
     pub(super) call: Option<CallRecord>,
+    /// The handler's messages that their destinations have confirmed.
+    pub(super) published: Vec<PublishedMessage>,
+    /// Makes other suspect messages wait during the call of this one.
+    pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
+    /// How many of its transactions have ended in a conflict.
+    pub(super) conflicts: u8,
+    /// How many of its transactions an outage has cut off.
+    pub(super) outages: u8,
     pub(super) retries_after_hold: bool,
 }
 
@@ -30,6 +39,10 @@ impl Attempt {
             version: None,
             trial: None,
             call: None,
+            published: Vec::new(),
+            suspect_lock: None,
+            conflicts: 0,
+            outages: 0,
             retries_after_hold: false,
         }
     }
@@ -37,6 +50,10 @@ impl Attempt {
     /// The handler's call, if it has ended.
     pub(crate) fn call(&self) -> Option<&CallRecord> {
         self.call.as_ref()
+    }
+
+    pub(crate) fn has_published(&self) -> bool {
+        !self.published.is_empty()
     }
 
     /// Whether the handler should get the same delivery again after its hold.

@@ -3,12 +3,13 @@
 use std::pin::pin;
 use std::sync::Arc;
 
+use futures_util::future::OptionFuture;
 use pumphouse_contract::canary::{CanaryFailure, RunningCanary};
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
 
-use super::{Attempt, Binding, Input, Instance, MustRelease, TimedReport};
+use super::{Attempt, Binding, Detour, Input, Instance, TimedReport};
 use crate::log::{self, short_id};
 use crate::rate_limiter::CallPermit;
 
@@ -44,17 +45,18 @@ impl Binding {
     }
 
     /// Runs the calls of a message while its handler has a canary. Returns the one that counts.
+    /// A detour says nothing about the canary, and the next try goes to the current version.
     pub(super) async fn run_in_trial(
         &self,
         Trial { canary, is_chosen }: Trial,
         instance: Instance,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Result<TimedReport, MustRelease> {
+    ) -> Result<TimedReport, Detour> {
         let recorder = &canary.recorder;
         let began_in_outage = recorder.is_current_failing();
 
-        let (report, took) = self.run(instance, input).await?;
+        let (report, took) = self.run(instance, input, attempt).await?;
         if !is_chosen {
             recorder.record_current(is_ack(&report));
             return Ok((report, took));
@@ -93,19 +95,22 @@ impl Binding {
         &self,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Result<TimedReport, MustRelease> {
+    ) -> Result<TimedReport, Detour> {
         self.limits.add_received(1);
+        let effects = self.begin_effects(input);
 
         let ready = pin!(async {
             let permits = self.limits.wait_to_call().await;
-            let version = attempt.version.insert(self.subscription.handler.version());
-            let instance = version.ready().await;
-            permits.into_iter().for_each(CallPermit::start_call);
-            instance
-        });
-        let instance = input.wait_during_call(ready).await?;
+            let effects = OptionFuture::from(effects).await.transpose()?;
 
-        self.run(instance, input).await
+            let version = attempt.version.insert(self.subscription.handler.version());
+            let call = version.ready().await;
+            permits.into_iter().for_each(CallPermit::start_call);
+            Ok::<_, Detour>(Instance { call, effects })
+        });
+        let instance = input.wait_during_call(ready).await??;
+
+        self.run(instance, input, attempt).await
     }
 }
 

@@ -1,5 +1,5 @@
-//! A subscription's handler, with its limits, policy, circuit breaker, deduplication and crash
-//! guard. A binding decides what happens to a message, but knows nothing of the broker's
+//! A subscription's handler, with its limits, policy, circuit breaker, deduplication, crash guard
+//! and effects. A binding decides what happens to a message, but knows nothing of the broker's
 //! receipts and leases. The leases here are those of keys in the state store.
 //!
 //! Start at [`Binding::handle`]. Rare paths are boxed so they don't enlarge every message's future.
@@ -7,22 +7,28 @@
 mod attempt;
 mod breaker;
 mod canary;
+mod database;
 mod deduplicate;
+mod effects;
 mod hold;
 mod input;
 mod limits;
+mod publisher;
 mod state_store;
 
+use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
+use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Effects, Event, Invocation, Version};
+use pumphouse_contract::ports::{Call, Event, Invocation, Version};
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
@@ -31,9 +37,12 @@ use tokio::time::Instant;
 
 pub(crate) use self::attempt::Attempt;
 use self::breaker::Breaker;
+use self::database::HandlerDatabase;
+use self::effects::{CallEffects, DatabaseDetour};
 use self::hold::Hold;
 pub(crate) use self::input::{Input, MustRelease};
 pub(crate) use self::limits::{Limits, Slot};
+use self::publisher::Publisher;
 use self::state_store::StateStore;
 use crate::activity::ActivityRecorder;
 use crate::health::Health;
@@ -42,15 +51,39 @@ use crate::rate_limiter::CallPermit;
 use crate::settings::{CrashGuard, Deduplicate, Subscription};
 use crate::shared_limit::SharedLimit;
 
-/// A call that can start, or why the handler can't be called.
-type Instance = Result<Box<dyn Call>, Fault>;
+/// Everything that a call needs.
+struct Instance {
+    /// A call that can start, or why the handler can't be called.
+    call: Result<Box<dyn Call>, Fault>,
+    /// `None` if the handler is granted neither destinations nor a database.
+    effects: Option<Box<CallEffects>>,
+}
 
 /// The report of a call, and its duration.
 type TimedReport = (CallReport, Duration);
 
-/// `None` if the handler wasn't called, because the store failed or a key's lease was lost. The
-/// message then starts again.
-type TryResult = Result<Option<Decision>, MustRelease>;
+type TryResult = Result<Decision, Detour>;
+
+/// Why a try ended without a decision.
+enum Detour {
+    /// See [`MustRelease`].
+    Release,
+    /// The handler wasn't called, because the store failed or a key's lease was lost.
+    StartAgain,
+    Database(Box<DatabaseDetour>),
+}
+
+impl From<MustRelease> for Detour {
+    fn from(MustRelease: MustRelease) -> Self {
+        Self::Release
+    }
+}
+
+impl From<DatabaseDetour> for Detour {
+    fn from(detour: DatabaseDetour) -> Self {
+        Self::Database(Box::new(detour))
+    }
+}
 
 /// After a longer wait for its call, a message checks that it still has its key. Another host may
 /// have handled a duplicate while this one couldn't reach the store.
@@ -62,6 +95,8 @@ pub(crate) struct Binding {
     limits: Limits,
     breaker: Breaker,
     store: StateStore,
+    database: Option<HandlerDatabase>,
+    publisher: Publisher,
     carryover: Arc<Carryover>,
     warned_dead_letter: AtomicBool,
 }
@@ -84,15 +119,23 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
         let mut decision = loop {
-            let decision = match &self.subscription.deduplicate {
+            let tried = match self.subscription.deduplication_in_store() {
                 Some(settings) if input.is_decodable() => {
-                    Box::pin(self.call_unless_duplicate(settings, input, attempt)).await?
+                    Box::pin(self.call_unless_duplicate(settings, input, attempt)).await
                 }
-                Some(_) | None => self.admit_and_call(input, attempt).await?,
+                Some(_) | None => self.admit_and_call(input, attempt).await,
             };
-            match decision {
-                Some(decision) => break decision,
-                None => attempt.key_lease = None,
+            let detour = match tried {
+                Ok(decision) => break decision,
+                Err(Detour::Release) => return Err(MustRelease),
+                Err(Detour::StartAgain) => {
+                    attempt.key_lease = None;
+                    continue;
+                }
+                Err(Detour::Database(detour)) => detour,
+            };
+            if let Some(decision) = Box::pin(self.follow_detour(*detour, input, attempt)).await? {
+                break decision;
             }
         };
 
@@ -118,12 +161,12 @@ impl Binding {
         let lease = store.lease_unless_handled(state, &key);
         let Some(lease) = store.before_call(input, &mut attempt.slot, lease).await? else {
             observer.record(Event::Duplicate);
-            return Ok(Some(Decision::Ack));
+            return Ok(Decision::Ack);
         };
         attempt.key_lease = Some(lease);
 
         let decision = self.admit_and_call(input, attempt).await?;
-        if let (Some(Decision::Ack), Some(lease)) = (&decision, &mut attempt.key_lease) {
+        if let (Decision::Ack, Some(lease)) = (&decision, &mut attempt.key_lease) {
             let mark = store.mark(state, lease, settings.ttl);
             let marked = store.after_call(input, &mut attempt.slot, mark).await;
             marked.inspect_err(|MustRelease| log::unmarked(name, input.message()))?;
@@ -134,7 +177,7 @@ impl Binding {
     async fn admit_and_call(&self, input: &mut impl Input, attempt: &mut Attempt) -> TryResult {
         let unfinished_calls = 0; // only looked up for suspect messages
         if let Some(rejection) = self.check_admission(input, unfinished_calls) {
-            return Ok(Some(rejection));
+            return Ok(rejection);
         }
         if let Some(guard) = self.crash_guard_for(input) {
             return Box::pin(self.call_suspect(guard, input, attempt)).await;
@@ -146,9 +189,9 @@ impl Binding {
             && since.elapsed() > MAX_UNCONFIRMED_WAIT
             && !Box::pin(self.store.confirm(lease)).await
         {
-            return Ok(None);
+            return Err(Detour::StartAgain);
         }
-        Ok(Some(self.call(instance, input, attempt).await))
+        self.call(instance, input, attempt).await
     }
 
     /// Returns a rejection if the message must not reach the handler.
@@ -187,12 +230,18 @@ impl Binding {
         };
         let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
         let lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
-        if let Some(rejection) = self.check_admission(input, unfinished) {
-            return Ok(Some(rejection));
+        if unfinished >= MAX_UNFINISHED_CALLS {
+            // The last of these calls may have committed.
+            self.look_for_mark(input, attempt).await?;
         }
-        let _lock = match unfinished {
+        if let Some(rejection) = self.check_admission(input, unfinished) {
+            return Ok(rejection);
+        }
+
+        let lock = guard.suspect_lock.clone().lock_owned();
+        let lock = match unfinished {
             0 => None,
-            _ => Some(wait_for_others(input, &mut attempt.slot, guard.suspect_lock.lock()).await?),
+            _ => Some(wait_for_others(input, &mut attempt.slot, lock).await?),
         };
 
         let instance = self.wait_for_instance(input, attempt).await?;
@@ -206,15 +255,18 @@ impl Binding {
                 store.wait_and_check(state).await;
             };
             store.before_call(input, &mut attempt.slot, undo).await?;
-            return Ok(None);
+            return Err(Detour::StartAgain);
         }
-        let decision = self.call(instance, input, attempt).await;
+
+        attempt.suspect_lock = lock;
+        let tried = self.call(instance, input, attempt).await;
+        let _lock = attempt.suspect_lock.take();
 
         // If this fails or the lease is lost, the call counts as unfinished. That alone doesn't
         // reject the message.
         let ended = store.retry(|| state.commit(&lease, Change::UnfinishedCalls(0))).map(drop);
         let _ = store.after_call(input, &mut attempt.slot, ended).await;
-        Ok(Some(decision))
+        tried
     }
 
     /// Waits until the handler can be called.
@@ -222,20 +274,22 @@ impl Binding {
         &self,
         input: &mut I,
         attempt: &mut Attempt,
-    ) -> Result<Instance, MustRelease> {
+    ) -> Result<Instance, Detour> {
         // A canary gets one try. Later ones would only repeat its failure and its effects.
         let is_first_try = attempt.version.is_none() && input.is_first_delivery();
         let candidate = is_first_try.then(|| input.message().clone());
+        let effects = self.begin_effects(input);
 
         let ready = pin!(async {
             let permits = self.wait_for_limits::<I>(&mut attempt.slot).await;
+            let effects = OptionFuture::from(effects).await.transpose()?;
 
             // Not earlier: the handler or its secrets may be replaced during the wait.
-            let instance = self.choose_version(candidate.as_deref(), attempt).ready().await;
+            let call = self.choose_version(candidate.as_deref(), attempt).ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
-            instance
+            Ok(Instance { call, effects })
         });
-        input.wait_for_instance(ready).await
+        input.wait_for_instance(ready).await?
     }
 
     /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.
@@ -263,37 +317,45 @@ impl Binding {
         instance: Instance,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Decision {
+    ) -> TryResult {
         self.subscription.observer.record(Event::CallStarted);
         let ended = match attempt.trial.take() {
-            None => self.run(instance, input).await,
+            None => self.run(instance, input, attempt).await,
             Some(trial) => Box::pin(self.run_in_trial(trial, instance, input, attempt)).await,
         };
-        let Ok((report, took)) = ended else { return input.call_aborted() };
+        let (report, took) = match ended {
+            Ok(ended) => ended,
+            Err(Detour::Release) => return Ok(input.call_aborted()),
+            Err(detour) => return Err(detour),
+        };
 
         let decision = self.decide(&report, input, attempt);
         self.record_call(report, took, &decision, input, attempt);
-        decision
+        Ok(decision)
     }
 
-    /// Runs one call.
+    /// Runs one call. If it ends with an acknowledgement, its effects have taken place.
     async fn run(
         &self,
         instance: Instance,
         input: &mut impl Input,
-    ) -> Result<TimedReport, MustRelease> {
+        attempt: &mut Attempt,
+    ) -> Result<TimedReport, Detour> {
         let clock = &self.subscription.clock;
-        let invocation = self.invocation(input);
+        let invocation = self.invocation(input, instance.effects.as_deref());
 
         let started = clock.mono();
-        let report = match instance {
+        let report = match instance.call {
             Ok(call) => input.wait_during_call(call.run(invocation)).await?,
             Err(fault) => CallReport::fault(fault),
         };
-        Ok((report, clock.mono().since(started)))
+        let took = clock.mono().since(started);
+
+        let Some(effects) = instance.effects else { return Ok((report, took)) };
+        Ok((Box::pin(self.end_effects(*effects, report, input, attempt)).await?, took))
     }
 
-    fn invocation(&self, input: &impl Input) -> Invocation {
+    fn invocation(&self, input: &impl Input, effects: Option<&CallEffects>) -> Invocation {
         let Subscription { name, source_name, settings, .. } = &*self.subscription;
         let origin = self.subscription.origin();
         let message = for_handler(input.message(), origin, settings.reads_dead_letters);
@@ -313,7 +375,7 @@ impl Binding {
             subscription,
             count: input.count(),
             receipt_handle: input.receipt_handle(),
-            effects: Effects::default(),
+            effects: effects.map(CallEffects::lend).unwrap_or_default(),
         }
     }
 
@@ -385,7 +447,7 @@ impl Binding {
                 count: input.count(),
                 outcome,
                 call: attempt.call.take(),
-                published: Vec::new(),
+                published: mem::take(&mut attempt.published),
             });
         }
     }
@@ -406,9 +468,14 @@ impl Binding {
         self.store.suspect_problem()
     }
 
-    /// Waits until the state store works, if every message needs it. Cancel-safe.
-    pub(crate) async fn wait_for_state_store(&self) {
+    /// Waits until the store, the database and the destinations work, as far as messages need them.
+    /// Cancel-safe.
+    pub(crate) async fn wait_for_dependencies(&self) {
         self.store.wait_until_working().await;
+        if let Some(database) = &self.database {
+            database.wait_until_working().await;
+        }
+        self.publisher.wait_until_working().await;
     }
 
     pub(crate) fn new(
@@ -419,6 +486,8 @@ impl Binding {
         Self {
             limits: Limits::new(&subscription, carryover.calls.clone()),
             breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
+            database: HandlerDatabase::new(&subscription, &health),
+            publisher: Publisher::new(&subscription, &health),
             store: StateStore::new(&subscription, health),
             subscription,
             carryover,

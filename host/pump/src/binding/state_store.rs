@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::input::{Input, MustRelease};
 use super::limits::Slot;
-use crate::health::Health;
+use crate::health::{Dependency, Health};
 use crate::settings::Subscription;
 
 /// Delay between attempts after an error.
@@ -43,7 +43,7 @@ impl StateStore {
     pub(super) fn new(subscription: &Subscription, health: Arc<Health>) -> Self {
         Self {
             subscription: subscription.name.clone(),
-            required: subscription.deduplicate.as_ref().map(|settings| settings.state.clone()),
+            required: subscription.deduplication_in_store().map(|settings| settings.state.clone()),
             health,
             set_aside: Arc::new(Semaphore::new(MAX_SET_ASIDE)),
             suspect_problem: Mutex::default(),
@@ -103,7 +103,7 @@ impl StateStore {
             sleep(RETRY_DELAY).await;
             match request().await {
                 Ok(value) => {
-                    self.health.state_store_works(&self.subscription);
+                    self.health.end_outage(&self.subscription, &Dependency::StateStore);
                     return value;
                 }
                 Err(next) => error = next,
@@ -147,10 +147,10 @@ impl StateStore {
     /// Waits until the store works, if it has failed and every message needs it. Cancel-safe.
     pub(super) async fn wait_until_working(&self) {
         if let Some(state) = &self.required
-            && (state.has_failed() || self.health.has_state_store_failed())
+            && (state.has_failed() || self.health.is_away(&Dependency::StateStore))
         {
             self.wait_and_check(&**state).await;
-            self.health.state_store_works(&self.subscription);
+            self.health.end_outage(&self.subscription, &Dependency::StateStore);
         }
     }
 
@@ -185,7 +185,11 @@ impl StateStore {
     /// dropped.
     fn report(&self, error: &StateError) -> Option<Arc<String>> {
         if self.required.is_some() {
-            self.health.state_store_failed(&self.subscription, error);
+            self.health.record_outage(
+                &self.subscription,
+                &Dependency::StateStore,
+                &error.to_string(),
+            );
             return None;
         }
 

@@ -18,6 +18,7 @@ const REDRIVE_RESULTS: [DeadLetterResult; 6] = [
     DeadLetterResult::Failed,
 ];
 const RECEIVE_ERRORS: [&str; 4] = ["unavailable", "missing", "denied", "other"];
+const TRANSACTION_RESULTS: [&str; 4] = ["committed", "rolled-back", "conflict", "outage"];
 const SETTLE_FAILURES: [&str; 3] = ["retry", "gone", "refused"];
 
 /// The labels of a subscription's metrics.
@@ -52,6 +53,10 @@ pub(super) struct Recorder {
     cpu_time: Histogram,
     memory_peak: Histogram,
     instantiation: Histogram,
+
+    published: Counter,
+    publish_failures: Counter,
+    transactions: CounterVec<1>,
 
     send_duration: Timer,
     sent_messages: Counter,
@@ -154,6 +159,21 @@ impl Recorder {
                 "pumphouse_guest_instantiation_duration_seconds",
                 "Time to create a handler instance",
                 &SHORT_LATENCY,
+            ),
+
+            published: scope.counter(
+                "pumphouse_published_messages_total",
+                "Messages of the handler that their destinations confirmed, including repeats",
+            ),
+            publish_failures: scope.counter(
+                "pumphouse_publish_failures_total",
+                "Failed attempts to publish a message of the handler",
+            ),
+            transactions: scope.counter_vec(
+                "pumphouse_transactions_total",
+                "Transactions in the handler's database, by result",
+                ["result"],
+                TRANSACTION_RESULTS.map(|result| [result]),
             ),
 
             send_duration: request_timer("send", &[]),
@@ -264,9 +284,9 @@ impl Observer for Recorder {
                 self.deliveries.inc(["duplicate", "", ""]);
                 self.dedup_hits.inc();
             }
-            Event::Published { .. }
-            | Event::PublishFailed { .. }
-            | Event::TransactionEnded { .. } => {}
+            Event::Published { .. } => _ = self.published.inc(),
+            Event::PublishFailed { .. } => _ = self.publish_failures.inc(),
+            Event::TransactionEnded { result } => self.transactions.inc([result]),
             Event::DelayShortened => _ = self.delays_shortened.inc(),
             Event::CopyPublished { to, reason, took } => {
                 self.send_duration.observe(took, None);

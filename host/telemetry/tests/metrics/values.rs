@@ -125,6 +125,15 @@ fn each_event_increments_its_metrics() {
             Event::ReleasedWithoutCall,
             &[(DELIVERIES, r#"outcome="released""#), ("pumphouse_released_total", "")],
         ),
+        (Event::Published { destination: "events" }, &[("pumphouse_published_messages_total", "")]),
+        (
+            Event::PublishFailed { destination: "events" },
+            &[("pumphouse_publish_failures_total", "")],
+        ),
+        (
+            Event::TransactionEnded { result: "conflict" },
+            &[("pumphouse_transactions_total", r#"result="conflict""#)],
+        ),
         (Event::DelayShortened, &[("pumphouse_delays_shortened_total", "")]),
         (
             Event::CopyPublished { to, reason, took: SECOND },

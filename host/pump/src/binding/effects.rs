@@ -1,0 +1,298 @@
+//! Makes a call count: commits its transaction, and then publishes its messages. `docs/delivery.md`
+//! says what a crash leaves behind at each step.
+//!
+//! A message takes what it needs in this order: slot, rate limits, connection, mark, instance. It
+//! gives up its transaction before it waits for an earlier one again, so none of them deadlock.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{BoxFuture, CommitError, Effects, Event, Interruption, Outbox};
+use pumphouse_contract::{
+    Backoff, CallReport, Count, Decision, Fault, FaultKind, Jitter, Outcome, Reason,
+    RejectionCause, full_backoff,
+};
+use tokio::time::{sleep, timeout};
+
+use super::database::OpenTransaction;
+use super::publisher::{Batch, PublishFailure};
+use super::{Attempt, Binding, Detour, Input, MustRelease, deduplicate, random_jitter};
+use crate::health::OUTAGE_RETRY_DELAY;
+use crate::outbox::{self, CallOutbox};
+
+/// How often one delivery is tried again after a conflict.
+const MAX_CONFLICTS: u8 = 10;
+/// How often one delivery is tried again after its transaction was cut off. This needs a limit,
+/// because a handler can end its own connection.
+const MAX_OUTAGES: u8 = 3;
+
+const CONFLICT_BACKOFF: Backoff =
+    Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
+const PUBLISH_BACKOFF: Backoff = Backoff {
+    base: Duration::from_millis(100),
+    max: Duration::from_secs(5),
+    jitter: Jitter::Equal,
+};
+
+/// How long committing and publishing may each go on when the message must be released.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// What one call may change. Dropping it undoes everything.
+pub(super) struct CallEffects {
+    transaction: Option<OpenTransaction>,
+    outbox: Option<Arc<CallOutbox>>,
+}
+
+impl CallEffects {
+    /// The handler's access to them.
+    pub(super) fn lend(&self) -> Effects {
+        Effects {
+            outbox: self.outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
+            transaction: self.transaction.as_ref().map(OpenTransaction::lend),
+        }
+    }
+}
+
+/// Why the database, and not the handler's answer, decides what happens next.
+pub(super) enum DatabaseDetour {
+    /// An earlier call has committed the message's mark, with these messages.
+    Marked(Bytes),
+    /// No transaction could begin.
+    Unavailable,
+    /// The transaction failed, and another call may succeed.
+    Interrupted(Interruption),
+    /// The transaction is committed, but its messages can't be published, for this reason.
+    Unpublishable(String),
+}
+
+impl Binding {
+    /// Returns the future that prepares the effects of a call, or `None` if the handler is granted
+    /// none. The future doesn't borrow the input, so the input can wait for it. Cancel-safe.
+    pub(super) fn begin_effects<I: Input>(
+        &self,
+        input: &I,
+    ) -> Option<BoxFuture<'_, Result<Box<CallEffects>, Detour>>> {
+        let outbox = self.publisher.has_destinations().then(|| Arc::new(self.new_outbox(input)));
+        if outbox.is_none() && self.database.is_none() {
+            return None;
+        }
+
+        let mark = deduplicate::mark(&self.subscription, input);
+        Some(Box::pin(async move {
+            let transaction = match &self.database {
+                Some(database) => Some(database.begin(mark).await?),
+                None => None,
+            };
+            Ok(Box::new(CallEffects { transaction, outbox }))
+        }))
+    }
+
+    /// Commits and publishes if the handler has acknowledged, and rolls back if not (P-1, T-1). If
+    /// the database or a destination refuses the handler's work, its answer becomes a fault.
+    pub(super) async fn end_effects(
+        &self,
+        CallEffects { transaction, outbox }: CallEffects,
+        mut report: CallReport,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<CallReport, Detour> {
+        if !matches!(report.result, Ok(Outcome::Ack)) {
+            return match transaction.and_then(OpenTransaction::roll_back) {
+                Some(interruption) => Err(DatabaseDetour::Interrupted(interruption).into()),
+                None => Ok(report),
+            };
+        }
+
+        let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
+        if let Some(transaction) = transaction {
+            let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
+
+            match finish(input, transaction.commit(stored)).await? {
+                Ok(()) => {}
+                Err(CommitError::Interrupted(interruption)) => {
+                    return Err(DatabaseDetour::Interrupted(interruption).into());
+                }
+                Err(CommitError::Refused(why)) => {
+                    let detail = format!("the transaction can't be committed: {why}");
+                    report.result = Err(Fault::new(FaultKind::Error, detail));
+                    return Ok(report);
+                }
+            }
+        }
+
+        match self.publish(Batch::new(messages), input, attempt).await? {
+            Ok(()) => {}
+            Err(why) if self.database.is_some() => {
+                return Err(DatabaseDetour::Unpublishable(why).into());
+            }
+            Err(why) => report.result = Err(Fault::new(FaultKind::Error, why)),
+        }
+        Ok(report)
+    }
+
+    /// Takes a detour if the message has a mark. For a message that won't get a call.
+    pub(super) async fn look_for_mark(
+        &self,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<(), Detour> {
+        let mark = deduplicate::mark(&self.subscription, input);
+        if let (Some(database), Some(mark)) = (&self.database, mark) {
+            attempt.slot.lend();
+            drop(input.wait_before_call(database.begin(Some(mark))).await??);
+        }
+        Ok(())
+    }
+
+    /// Returns the decision, or `None` when it is time to try the message again.
+    pub(super) async fn follow_detour(
+        &self,
+        detour: DatabaseDetour,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<Option<Decision>, MustRelease> {
+        let delay = match detour {
+            DatabaseDetour::Marked(stored) => {
+                return self.publish_stored(stored, input, attempt).await.map(Some);
+            }
+            DatabaseDetour::Unpublishable(why) => {
+                return Ok(Some(self.give_up_publishing(&why, input, attempt)));
+            }
+            DatabaseDetour::Unavailable => OUTAGE_RETRY_DELAY,
+            DatabaseDetour::Interrupted(interruption) => {
+                match count_interruption(interruption, attempt) {
+                    Ok(delay) => {
+                        self.limits.add_received(1);
+                        delay
+                    }
+                    Err(fault) => {
+                        let report = CallReport::fault(fault);
+                        let decision = self.decide(&report, input, attempt);
+                        self.record_call(report, Duration::ZERO, &decision, input, attempt);
+                        return Ok(Some(decision));
+                    }
+                }
+            }
+        };
+
+        attempt.slot.lend();
+        input.wait_before_call(sleep(delay)).await?;
+        Ok(None)
+    }
+
+    /// Finishes the work of an earlier call, without calling the handler (T-2).
+    async fn publish_stored(
+        &self,
+        stored: Bytes,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<Decision, MustRelease> {
+        let outbox = self.new_outbox(input);
+        let published = match outbox.restore(stored) {
+            Ok(()) => self.publish(Batch::new(outbox.take()), input, attempt).await?,
+            Err(why) => Err(why),
+        };
+
+        if let Err(why) = published {
+            return Ok(self.give_up_publishing(&why, input, attempt));
+        }
+        self.subscription.observer.record(Event::Duplicate);
+        Ok(Decision::Ack)
+    }
+
+    /// Publishes until every message is confirmed (P-2), however long a destination is away (P-7).
+    /// The inner error says why a destination refuses a message.
+    async fn publish(
+        &self,
+        batch: Batch,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<Result<(), String>, MustRelease> {
+        let mut failures = Count(0);
+        loop {
+            let result = finish(input, self.publisher.publish_unconfirmed(&batch)).await;
+            attempt.published = batch.confirmed();
+            match result? {
+                Ok(()) => return Ok(Ok(())),
+                Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
+                Err(PublishFailure::Outage) => {}
+            }
+
+            // Other subscriptions must not wait for this outage.
+            attempt.slot.lend();
+            attempt.suspect_lock = None;
+
+            // Unlike a call, this wait ends with a drain: a reload may have replaced the destination.
+            input.wait_before_call(sleep(PUBLISH_BACKOFF.after(failures, random_jitter()))).await?;
+            failures = Count(failures.0.saturating_add(1));
+        }
+    }
+
+    /// Decides about a message whose transaction is committed, but whose messages can't be
+    /// published (T-6).
+    fn give_up_publishing(&self, why: &str, input: &impl Input, attempt: &mut Attempt) -> Decision {
+        let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
+        let detail =
+            format!("the transaction is committed, but not all messages were published: {why}");
+
+        // Without a mark, each further delivery would repeat the transaction.
+        let decision = if self.has_marks() && self.subscription.sinks.for_reason(reason).is_none() {
+            let policy = &self.subscription.settings.policy;
+            let delay = full_backoff(&input.info(), policy, random_jitter());
+            Decision::Release { delay, is_shortened: false }
+        } else {
+            Decision::Reject(reason, RejectionCause::Fault(kind, detail.clone()))
+        };
+
+        let report = CallReport::fault(Fault::new(kind, detail));
+        self.record_call(report, Duration::ZERO, &decision, input, attempt);
+        decision
+    }
+
+    fn new_outbox(&self, input: &impl Input) -> CallOutbox {
+        let identity = deduplicate::identity(&self.subscription, input);
+        self.publisher.new_outbox(input.message().clone(), identity)
+    }
+
+    fn has_marks(&self) -> bool {
+        self.subscription.has_marks_in_database()
+    }
+}
+
+/// Returns the delay before the next call, or the fault if there have been too many (T-3, T-4).
+fn count_interruption(
+    interruption: Interruption,
+    attempt: &mut Attempt,
+) -> Result<Duration, Fault> {
+    match interruption {
+        Interruption::Conflict(_) if attempt.conflicts < MAX_CONFLICTS => {
+            attempt.conflicts += 1;
+            Ok(CONFLICT_BACKOFF.after(Count(attempt.conflicts.into()), random_jitter()))
+        }
+        Interruption::Outage(_) if attempt.outages < MAX_OUTAGES => {
+            attempt.outages += 1;
+            Ok(OUTAGE_RETRY_DELAY)
+        }
+        Interruption::Conflict(why) => {
+            let detail = format!("the transaction keeps conflicting with others: {why}");
+            Err(Fault::new(FaultKind::Error, detail))
+        }
+        // The host's faults never reject. That matters, because the last commit may have succeeded.
+        Interruption::Outage(why) => {
+            let detail = format!("the database keeps failing during the transaction: {why}");
+            Err(Fault::new(FaultKind::Host, detail))
+        }
+    }
+}
+
+/// Waits for a step that follows an acknowledgement. If the message must be released, the step
+/// still gets a moment, because giving up would repeat work that is nearly done.
+async fn finish<F: Future>(input: &mut impl Input, step: F) -> Result<F::Output, MustRelease> {
+    let mut step = pin!(step);
+    match input.wait_during_call(&mut step).await {
+        Ok(output) => Ok(output),
+        Err(MustRelease) => timeout(GRACE, step).await.or(Err(MustRelease)),
+    }
+}

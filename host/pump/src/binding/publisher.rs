@@ -1,0 +1,198 @@
+//! Publishes the messages of a subscription's handler. While a destination is away, the
+//! subscription receives nothing (P-7).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use pumphouse_contract::Message;
+use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::ports::{Event, PublishError};
+use tokio::time::{sleep, timeout};
+
+use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
+use crate::outbox::{AddressedMessage, CallOutbox, Destinations};
+use crate::settings::Subscription;
+
+/// How many messages of one call are published at the same time. Sinks combine them into batches.
+const MAX_CONCURRENT: usize = 100;
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Why some messages aren't confirmed.
+pub(super) enum PublishFailure {
+    /// A destination is unavailable, missing or full.
+    Outage,
+    /// A destination refuses a message, although the message has passed its check.
+    Refused(String),
+}
+
+/// The messages of one call, in the handler's order.
+pub(super) struct Batch(Vec<Entry>);
+
+struct Entry {
+    addressed: Arc<AddressedMessage>,
+    is_confirmed: AtomicBool,
+}
+
+impl Batch {
+    pub(super) fn new(messages: Vec<AddressedMessage>) -> Self {
+        let entry = |it| Entry { addressed: Arc::new(it), is_confirmed: AtomicBool::new(false) };
+        Self(messages.into_iter().map(entry).collect())
+    }
+
+    pub(super) fn confirmed(&self) -> Vec<PublishedMessage> {
+        let confirmed = self.0.iter().filter(|entry| entry.is_confirmed.load(Ordering::Relaxed));
+        confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
+    }
+
+    /// The unconfirmed messages. Those with the same destination and key form a sequence (P-4).
+    fn sequences(&self) -> Vec<Vec<&Entry>> {
+        let mut sequences = Vec::new();
+        let mut by_key = BTreeMap::<_, Vec<_>>::new();
+
+        for entry in self.0.iter().filter(|entry| !entry.is_confirmed.load(Ordering::Relaxed)) {
+            let AddressedMessage { destination, message } = &*entry.addressed;
+            match &message.ordering_key {
+                Some(key) => by_key.entry((destination, key)).or_default().push(entry),
+                None => sequences.push(vec![entry]),
+            }
+        }
+        sequences.extend(by_key.into_values());
+        sequences
+    }
+}
+
+/// The destinations that the handler is granted. There may be none.
+pub(super) struct Publisher {
+    subscription: Arc<Subscription>,
+    destinations: Arc<Destinations>,
+    /// Keeps the identities of different subscriptions and handlers apart.
+    scope: String,
+    health: Arc<Health>,
+    /// For each destination that is away, the message that failed last.
+    failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
+}
+
+impl Publisher {
+    pub(super) fn new(subscription: &Arc<Subscription>, health: &Arc<Health>) -> Self {
+        Self {
+            subscription: subscription.clone(),
+            destinations: Arc::new(subscription.grants.destinations.clone()),
+            scope: format!("{}/{}", subscription.name, subscription.handler.version().name()),
+            health: health.clone(),
+            failed: Mutex::default(),
+        }
+    }
+
+    pub(super) fn has_destinations(&self) -> bool {
+        !self.destinations.is_empty()
+    }
+
+    pub(super) fn new_outbox(&self, incoming: Arc<Message>, identity: &str) -> CallOutbox {
+        CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
+    }
+
+    /// Tries each unconfirmed message once. Reports a refusal only if nothing else is left to try.
+    pub(super) async fn publish_unconfirmed(&self, batch: &Batch) -> Result<(), PublishFailure> {
+        let sequences = batch.sequences().into_iter();
+        let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it)).collect();
+        let mut results = stream::iter(sequences).buffer_unordered(MAX_CONCURRENT);
+
+        let mut overall = Ok(());
+        while let Some(result) = results.next().await {
+            if overall.is_ok() || matches!(result, Err(PublishFailure::Outage)) {
+                overall = result;
+            }
+        }
+        overall
+    }
+
+    /// Waits until no destination is away. Cancel-safe.
+    ///
+    /// Only a publish shows that a destination works again. If the call that a failed message
+    /// belongs to has been released, this sends the message in its place. That is safe, because the
+    /// handler has acknowledged, and a repeat has the same identity.
+    pub(super) async fn wait_until_working(&self) {
+        while !self.failed.lock().is_empty() {
+            sleep(OUTAGE_RETRY_DELAY).await;
+
+            let abandoned = self.abandoned_messages();
+            for addressed in &abandoned {
+                let _ = self.publish(addressed).await;
+            }
+        }
+    }
+
+    /// The failed messages that nobody else has, and so nobody else tries again.
+    fn abandoned_messages(&self) -> Vec<Arc<AddressedMessage>> {
+        self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
+    }
+
+    async fn publish_in_order(&self, sequence: Vec<&Entry>) -> Result<(), PublishFailure> {
+        for entry in sequence {
+            self.publish(&entry.addressed).await?;
+            entry.is_confirmed.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    async fn publish(&self, addressed: &Arc<AddressedMessage>) -> Result<(), PublishFailure> {
+        let destination = &*addressed.destination;
+        let result = self.send(addressed).await;
+
+        self.subscription.observer.record(match result {
+            Ok(()) => Event::Published { destination },
+            Err(_) => Event::PublishFailed { destination },
+        });
+
+        let Err(error) = result else {
+            self.end_outage(&addressed.destination);
+            return Ok(());
+        };
+        let problem = format!("can't publish to `{destination}`: {error}");
+        match error {
+            PublishError::Refused(..) | PublishError::CopyRefused(..) => {
+                self.end_outage(&addressed.destination);
+                Err(PublishFailure::Refused(problem))
+            }
+            PublishError::Unavailable(..) | PublishError::Missing(..) | PublishError::Full(..) => {
+                self.record_outage(addressed, &problem);
+                Err(PublishFailure::Outage)
+            }
+        }
+    }
+
+    async fn send(&self, addressed: &AddressedMessage) -> Result<(), PublishError> {
+        let AddressedMessage { destination, message } = addressed;
+        let Some(sink) = self.destinations.get(destination) else {
+            return Err(PublishError::Refused(destination.to_string(), "it isn't granted".into()));
+        };
+
+        let Ok(answer) = timeout(PUBLISH_TIMEOUT, sink.publish(message.clone())).await else {
+            let why = "no confirmation in time".to_owned();
+            return Err(PublishError::Unavailable(sink.name().to_owned(), why));
+        };
+        answer.map(drop)
+    }
+
+    // These two keep `failed` locked, so that it always agrees with the status.
+
+    fn record_outage(&self, addressed: &Arc<AddressedMessage>, problem: &str) {
+        let mut failed = self.failed.lock();
+        failed.insert(addressed.destination.clone(), addressed.clone());
+
+        let dependency = Dependency::Destination(addressed.destination.clone());
+        self.health.record_outage(&self.subscription.name, &dependency, problem);
+    }
+
+    fn end_outage(&self, destination: &Arc<str>) {
+        let mut failed = self.failed.lock();
+        if failed.remove(destination).is_some() {
+            let dependency = Dependency::Destination(destination.clone());
+            self.health.end_outage(&self.subscription.name, &dependency);
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Collects the messages that a handler publishes during one call.
+
+mod headers;
+mod stored;
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::ports::{Outbox, Sink};
+use pumphouse_contract::{Message, Outgoing};
+use sha2::{Digest, Sha256};
+
+pub(crate) use self::stored::encode;
+
+const MAX_MESSAGES: usize = 1_000;
+const MAX_BYTES: usize = 10 << 20;
+/// Counted for each header, because empty ones need memory too.
+const HEADER_OVERHEAD: usize = 32;
+/// For a name that the handler chose, in an error.
+const MAX_NAME_BYTES: usize = 100;
+
+/// The destinations of `grants.publish`, by name.
+pub(crate) type Destinations = BTreeMap<Arc<str>, Arc<dyn Sink>>;
+
+/// A handler's message, exactly as it will be published.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddressedMessage {
+    /// The destination's name in `grants.publish`.
+    pub destination: Arc<str>,
+    /// The message, with its identity.
+    pub message: Outgoing,
+}
+
+impl From<&AddressedMessage> for PublishedMessage {
+    fn from(AddressedMessage { destination, message }: &AddressedMessage) -> Self {
+        Self {
+            destination: destination.clone(),
+            idempotency_key: message.deduplication_id.clone().unwrap_or_default(),
+            body_bytes: message.body.len(),
+        }
+    }
+}
+
+/// The outbox of one call. It checks and completes each message, but publishes nothing.
+pub struct CallOutbox {
+    incoming: Arc<Message>,
+    /// The start of each identity's hash: what all messages of the call have in common.
+    origin: Sha256,
+    /// `None` accepts any name.
+    destinations: Option<Arc<Destinations>>,
+    contents: Mutex<Contents>,
+}
+
+#[derive(Default)]
+struct Contents {
+    messages: Vec<AddressedMessage>,
+    bytes: usize,
+    /// The number of messages for each destination.
+    counts: BTreeMap<Arc<str>, u64>,
+}
+
+impl Outbox for CallOutbox {
+    fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), String> {
+        // With an empty key, the handler asks for no key at all.
+        let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
+        message.ordering_key = key.filter(|key| !key.is_empty());
+        headers::continue_trace(&mut message.headers, &self.incoming.headers);
+
+        self.insert(destination, message)
+    }
+}
+
+impl CallOutbox {
+    /// An outbox for trying a handler without a broker. It accepts any destination.
+    #[must_use]
+    pub fn for_any_destination(incoming: Arc<Message>) -> Self {
+        let origin = hash_of(&[&incoming.id]);
+        Self { incoming, origin, destinations: None, contents: Mutex::default() }
+    }
+
+    /// `scope` names the subscription and its handler. `identity` is what the incoming message
+    /// shares with its repeats.
+    pub(crate) fn new(
+        incoming: Arc<Message>,
+        scope: &str,
+        identity: &str,
+        destinations: Arc<Destinations>,
+    ) -> Self {
+        let origin = hash_of(&[scope, identity]);
+        Self { incoming, origin, destinations: Some(destinations), contents: Mutex::default() }
+    }
+
+    /// Removes the messages, and returns them in the handler's order.
+    #[must_use]
+    pub fn take(&self) -> Vec<AddressedMessage> {
+        mem::take(&mut self.contents.lock().messages)
+    }
+
+    /// Adds the messages of a mark. The handler can write to the table of marks, so they get the
+    /// same checks as during a call (T-5).
+    pub(crate) fn restore(&self, stored: Bytes) -> Result<(), String> {
+        stored::decode(stored, |destination, message| self.insert(destination, message))
+    }
+
+    fn insert(&self, destination: &str, mut message: Outgoing) -> Result<(), String> {
+        let sink = self.sink(destination)?;
+        let mut contents = self.contents.lock();
+
+        let position = contents.counts.get(destination).copied().unwrap_or_default();
+        let identity = self.identity(destination, position);
+        message.rejection = None;
+        message.headers.retain(|name| !headers::is_host_metadata(name));
+        message.headers.set(names::IDEMPOTENCY_KEY, identity.as_str());
+        message.deduplication_id = Some(identity);
+
+        let bytes = contents.bytes + destination.len() + size_of_message(&message);
+        check_limits(contents.messages.len() + 1, bytes)?;
+        if let Some(sink) = sink {
+            sink.check(&message)
+                .map_err(|why| format!("can't publish to `{destination}`: {why}"))?;
+        }
+
+        let destination = Arc::<str>::from(destination);
+        contents.bytes = bytes;
+        contents.counts.insert(destination.clone(), position + 1);
+        contents.messages.push(AddressedMessage { destination, message });
+        Ok(())
+    }
+
+    /// The destination with this name. `None` if the outbox accepts any name.
+    fn sink(&self, name: &str) -> Result<Option<&dyn Sink>, String> {
+        let Some(destinations) = &self.destinations else { return Ok(None) };
+        if let Some(sink) = destinations.get(name) {
+            return Ok(Some(&**sink));
+        }
+
+        let name = shorten(name, MAX_NAME_BYTES);
+        let granted: Vec<_> = destinations.keys().map(|name| format!("`{name}`")).collect();
+        let granted = if granted.is_empty() { "none".to_owned() } else { granted.join(", ") };
+        Err(format!("destination `{name}` isn't granted; `grants.publish` has {granted}"))
+    }
+
+    /// The identity of a call's message (P-3). Changing this formula would make the repeats of
+    /// messages look new after an upgrade.
+    fn identity(&self, destination: &str, position: u64) -> String {
+        let hash = self.origin.clone().chain_update(position.to_le_bytes());
+        let hash = hash.chain_update(destination).finalize();
+
+        let start = hash.iter().take(16).fold(0, |start, byte| (start << 8) | u128::from(*byte));
+        format!("{start:032x}")
+    }
+}
+
+fn hash_of(parts: &[&str]) -> Sha256 {
+    parts.iter().fold(Sha256::new(), |hash, part| {
+        hash.chain_update((part.len() as u64).to_le_bytes()).chain_update(part)
+    })
+}
+
+fn size_of_message(message: &Outgoing) -> usize {
+    let headers = message.headers.iter();
+    let headers = headers.map(|(name, value)| HEADER_OVERHEAD + name.len() + value.len());
+    let texts = message.content_type.iter().chain(&message.ordering_key).map(String::len);
+
+    message.body.len() + headers.chain(texts).sum::<usize>()
+}
+
+fn check_limits(messages: usize, bytes: usize) -> Result<(), String> {
+    let limit = if messages > MAX_MESSAGES {
+        format!("{MAX_MESSAGES} messages")
+    } else if bytes > MAX_BYTES {
+        format!("{} MiB, including headers", MAX_BYTES >> 20)
+    } else {
+        return Ok(());
+    };
+    Err(format!("a call can publish at most {limit}"))
+}

@@ -1,0 +1,118 @@
+//! The format in which a mark stores the messages of its call.
+//!
+//! No messages are no bytes. Otherwise, the first byte is the version, and the messages follow:
+//!
+//! ```text
+//! message  = destination, content type, ordering key, delay in ms, body, number of headers, headers
+//! header   = name, kind (one byte), value
+//! ```
+//!
+//! Numbers have 8 bytes, most significant first. Texts and bytes follow their length. An empty
+//! text or a delay of 0 stands for none.
+
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes};
+use pumphouse_contract::{HeaderValue, Outgoing};
+
+use super::{AddressedMessage, MAX_BYTES};
+
+const VERSION: u8 = 1;
+
+const TEXT: u8 = 0;
+const NUMBER: u8 = 1;
+const BINARY: u8 = 2;
+
+/// More than a full outbox needs.
+const MAX_STORED_BYTES: usize = MAX_BYTES + (1 << 20);
+
+const DAMAGED: &str = "the messages in its mark are damaged";
+
+pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
+    if messages.is_empty() {
+        return Bytes::new();
+    }
+
+    let mut stored = vec![VERSION];
+    for AddressedMessage { destination, message } in messages {
+        put_bytes(&mut stored, destination.as_bytes());
+        put_message(&mut stored, message);
+    }
+    stored.into()
+}
+
+/// Passes each message to `add`, with the name of its destination.
+pub(super) fn decode(
+    mut stored: Bytes,
+    mut add: impl FnMut(&str, Outgoing) -> Result<(), String>,
+) -> Result<(), String> {
+    let Ok(version) = stored.try_get_u8() else { return Ok(()) };
+    if version != VERSION {
+        return Err(format!("the messages in its mark have the unknown format {version}"));
+    }
+    if stored.len() > MAX_STORED_BYTES {
+        return Err(DAMAGED.to_owned());
+    }
+
+    while !stored.is_empty() {
+        let destination = take_text(&mut stored).ok_or(DAMAGED)?;
+        add(&destination, take_message(&mut stored).ok_or(DAMAGED)?)?;
+    }
+    Ok(())
+}
+
+fn put_message(stored: &mut Vec<u8>, message: &Outgoing) {
+    put_bytes(stored, message.content_type.as_deref().unwrap_or_default().as_bytes());
+    put_bytes(stored, message.ordering_key.as_deref().unwrap_or_default().as_bytes());
+    stored.put_u64(message.delay.unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX));
+    put_bytes(stored, &message.body);
+
+    stored.put_u64(message.headers.len() as u64);
+    for (name, value) in message.headers.iter() {
+        let (kind, value) = match value {
+            HeaderValue::Text(text) => (TEXT, text.as_bytes()),
+            HeaderValue::Number(text) => (NUMBER, text.as_bytes()),
+            HeaderValue::Binary(bytes) => (BINARY, &**bytes),
+        };
+        put_bytes(stored, name.as_bytes());
+        stored.put_u8(kind);
+        put_bytes(stored, value);
+    }
+}
+
+fn take_message(stored: &mut Bytes) -> Option<Outgoing> {
+    let content_type = Some(take_text(stored)?).filter(|text| !text.is_empty());
+    let ordering_key = Some(take_text(stored)?).filter(|text| !text.is_empty());
+    let delay = Some(Duration::from_millis(stored.try_get_u64().ok()?));
+    let delay = delay.filter(|delay| !delay.is_zero());
+    let body = take_bytes(stored)?;
+
+    let count = stored.try_get_u64().ok()?;
+    let headers = (0..count).map(|_| take_header(stored)).collect::<Option<_>>()?;
+    Some(Outgoing { headers, content_type, ordering_key, delay, body, ..Outgoing::default() })
+}
+
+fn take_header(stored: &mut Bytes) -> Option<(String, HeaderValue)> {
+    let name = take_text(stored)?;
+    let value = match stored.try_get_u8().ok()? {
+        TEXT => HeaderValue::Text(take_text(stored)?),
+        NUMBER => HeaderValue::Number(take_text(stored)?),
+        BINARY => HeaderValue::Binary(take_bytes(stored)?),
+        _ => return None,
+    };
+    Some((name, value))
+}
+
+fn put_bytes(stored: &mut Vec<u8>, bytes: &[u8]) {
+    stored.put_u64(bytes.len() as u64);
+    stored.put_slice(bytes);
+}
+
+fn take_bytes(stored: &mut Bytes) -> Option<Bytes> {
+    let length = usize::try_from(stored.try_get_u64().ok()?).ok()?;
+    (length <= stored.len()).then(|| stored.split_to(length))
+}
+
+fn take_text(stored: &mut Bytes) -> Option<String> {
+    String::from_utf8(take_bytes(stored)?.into()).ok()
+}
