@@ -41,6 +41,10 @@ pub(crate) struct Host {
 
 impl Host {
     pub(crate) async fn start() -> Self {
+        Self::start_with(|_| {}).await
+    }
+
+    pub(crate) async fn start_with(change: impl FnOnce(&mut Subscription)) -> Self {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let broker = Broker::memory(clock.clone());
         for queue in ["work", "dead"] {
@@ -57,7 +61,7 @@ impl Host {
         });
 
         let handler = TestHandler::default();
-        let pump = Pump::start_paused(Subscription {
+        let mut subscription = Subscription {
             name: "work".into(),
             source_name: "work".into(),
             source: broker.source("work").unwrap(),
@@ -73,7 +77,9 @@ impl Host {
             observer: Arc::new(NoObserver),
             clock: clock.clone(),
             settings: settings(),
-        });
+        };
+        change(&mut subscription);
+        let pump = Pump::start_paused(subscription);
 
         let catalog = Arc::new(TestCatalog {
             broker,

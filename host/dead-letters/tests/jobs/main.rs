@@ -62,6 +62,20 @@ async fn d_1_a_redrive_can_publish_and_a_dry_run_changes_nothing() {
 }
 
 #[tokio::test]
+async fn t_7_a_redrive_does_not_publish_if_the_new_id_would_change_identities() {
+    let host = Host::start_with(|subscription| {
+        let sink = subscription.sinks.dead_letter.clone().unwrap();
+        subscription.grants.destinations.insert("events".into(), sink);
+    })
+    .await;
+    host.reject(None, "a").await;
+    let publish = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
+
+    assert_eq!(host.results(job(publish, &[])).await, [Failed]);
+    assert_eq!(host.results(job(redrive(), &[])).await, [Handled]);
+}
+
+#[tokio::test]
 async fn d_4_a_failed_dead_letter_stays_and_holds_back_its_key() {
     let host = Host::start().await;
     host.reject(Some("k"), "bad").await;

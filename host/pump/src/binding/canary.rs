@@ -1,6 +1,5 @@
 //! Calls a canary, and then the current version unless the canary acknowledges.
 
-use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::OptionFuture;
@@ -99,7 +98,7 @@ impl Binding {
         self.limits.add_received(1);
         let effects = self.begin_effects(input);
 
-        let ready = pin!(async {
+        let ready = async {
             let permits = self.limits.wait_to_call().await;
             let effects = OptionFuture::from(effects).await.transpose()?;
 
@@ -107,7 +106,7 @@ impl Binding {
             let call = version.ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
             Ok::<_, Detour>(Instance { call, effects })
-        });
+        };
         let instance = input.wait_during_call(ready).await??;
 
         self.run(instance, input, attempt).await

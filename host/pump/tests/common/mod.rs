@@ -5,9 +5,11 @@
     missing_docs,
     clippy::unwrap_used,
     clippy::panic,
+    clippy::indexing_slicing,
     reason = "each test file uses its part"
 )]
 
+pub mod ledger;
 mod source;
 mod state;
 

@@ -1,0 +1,333 @@
+//! A handler that writes a row and publishes three messages, with its database and its destination.
+//! They outlast a pump, and fail on demand.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::canary::RunningCanary;
+use pumphouse_contract::ports::{
+    Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
+    Interruption, Invocation, Mark, PublishError, QueryResult, Sink, SqlError, Statement,
+    Transaction, Version,
+};
+use pumphouse_contract::{
+    CallReport, Fault, FaultKind, Message, Outcome, Outgoing, Reason, Rejection,
+};
+use tokio::time::sleep;
+
+use super::{Setup, always, setup};
+
+/// The duration of each step, so that a host can die between any two.
+pub const STEP: Duration = Duration::from_millis(10);
+pub const MESSAGES_PER_CALL: usize = 3;
+
+/// How a call ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    Ack,
+    Defer,
+    Reject,
+    Trap,
+    /// A statement finds a deadlock, and the handler fails.
+    Deadlock,
+    /// The handler acknowledges, and the database refuses the commit.
+    CommitRefused,
+    /// The handler acknowledges, and the connection breaks before the commit.
+    CommitLost,
+    /// The handler acknowledges, and the connection breaks after the commit.
+    AnswerLost,
+}
+
+/// How a publish ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Publish {
+    Confirmed,
+    Unavailable,
+    ConfirmationLost,
+    Refused,
+}
+
+#[derive(Default)]
+pub struct Records {
+    /// How the next calls end. Further ones acknowledge.
+    pub endings: VecDeque<Ending>,
+    /// How the next publishes end. Further ones are confirmed.
+    pub publishes: VecDeque<Publish>,
+    pub is_database_away: bool,
+    pub is_destination_away: bool,
+    /// Replaces the three messages of each call.
+    pub messages: Option<Vec<(&'static str, Outgoing)>>,
+
+    /// The transfer and the ending of each call. Its index is the call's number.
+    pub calls: Vec<(String, Ending)>,
+    /// Why the outbox has refused messages.
+    pub errors: Vec<String>,
+    /// The numbers of the committed calls.
+    pub rows: Vec<usize>,
+    pub marks: BTreeMap<String, Bytes>,
+    /// The marks of open transactions.
+    locked: BTreeSet<String>,
+    pub open_transactions: usize,
+    /// What has arrived at the destination. A body is `CALL POSITION`.
+    pub sent: Vec<Outgoing>,
+}
+
+impl Records {
+    /// How often a transfer was applied.
+    pub fn rows_of(&self, transfer: &str) -> usize {
+        self.rows.iter().filter(|call| self.calls[**call].0 == transfer).count()
+    }
+
+    pub fn bodies(&self) -> Vec<String> {
+        self.sent.iter().map(|sent| String::from_utf8_lossy(&sent.body).into_owned()).collect()
+    }
+}
+
+#[derive(Clone, Default)]
+pub struct Ledger {
+    records: Arc<Mutex<Records>>,
+    canary: Option<Arc<RunningCanary>>,
+}
+
+/// What a subscription has, apart from the destination `events`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Has {
+    Nothing,
+    MarksInStore,
+    Database,
+    MarksInDatabase,
+}
+
+impl Ledger {
+    pub fn records(&self) -> MutexGuard<'_, Records> {
+        self.records.lock().unwrap()
+    }
+
+    /// Adds a canary that gets every first call.
+    pub fn add_canary(&mut self) -> Arc<RunningCanary> {
+        let version = Arc::new(self.clone());
+        let canary = RunningCanary { version, percent: 100, recorder: Arc::default() };
+        self.canary.insert(Arc::new(canary)).clone()
+    }
+
+    pub fn setup(&self, has: Has) -> Setup {
+        let mut setup = setup(super::CAPABILITIES, 4, always(Outcome::Ack));
+        setup.subscription.handler = Arc::new(self.clone());
+
+        let grants = &mut setup.subscription.grants;
+        grants.destinations.insert("events".into(), Arc::new(self.clone()));
+        if matches!(has, Has::Database | Has::MarksInDatabase) {
+            grants.database = Some(Arc::new(self.clone()));
+        }
+        match has {
+            Has::MarksInStore | Has::MarksInDatabase => setup.with_deduplication(),
+            Has::Nothing | Has::Database => setup,
+        }
+    }
+
+    async fn handle(self, Invocation { message, effects, .. }: Invocation) -> CallReport {
+        let transfer = message.headers.text("redrivenFrom").unwrap_or(&message.id).to_owned();
+        let (call, ending, messages) = {
+            let mut records = self.records();
+            let ending = records.endings.pop_front().unwrap_or(Ending::Ack);
+            records.calls.push((transfer, ending));
+            (records.calls.len() - 1, ending, records.messages.clone())
+        };
+
+        if let Some(transaction) = effects.transaction {
+            let statement = Statement { text: call.to_string(), parameters: Vec::new() };
+            transaction.query(statement).await.unwrap();
+        }
+        let event = |position| {
+            let (body, key) = (format!("{call} {position}").into(), Some("key".to_owned()));
+            ("events", Outgoing { body, ordering_key: key, ..Outgoing::default() })
+        };
+        for (to, message) in messages.unwrap_or((0..MESSAGES_PER_CALL).map(event).collect()) {
+            let error = effects.outbox.as_ref().unwrap().add(to, message).err();
+            self.records().errors.extend(error);
+        }
+        sleep(STEP).await;
+
+        match ending {
+            Ending::Defer => CallReport::outcome(Outcome::Defer(Some(STEP))),
+            Ending::Reject => {
+                let description = "no".to_owned();
+                CallReport::outcome(Outcome::Reject(Rejection {
+                    reason: Reason::None,
+                    description,
+                }))
+            }
+            Ending::Trap | Ending::Deadlock => {
+                CallReport::fault(Fault::new(FaultKind::Trap, "boom"))
+            }
+            _ => CallReport::outcome(Outcome::Ack),
+        }
+    }
+}
+
+/// The message that redrives the dead letter of a transfer.
+pub fn redriven(transfer: &str) -> Message {
+    let headers = [("redrivenFrom", transfer), ("firstMessageId", "forged")].into_iter().collect();
+    Message { id: format!("new id of {transfer}"), headers, ..Message::default() }
+}
+
+impl Handler for Ledger {
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(self.clone())
+    }
+
+    fn canary(&self) -> Option<Arc<RunningCanary>> {
+        self.canary.clone()
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        None
+    }
+}
+
+impl Version for Ledger {
+    fn name(&self) -> &str {
+        "test/ledger"
+    }
+
+    fn digest(&self) -> &str {
+        "0123456789abcdef"
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        let ledger = self.clone();
+        let call = move |invocation| ledger.handle(invocation);
+        Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
+    }
+}
+
+impl Sink for Ledger {
+    fn name(&self) -> &str {
+        "queue"
+    }
+
+    fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(async move {
+            sleep(STEP).await;
+            let ending = {
+                let mut records = self.records();
+                let ending = match records.is_destination_away {
+                    true => Publish::Unavailable,
+                    false => records.publishes.pop_front().unwrap_or(Publish::Confirmed),
+                };
+                if matches!(ending, Publish::Confirmed | Publish::ConfirmationLost) {
+                    records.sent.push(message);
+                }
+                ending
+            };
+
+            sleep(STEP).await;
+            match ending {
+                Publish::Confirmed => Ok("id".to_owned()),
+                Publish::Refused => Err(PublishError::Refused("queue".into(), "bad".into())),
+                _ => Err(PublishError::Unavailable("queue".into(), "away".into())),
+            }
+        })
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(async { Ok(Depth::default()) })
+    }
+}
+
+impl Database for Ledger {
+    fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
+        Box::pin(async move {
+            Database::check(self, true).await?;
+            let key = mark.map(|mark| mark.key);
+            while key.as_ref().is_some_and(|key| self.records().locked.contains(key)) {
+                sleep(STEP).await;
+            }
+
+            let mut records = self.records();
+            if let Some(stored) = key.as_ref().and_then(|key| records.marks.get(key)) {
+                return Ok(Begun::Handled(stored.clone()));
+            }
+            records.locked.extend(key.clone());
+            records.open_transactions += 1;
+
+            let open = Mutex::new(Some(Open { key, call: None }));
+            Ok(Begun::Open(Arc::new(FakeTransaction { ledger: self.clone(), open })))
+        })
+    }
+
+    fn check(&self, _needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
+        Box::pin(async move {
+            sleep(STEP).await;
+            match self.records().is_database_away {
+                true => Err(DatabaseUnavailable("connection refused".into())),
+                false => Ok(()),
+            }
+        })
+    }
+}
+
+struct FakeTransaction {
+    ledger: Ledger,
+    open: Mutex<Option<Open>>,
+}
+
+struct Open {
+    key: Option<String>,
+    call: Option<usize>,
+}
+
+impl FakeTransaction {
+    fn ending(&self) -> Option<Ending> {
+        let call = self.open.lock().unwrap().as_ref()?.call?;
+        Some(self.ledger.records().calls[call].1)
+    }
+
+    /// Commits if there are messages to store.
+    fn end(&self, stored: Option<Bytes>) {
+        let Some(Open { key, call }) = self.open.lock().unwrap().take() else { return };
+        let mut records = self.ledger.records();
+        records.open_transactions -= 1;
+        records.locked.retain(|locked| Some(locked) != key.as_ref());
+
+        if let Some(stored) = stored {
+            records.rows.extend(call);
+            records.marks.extend(key.map(|key| (key, stored)));
+        }
+    }
+}
+
+impl Transaction for FakeTransaction {
+    fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        self.open.lock().unwrap().as_mut().unwrap().call = statement.text.parse().ok();
+        Box::pin(async { Ok(QueryResult::default()) })
+    }
+
+    fn interruption(&self) -> Option<Interruption> {
+        (self.ending()? == Ending::Deadlock).then(|| Interruption::Conflict("deadlock".into()))
+    }
+
+    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+        Box::pin(async move {
+            sleep(STEP).await;
+            let ending = self.ending().unwrap();
+            let fails = matches!(ending, Ending::CommitRefused | Ending::CommitLost);
+            self.end((!fails).then_some(messages));
+
+            sleep(STEP).await;
+            match ending {
+                Ending::CommitRefused => Err(CommitError::Refused("a constraint".into())),
+                Ending::CommitLost | Ending::AnswerLost => {
+                    Err(CommitError::Interrupted(Interruption::Outage("cut off".into())))
+                }
+                _ => Ok(()),
+            }
+        })
+    }
+
+    fn roll_back(&self) {
+        self.end(None);
+    }
+}
