@@ -104,7 +104,11 @@ impl Backend {
             }
             // The queue is locked here, so the numbers follow its order.
             let sequence = self.next_sequence.fetch_add(1, Ordering::Relaxed);
-            index.push(sequence, Entry::new(new.message, new.published_at, quota), None);
+            let entry = Entry::new(new.message, new.published_at, quota);
+            match new.delay {
+                Some(delay) => index.push_scheduled(sequence, entry, now.plus(delay)),
+                None => index.push(sequence, entry, None),
+            }
             Ok(message_id)
         })
     }

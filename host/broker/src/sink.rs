@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, shorten};
+use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, reserved_names, shorten};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_contract::{Message, Outgoing};
+use pumphouse_contract::{Headers, Message, Outgoing};
 
 use crate::backend::Backend;
 use crate::error::{NO_SUCH_QUEUE, StoreError};
+use crate::limits::MAX_DELAY;
 use crate::queue::{NewMessage, Queue};
 use crate::quota::Admission;
 
@@ -46,8 +47,27 @@ impl QueueSink {
         PublishError::Full(self.name.clone(), error.to_string())
     }
 
-    /// Gives the message an id, checks its size, and adds the metadata of a rejection.
+    fn check_limits(&self, outgoing: &Outgoing) -> Result<(), String> {
+        let Outgoing { headers, content_type, ordering_key, body, delay, .. } = outgoing;
+        let size = size_of_parts(body, headers, [content_type, ordering_key]);
+        let max_size = self.backend.quota.limits.message_bytes;
+        if size > max_size {
+            return Err(format!("message too large: {size} bytes, limit {max_size}"));
+        }
+
+        match delay {
+            Some(delay) if *delay > MAX_DELAY => {
+                Err(format!("delay too long: {delay:?}, limit 7 days"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the message, gives it an id, and adds the metadata of a rejection.
     fn prepare(&self, queue: &Queue, outgoing: Outgoing) -> Result<NewMessage, PublishError> {
+        self.check_limits(&outgoing)
+            .map_err(|text| PublishError::Refused(self.name.clone(), text))?;
+
         let published_at = self.backend.clock.wall();
         let admission = admission_of(&outgoing);
         let is_copy = outgoing.rejection.is_some();
@@ -60,17 +80,11 @@ impl QueueSink {
             body: outgoing.body,
         };
 
-        let size = message_size(&message);
-        let max_size = self.backend.quota.limits.message_bytes;
-        if size > max_size {
-            let text = format!("message too large: {size} bytes, limit {max_size}");
-            return Err(PublishError::Refused(self.name.clone(), text));
-        }
-
         if let Some(mut rejection) = outgoing.rejection {
             // The metadata may exceed the limit, so that every message that could be published can
             // be rejected (C-11).
-            rejection.message = shorten(&rejection.message, max_size);
+            rejection.message =
+                shorten(&rejection.message, self.backend.quota.limits.message_bytes);
             for (name, value) in rejection.pairs() {
                 message.headers.set(name, value);
             }
@@ -88,6 +102,7 @@ impl QueueSink {
             message: Arc::new(message),
             published_at,
             deduplication_id: outgoing.deduplication_id,
+            delay: outgoing.delay,
             admission,
             usage,
         })
@@ -95,9 +110,12 @@ impl QueueSink {
 }
 
 fn admission_of(outgoing: &Outgoing) -> Admission {
-    // A sender can set the header too, but not the deduplication id.
-    let is_redriven =
-        outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
+    // A sender can set the header too, but not the deduplication id. A handler's message has one,
+    // but it is the idempotency key.
+    let Outgoing { headers, deduplication_id, .. } = outgoing;
+    let is_redriven = headers.get(names::REDRIVEN_FROM).is_some()
+        && deduplication_id.is_some()
+        && deduplication_id.as_deref() != headers.text(names::IDEMPOTENCY_KEY);
     match &outgoing.rejection {
         Some(rejection) if rejection.message.len() > SHORT_DESCRIPTION => Admission::LongCopy,
         Some(_) => Admission::Replacement,
@@ -109,9 +127,12 @@ fn admission_of(outgoing: &Outgoing) -> Admission {
 /// The message's size, as the limits count it.
 #[must_use]
 pub fn message_size(message: &Message) -> usize {
-    let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-    let len = |text: &Option<String>| text.as_ref().map_or(0, String::len);
-    message.body.len() + headers + len(&message.content_type) + len(&message.ordering_key)
+    size_of_parts(&message.body, &message.headers, [&message.content_type, &message.ordering_key])
+}
+
+fn size_of_parts(body: &[u8], headers: &Headers, texts: [&Option<String>; 2]) -> usize {
+    let headers: usize = headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+    body.len() + headers + texts.into_iter().flatten().map(String::len).sum::<usize>()
 }
 
 impl Sink for QueueSink {
@@ -135,6 +156,14 @@ impl Sink for QueueSink {
                 Err(error) => Err(self.unavailable(&error)),
             }
         })
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        // With `originalTopic`, the message would use the room of another queue.
+        if let Some(name) = reserved_names(&message.headers).first() {
+            return Err(format!("header {name:?}: the name is reserved for dead letters"));
+        }
+        self.check_limits(message)
     }
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {

@@ -58,6 +58,29 @@ async fn reopening_keeps_counts_delays_and_order_and_ends_leases() {
     assert_eq!(count(&rest[0]), 1);
 }
 
+#[tokio::test]
+async fn the_delay_of_a_new_message_survives_a_restart() {
+    let queue = TestQueue::durable().await;
+    let delayed = Outgoing { delay: Some(LONG), ..outgoing(Some("k"), "later") };
+    queue.sink.publish(delayed).await.unwrap();
+    queue.publish(Some("k"), "now").await;
+
+    let queue = queue.reopen().await;
+    let first = queue.receive_one(LONG).await;
+    assert_eq!(body(&first), "now");
+    queue.ack(&first).await;
+    queue.assert_none_ready().await;
+
+    queue.clock.shift(LONG_MILLIS);
+    let queue = queue.reopen().await;
+    let due = queue.wait_for_one(LONG).await;
+    assert_eq!((body(&due), count(&due)), ("later", 0));
+    assert!(due.first_received_at > due.message.published_at);
+
+    let queue = queue.reopen().await;
+    assert_eq!(queue.receive_one(LONG).await.first_received_at, due.first_received_at);
+}
+
 /// The stored length limits the delay, whatever the clock says.
 #[tokio::test]
 async fn setting_the_clock_back_before_a_restart_does_not_prolong_a_delay() {

@@ -42,6 +42,8 @@ cases! {
     errors_name_the_missing_queue
     a_queue_can_be_created_after_its_source_and_sink
     a_message_that_is_too_large_is_refused
+    check_finds_what_the_queue_would_refuse
+    a_message_with_a_delay_joins_its_key_when_it_is_due
     message_ids_are_unique_and_sort_by_time
     creating_a_queue_twice_changes_nothing
     invalid_queue_names_are_refused
@@ -320,6 +322,39 @@ async fn a_message_that_is_too_large_is_refused(queue: TestQueue) {
     );
     queue.sink.publish(with_size(max)).await.unwrap();
     assert_eq!(queue.receive_one(LONG).await.message.body.len(), max);
+}
+
+async fn check_finds_what_the_queue_would_refuse(queue: TestQueue) {
+    let message = || outgoing(Some("k"), "a");
+    let delayed = |days| Outgoing { delay: Some(Duration::from_secs(86_400) * days), ..message() };
+    let forged = [("originalTopic", "other")].into_iter().collect();
+
+    assert_eq!(queue.sink.check(&delayed(7)), Ok(()));
+    for (message, expected) in [
+        (delayed(8), "limit 7 days"),
+        (Outgoing { body: vec![0; 4 << 20].into(), ..message() }, "4194305 bytes"),
+        (Outgoing { headers: forged, ..message() }, "reserved"),
+    ] {
+        let error = queue.sink.check(&message).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+async fn a_message_with_a_delay_joins_its_key_when_it_is_due(queue: TestQueue) {
+    let delayed = |body, delay| Outgoing { delay: Some(delay), ..outgoing(Some("k"), body) };
+    queue.sink.publish(delayed("later", LONG)).await.unwrap();
+    queue.publish(Some("k"), "now").await;
+    let first = queue.receive_one(LONG).await;
+    assert_eq!(body(&first), "now");
+
+    queue.sink.publish(delayed("soon", SHORT)).await.unwrap();
+    assert!(queue.receive(10, SHORT * 2, LONG).await.is_empty(), "its key is busy");
+    queue.ack(&first).await;
+    let second = queue.wait_for_one(LONG).await;
+    assert_eq!((body(&second), count(&second)), ("soon", 0));
+
+    queue.ack(&second).await;
+    queue.assert_none_ready().await;
 }
 
 async fn message_ids_are_unique_and_sort_by_time(queue: TestQueue) {

@@ -46,6 +46,10 @@ impl Sink for IndexingSink {
         })
     }
 
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        self.sink.check(message)
+    }
+
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         self.sink.depth()
     }

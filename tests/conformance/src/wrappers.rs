@@ -259,6 +259,10 @@ impl Sink for FaultySink {
         Box::pin(self.publish_or_fail(message))
     }
 
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        self.inner.check(message)
+    }
+
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         self.inner.depth()
     }

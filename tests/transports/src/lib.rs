@@ -169,6 +169,17 @@ pub fn keyed(body: &str, key: &str) -> Outgoing {
     Outgoing { ordering_key: Some(key.to_owned()), ..outgoing(body) }
 }
 
+/// A handler's message, as the host publishes it. Its number is its body and its identity.
+pub fn from_handler(number: usize, key: Option<&str>) -> Outgoing {
+    let identity = format!("{number:032x}");
+    Outgoing {
+        headers: [(names::IDEMPOTENCY_KEY, identity.as_str())].into_iter().collect(),
+        ordering_key: key.map(str::to_owned),
+        deduplication_id: Some(identity),
+        ..outgoing(&number.to_string())
+    }
+}
+
 /// The copy that the host publishes for a rejected delivery.
 pub fn reject(original: &Delivery, description: &str) -> Outgoing {
     reject_message(&original.message, original.broker_count.count(), description)

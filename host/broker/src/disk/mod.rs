@@ -78,6 +78,7 @@ impl Disk {
         mut quota: QuotaGuard,
     ) -> Result<String, StoreError> {
         let queue_id = queue.id;
+        let delayed_until = new.delay.map(|delay| self.clock.mono().plus(delay));
         let insert =
             Insert { bytes: new.size, queue_bytes: quota.queue_bytes(), admission: new.admission };
         let committed = self.writer.reserve_insert(insert).await?.commit(
@@ -92,7 +93,10 @@ impl Disk {
                     if !fits_in_memory {
                         entry.message = None;
                     }
-                    queue.update(|index| index.push(sequence, entry, None));
+                    queue.update(|index| match delayed_until {
+                        Some(until) => index.push_scheduled(sequence, entry, until),
+                        None => index.push(sequence, entry, None),
+                    });
                     Ok(id)
                 }
             },
@@ -254,7 +258,10 @@ fn load_queues(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite
             _quota: quota.count(usage, row.size, &row.headers),
         };
         let delayed_until = row.remaining_delay.map(|delay| now.plus(delay));
-        queue.update(|index| index.push(row.sequence, entry, delayed_until));
+        queue.update(|index| match delayed_until {
+            Some(until) if row.count == 0 => index.push_scheduled(row.sequence, entry, until),
+            _ => index.push(row.sequence, entry, delayed_until),
+        });
     })?;
     Ok(queues)
 }

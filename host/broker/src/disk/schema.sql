@@ -16,6 +16,7 @@ CREATE TABLE message (
 ) STRICT;
 
 -- A separate table, so that counting a delivery does not rewrite the message.
+-- A message that is published with a delay starts with a count of 0.
 -- until: when the delay ends, in milliseconds since the epoch.
 -- length: the delay in milliseconds, so that a clock that is set back can't prolong it.
 CREATE TABLE delivery (

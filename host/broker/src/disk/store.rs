@@ -35,6 +35,13 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_CACHED_STATEMENTS: usize = 32;
 
+/// Number of deduplication ids that one checkpoint examines. Every message from a handler has an
+/// id, so there can be millions.
+const PURGE_ROWS: u32 = 10_000;
+
+/// A queue and a deduplication id.
+type RecentKey = (i64, String);
+
 /// The result of publishing a message.
 pub(super) enum Insertion {
     New(Sequence),
@@ -54,7 +61,7 @@ pub(super) struct MessageRow {
     pub(super) published_at: Timestamp,
     pub(super) count: u32,
     pub(super) first_received_at: Option<Timestamp>,
-    /// `None` if it was never delivered.
+    /// `None` if it was never delivered or delayed.
     pub(super) remaining_delay: Option<Duration>,
 }
 
@@ -87,6 +94,8 @@ pub(super) struct Store {
     file: Option<FileId>,
     wal: Option<FileId>,
     next_sequence: Sequence,
+    /// Where the search for expired deduplication ids continues.
+    purge_from: RecentKey,
     /// Whether the files may contain a removed dead letter.
     pub(super) needs_erasing: bool,
 }
@@ -116,7 +125,15 @@ impl Store {
 
         let file = read_file_id(&path);
         let wal = read_file_id(&wal_path(&path));
-        Ok(Self { connection, path, file, wal, next_sequence: from_sql(last) + 1, needs_erasing })
+        Ok(Self {
+            connection,
+            path,
+            file,
+            wal,
+            next_sequence: from_sql(last) + 1,
+            purge_from: RecentKey::default(),
+            needs_erasing,
+        })
     }
 
     /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or
@@ -188,8 +205,32 @@ impl Store {
         if self.wal_pages()? < MAX_WAL_PAGES {
             return Ok(());
         }
-        self.transaction(|transaction| transaction.purge_deduplication_ids(now))?;
+        self.purge_deduplication_ids(now)?;
         self.flush_wal()
+    }
+
+    /// Deletes the expired ids in the next part of the table. After the last part, starts again.
+    fn purge_deduplication_ids(&mut self, now: Timestamp) -> rusqlite::Result<()> {
+        let from = std::mem::take(&mut self.purge_from);
+        let next: Option<RecentKey> = self
+            .connection
+            .prepare_cached(
+                "SELECT queue, deduplication_id FROM recent
+                 WHERE (queue, deduplication_id) >= (?1, ?2) ORDER BY 1, 2 LIMIT 1 OFFSET ?3",
+            )?
+            .query_row((from.0, &from.1, PURGE_ROWS), |row| row.try_into())
+            .optional()?;
+
+        let to = next.clone().unwrap_or((i64::MAX, String::new()));
+        self.purge_from = next.unwrap_or_default();
+        self.transaction(|transaction| {
+            transaction.execute(
+                "DELETE FROM recent
+                 WHERE (queue, deduplication_id) >= (?1, ?2) AND (queue, deduplication_id) < (?3, ?4)
+                   AND (until <= ?5 OR until > ?6)",
+                (from.0, from.1, to.0, to.1, to_sql(now.0), expiry(now, DEDUP_WINDOW)),
+            )
+        })
     }
 
     /// Writes the log into the database. The log keeps its disk space and uses it again.
@@ -268,7 +309,16 @@ impl Transaction<'_> {
         {
             return Ok(Insertion::DuplicateOf(first));
         }
-        self.insert(queue, &new.message).map(Insertion::New)
+
+        let sequence = self.insert(queue, &new.message)?;
+        if let Some(delay) = new.delay {
+            self.execute(
+                "INSERT INTO delivery (seq, count, first_received_at, until, length)
+                 VALUES (?1, 0, 0, ?2, ?3)",
+                [to_sql(sequence), expiry(new.published_at, delay), millis(delay)],
+            )?;
+        }
+        Ok(Insertion::New(sequence))
     }
 
     /// Stores a message's deduplication id. If another message already has this id, stores nothing
@@ -298,11 +348,6 @@ impl Transaction<'_> {
             )?
             .query_row(params![queue, deduplication_id], |row| row.get(0))
             .optional()
-    }
-
-    fn purge_deduplication_ids(&self, now: Timestamp) -> rusqlite::Result<()> {
-        let window = [to_sql(now.0), expiry(now, DEDUP_WINDOW)];
-        self.execute("DELETE FROM recent WHERE until <= ?1 OR until > ?2", window)
     }
 
     fn insert(&mut self, queue: i64, message: &Message) -> rusqlite::Result<Sequence> {
@@ -359,7 +404,7 @@ impl Transaction<'_> {
         self.execute(
             "INSERT INTO delivery (seq, count, first_received_at, until, length)
              VALUES (?1, ?2, ?3, 0, 0)
-             ON CONFLICT DO UPDATE SET count = ?2, until = 0, length = 0",
+             ON CONFLICT DO UPDATE SET count = ?2, first_received_at = ?3, until = 0, length = 0",
             (to_sql(sequence), count, to_sql(first_received_at.0)),
         )
     }
@@ -436,6 +481,7 @@ fn create_tables(connection: &mut Connection) -> rusqlite::Result<i64> {
 }
 
 fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result<MessageRow> {
+    let count = row.get::<_, Option<u32>>(4)?.unwrap_or(0);
     let first: Option<i64> = row.get(5)?;
     let until: Option<i64> = row.get(6)?;
     let length: Option<i64> = row.get(7)?;
@@ -447,8 +493,8 @@ fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result
         headers: codec::decode(row.get_ref(8)?.as_blob()?).unwrap_or_default(),
         size: row.get::<_, u32>(9)? as usize,
         published_at: Timestamp(from_sql(row.get(3)?)),
-        count: row.get::<_, Option<u32>>(4)?.unwrap_or(0),
-        first_received_at: first.map(from_sql).map(Timestamp),
+        count,
+        first_received_at: first.filter(|_| count > 0).map(from_sql).map(Timestamp),
         remaining_delay: until.zip(length).map(|(until, length)| {
             Duration::from_millis(from_sql(until).saturating_sub(now.0).min(from_sql(length)))
         }),

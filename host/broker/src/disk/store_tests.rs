@@ -111,3 +111,23 @@ fn a_deleted_or_emptied_store_causes_one_warning() {
     assert!(SpaceReserve::new(directory.path()).allocate());
     assert!(warns(directory.path()), "only the reserve file remains");
 }
+
+#[test]
+fn expired_deduplication_ids_are_purged_in_parts() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    let now = Timestamp(1_000_000);
+    store
+        .transaction(|transaction| {
+            for number in 0..PURGE_ROWS + 5 {
+                transaction.deduplicate(2, &number.to_string(), "expired", Timestamp(0))?;
+            }
+            transaction.deduplicate(1, "d", "current", now).map(drop)
+        })
+        .unwrap();
+
+    for remaining in [7, 1, 1] {
+        store.purge_deduplication_ids(now).unwrap();
+        assert_eq!(store.number("SELECT count(*) FROM recent").unwrap(), remaining);
+    }
+}

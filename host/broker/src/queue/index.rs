@@ -63,6 +63,8 @@ enum State {
     Settling(Mono),
     /// Released, and available from this time on.
     Delayed(Mono),
+    /// Published with a delay. It joins the messages of its key when the delay ends.
+    Scheduled(Mono),
 }
 
 impl State {
@@ -72,7 +74,7 @@ impl State {
             Self::Ready => "ready",
             Self::Behind => "behind",
             Self::Taken | Self::Leased(_) | Self::Settling(_) => "leased",
-            Self::Delayed(_) => "delayed",
+            Self::Delayed(_) | Self::Scheduled(_) => "delayed",
         }
     }
 }
@@ -130,12 +132,7 @@ pub(crate) struct Index {
 impl Index {
     /// Adds a message. Call it in sequence order.
     pub(crate) fn push(&mut self, sequence: Sequence, entry: Entry, delayed_until: Option<Mono>) {
-        let is_first_of_key = entry.key.as_ref().is_none_or(|key| {
-            let lane = self.lanes.entry(Arc::clone(key)).or_default();
-            lane.push_back(sequence);
-            lane.len() == 1
-        });
-
+        let is_first_of_key = self.join_lane(sequence, entry.key.clone());
         let state = match delayed_until {
             // Only the first message of a key is ever taken, so the others have no delay.
             _ if !is_first_of_key => State::Behind,
@@ -144,6 +141,23 @@ impl Index {
         };
         self.items.insert(sequence, Item { entry, state });
         self.schedule(sequence, state);
+    }
+
+    /// Adds a message that was published with a delay. It doesn't hold back its key until then: a
+    /// reminder for tomorrow must not stop today's messages.
+    pub(crate) fn push_scheduled(&mut self, sequence: Sequence, entry: Entry, until: Mono) {
+        let state = State::Scheduled(until);
+        self.items.insert(sequence, Item { entry, state });
+        self.schedule(sequence, state);
+    }
+
+    /// Puts a message behind the others of its key. Returns whether it is the first.
+    fn join_lane(&mut self, sequence: Sequence, key: Option<Arc<str>>) -> bool {
+        key.is_none_or(|key| {
+            let lane = self.lanes.entry(key).or_default();
+            lane.push_back(sequence);
+            lane.len() == 1
+        })
     }
 
     /// Whether a message was available at the last update. Ignores leases and delays that ended
@@ -188,7 +202,13 @@ impl Index {
             && due <= now
         {
             self.timers.pop_first();
-            self.set_state(sequence, State::Ready);
+            let is_first_of_key = match self.items.get(&sequence) {
+                Some(Item { entry, state: State::Scheduled(_) }) => {
+                    self.join_lane(sequence, entry.key.clone())
+                }
+                _ => true,
+            };
+            self.set_state(sequence, if is_first_of_key { State::Ready } else { State::Behind });
         }
     }
 
@@ -302,7 +322,9 @@ impl Index {
     fn schedule(&mut self, sequence: Sequence, state: State) {
         match state {
             State::Ready => self.ready.push_back(sequence),
-            State::Leased(due) | State::Delayed(due) => _ = self.timers.insert((due, sequence)),
+            State::Leased(due) | State::Delayed(due) | State::Scheduled(due) => {
+                self.timers.insert((due, sequence));
+            }
             State::Behind | State::Taken | State::Settling(_) => {}
         }
     }

@@ -25,6 +25,8 @@ pub(crate) struct NewMessage {
     pub(crate) message: Arc<Message>,
     pub(crate) published_at: Timestamp,
     pub(crate) deduplication_id: Option<String>,
+    /// How long after `published_at` it becomes available.
+    pub(crate) delay: Option<Duration>,
     /// The bytes that count towards the limits.
     pub(crate) size: usize,
     pub(crate) admission: Admission,

@@ -80,14 +80,28 @@ impl<S> CallError<S> {
         variant(source.to_owned(), self.text)
     }
 
+    /// For a publish: keeps a refusal only if the broker's error code blames the message. Other
+    /// refusals, for example because of a disabled encryption key, concern every message.
+    #[must_use]
+    pub fn refused_only_if(mut self, blames_message: impl FnOnce(&S) -> bool) -> Self {
+        if self.kind == ErrorKind::Refused && !self.status.as_ref().is_none_or(blames_message) {
+            self.kind = ErrorKind::Unavailable;
+        }
+        self
+    }
+
     /// Converts the error of a publish. If `can_shrink` is true, the message is a dead letter
     /// that the broker may accept with less metadata.
+    ///
+    /// A missing permission concerns every message, so it makes the destination unavailable.
     pub fn into_publish_error(self, destination: &str, can_shrink: bool) -> PublishError {
         let variant = match self.kind {
-            ErrorKind::Unavailable | ErrorKind::Throttled => PublishError::Unavailable,
+            ErrorKind::Unavailable | ErrorKind::Throttled | ErrorKind::Denied => {
+                PublishError::Unavailable
+            }
             ErrorKind::Missing => PublishError::Missing,
             ErrorKind::Refused if can_shrink => PublishError::CopyRefused,
-            ErrorKind::Denied | ErrorKind::Gone | ErrorKind::Refused => PublishError::Refused,
+            ErrorKind::Gone | ErrorKind::Refused => PublishError::Refused,
         };
         variant(destination.to_owned(), self.text)
     }

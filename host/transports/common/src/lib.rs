@@ -66,9 +66,11 @@
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
 //!   for those that don't fit.
+//! - [`batch`] lets concurrent publishes share requests.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 
 pub mod attributes;
+pub mod batch;
 mod config;
 mod connection;
 pub mod environment;

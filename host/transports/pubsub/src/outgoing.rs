@@ -49,7 +49,9 @@ pub(crate) const RULES: AttributeRules = AttributeRules {
     check: |name, _| match name {
         "" => Err("it has no name"),
         _ if name.len() > MAX_NAME_BYTES => Err("the name is longer than 256 bytes"),
-        _ if name.starts_with("goog") => Err("names that begin with goog are reserved for Google"),
+        _ if name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("goog")) => {
+            Err("names that begin with goog are reserved for Google")
+        }
         _ => Ok(()),
     },
 };
@@ -63,7 +65,7 @@ pub(crate) struct WireMessage {
 }
 
 impl WireMessage {
-    fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let attributes = self.attributes.iter().map(|(name, value)| name.len() + value.len());
         self.data.len() + self.key.len() + attributes.sum::<usize>()
     }
@@ -71,6 +73,10 @@ impl WireMessage {
 
 /// Converts a message. The error says why Pub/Sub would refuse it.
 pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, String> {
+    if message.delay.is_some() {
+        return Err("Pub/Sub can't delay messages".to_owned());
+    }
+
     let has_metadata = metadata_to_send(&message).is_some();
     message.headers.retain(|name| !name.starts_with(DEAD_LETTER_PREFIX));
     if !has_metadata {

@@ -7,10 +7,12 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, Pubs
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_transport::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
 use pumphouse_transport::{ErrorKind, ProvisionError, with_timeout};
+use tonic::{Code, Status};
 
 use crate::calls::{CallError, from_status};
-use crate::outgoing::encode;
+use crate::outgoing::{WireMessage, encode};
 use crate::provision::Admin;
 use crate::settings::MAX_MESSAGE_BYTES;
 use crate::{Pubsub, SinkSpec};
@@ -30,35 +32,37 @@ impl UnsubscribedTopics {
 pub(crate) struct PubsubSink {
     /// The name in the configuration.
     name: String,
+    batcher: Batcher<TopicSender>,
+}
+
+impl PubsubSink {
+    pub(crate) fn new(pubsub: &Pubsub, spec: &SinkSpec) -> Self {
+        let sender = TopicSender { topic: pubsub.topic_name(&spec.topic), pubsub: pubsub.clone() };
+        Self { name: spec.topic.clone(), batcher: Batcher::new(sender, pubsub.timeouts.publish) }
+    }
+
+    async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
+        let is_copy = message.rejection.is_some();
+        let to_error = |error: CallError| {
+            let error = error.refused_only_if(|status| {
+                matches!(status.code(), Code::InvalidArgument | Code::OutOfRange)
+            });
+            error.into_publish_error(&self.name, is_copy)
+        };
+
+        let wire =
+            encode(message).map_err(|text| to_error(CallError::new(ErrorKind::Refused, text)))?;
+        self.batcher.publish(wire).await.map_err(to_error)
+    }
+}
+
+struct TopicSender {
     /// The full name.
     topic: String,
     pubsub: Pubsub,
 }
 
-impl PubsubSink {
-    pub(crate) fn new(pubsub: &Pubsub, spec: &SinkSpec) -> Self {
-        let topic = pubsub.topic_name(&spec.topic);
-        Self { name: spec.topic.clone(), topic, pubsub: pubsub.clone() }
-    }
-
-    async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        let is_copy = message.rejection.is_some();
-        let to_error = |error: CallError| error.into_publish_error(&self.name, is_copy);
-        let wire =
-            encode(message).map_err(|text| to_error(CallError::new(ErrorKind::Refused, text)))?;
-        let message = PubsubMessage {
-            data: wire.data,
-            attributes: wire.attributes.into_iter().collect(),
-            ordering_key: wire.key,
-            ..PubsubMessage::default()
-        };
-        let result = with_timeout(self.pubsub.timeouts.publish, self.call_publish(message)).await;
-        if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Missing) {
-            self.pubsub.unsubscribed.lock().insert(self.topic.clone());
-        }
-        result.map_err(to_error)
-    }
-
+impl TopicSender {
     /// Checks that the topic has a subscription again. If the credentials don't allow this check,
     /// publishing continues.
     async fn check_subscribed(&self) -> Result<(), CallError> {
@@ -79,15 +83,57 @@ impl PubsubSink {
         Err(CallError::new(ErrorKind::Missing, problem))
     }
 
-    async fn call_publish(&self, message: PubsubMessage) -> Result<String, CallError> {
+    async fn call_publish(&self, messages: &[WireMessage]) -> Result<Vec<String>, CallError> {
         if self.pubsub.unsubscribed.lock().contains(&self.topic) {
             self.check_subscribed().await?;
         }
-        let request = PublishRequest { topic: self.topic.clone(), messages: vec![message] };
+
+        let messages = messages.iter().map(|wire| PubsubMessage {
+            data: wire.data.clone(),
+            attributes: wire.attributes.iter().cloned().collect(),
+            ordering_key: wire.key.clone(),
+            ..PubsubMessage::default()
+        });
+        let request = PublishRequest { topic: self.topic.clone(), messages: messages.collect() };
         let request = self.pubsub.request(request, ("topic", &self.topic)).await?;
         let response = self.pubsub.publish_client().publish(request).await.map_err(from_status)?;
-        let id = response.into_inner().message_ids.pop();
-        id.ok_or_else(|| CallError::unavailable("the response has no message id"))
+        Ok(response.into_inner().message_ids)
+    }
+}
+
+impl BatchSender for TopicSender {
+    type Message = WireMessage;
+    type Status = Box<Status>;
+
+    /// Pub/Sub allows 10 MB, but such a request would hold up small messages. Each ordering key needs a separate
+    /// request, and all share one connection.
+    const LIMITS: BatchLimits =
+        BatchLimits { max_messages: 1_000, max_bytes: 1_000_000, max_requests: 256 };
+
+    fn size(message: &WireMessage) -> usize {
+        message.size()
+    }
+
+    /// Pub/Sub requires that all messages of a request have the same ordering key.
+    fn batch_key(message: &WireMessage) -> &str {
+        &message.key
+    }
+
+    async fn send(
+        &self,
+        messages: &[WireMessage],
+    ) -> Result<Vec<SendResult<Self::Status>>, CallError> {
+        let ids = self.call_publish(messages).await.inspect_err(|error| {
+            if error.kind == ErrorKind::Missing {
+                self.pubsub.unsubscribed.lock().insert(self.topic.clone());
+            }
+        })?;
+
+        // Only its position says which message an id belongs to.
+        if ids.len() != messages.len() {
+            return Err(unconfirmed());
+        }
+        Ok(ids.into_iter().map(Ok).collect())
     }
 }
 
@@ -98,6 +144,10 @@ impl Sink for PubsubSink {
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        encode(message.clone()).map(drop)
     }
 
     /// Pub/Sub's API doesn't report the depth (S-7).

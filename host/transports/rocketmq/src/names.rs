@@ -6,6 +6,8 @@ pub(crate) const KEYS: &str = "KEYS";
 pub(crate) const TAGS: &str = "TAGS";
 /// The message group.
 pub(crate) const GROUP: &str = "__SHARDINGKEY";
+/// The broker delivers the message after this many milliseconds.
+pub(crate) const DELAY_MILLIS: &str = "TIMER_DELAY_MS";
 /// The id from the sender's client. It stays the same for all deliveries.
 pub(crate) const ID: &str = "UNIQ_KEY";
 
@@ -16,6 +18,7 @@ pub(crate) const ID: &str = "UNIQ_KEY";
 pub(crate) const SYSTEM: [&str; 59] = [
     GROUP,
     ID,
+    DELAY_MILLIS,
     "1ST_POP_TIME",
     "ARRIVE_TIME",
     "BORN_TIMESTAMP",
@@ -46,7 +49,6 @@ pub(crate) const SYSTEM: [&str; 59] = [
     "RECONSUME_TIME",
     "REDIRECT",
     "TIMER_DELAY_LEVEL",
-    "TIMER_DELAY_MS",
     "TIMER_DELAY_SEC",
     "TIMER_DELIVERY_TOKEN",
     "TIMER_DELIVER_MS",

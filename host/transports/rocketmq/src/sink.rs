@@ -11,7 +11,7 @@ use rocketmq_protocol::{RemotingCommand, RequestCode};
 use crate::calls::CallError;
 use crate::names::ID;
 use crate::routing::write::{Queue, WriteRoute};
-use crate::wire::outgoing::{WireMessage, encode};
+use crate::wire::outgoing::{WireMessage, check, encode};
 use crate::{Kind, Rocketmq, SinkSpec, calls};
 
 /// The producer group. RocketMQ only uses it for transactions.
@@ -22,6 +22,9 @@ const PRODUCER_GROUP: &str = "pumphouse";
 const FLUSH_DISK_TIMEOUT: i32 = 10;
 const SLAVE_NOT_AVAILABLE: i32 = 11;
 const FLUSH_SLAVE_TIMEOUT: i32 = 12;
+
+/// The only response code that is about the message itself.
+const MESSAGE_ILLEGAL: i32 = 13;
 
 pub(crate) struct TopicSink {
     /// The name in the configuration.
@@ -56,7 +59,10 @@ impl TopicSink {
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
         let result = with_timeout(self.rocketmq.timeouts.publish, self.send_to_queue(wire)).await;
-        result.map(|()| id).map_err(|error| error.into_publish_error(&self.name, can_shrink))
+        result.map(|()| id).map_err(|error| {
+            let error = error.refused_only_if(|code| *code == MESSAGE_ILLEGAL);
+            error.into_publish_error(&self.name, can_shrink)
+        })
     }
 
     async fn send_to_queue(&self, wire: WireMessage) -> Result<(), CallError> {
@@ -146,6 +152,10 @@ impl Sink for TopicSink {
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        check(message, self.kind, &MessageClientIDSetter::create_uniq_id())
     }
 
     /// Unknown, because RocketMQ only counts waiting messages for each consumer group, and the host

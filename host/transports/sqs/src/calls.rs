@@ -96,6 +96,19 @@ pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
     }
 }
 
+/// Whether an error code of a send is about the message, and not about the queue or the account.
+pub(crate) fn blames_message(code: &str) -> bool {
+    const PREFIXES: [&str; 5] = [
+        "InvalidParameter",
+        "InvalidAttribute",
+        "InvalidMessageContents",
+        "MessageTooLong",
+        "RequestEntityTooLarge",
+    ];
+    let name = code.rsplit(['.', '#']).next().unwrap_or_default();
+    !code.contains("KMS.") && PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
 /// Whether the message of a general error code is about an expired receipt.
 fn mentions_expired_receipt(message: &str) -> bool {
     let message = message.to_ascii_lowercase();

@@ -32,6 +32,7 @@ pub mod fuzzing;
 mod http;
 mod name;
 mod provision;
+mod send;
 mod settings;
 mod settle;
 mod sink;

@@ -16,7 +16,7 @@ use crate::Sqs;
 use crate::calls::{CallError, call_aws, classify, format_error};
 use crate::wire::receipt;
 
-/// SQS's maximum number of messages per receive, and of entries per settlement request.
+/// SQS's maximum number of messages per receive, and of entries per batch request.
 pub(crate) const MAX_BATCH: usize = 10;
 
 /// The maximum lease. SQS also never hides a message for longer than this after its receive.

@@ -6,11 +6,13 @@ use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_transport::ErrorKind;
+use pumphouse_transport::batch::Batcher;
 use tokio::sync::OnceCell;
 
 use crate::Sqs;
-use crate::calls::{CallError, call_aws};
-use crate::name::{is_fifo, resolve_url};
+use crate::calls::{CallError, blames_message, call_aws};
+use crate::name::is_fifo;
+use crate::send::QueueSender;
 use crate::wire::outgoing::{MAX_MESSAGE_BYTES, QueueLimits, encode};
 
 /// The messages that count towards a destination's depth.
@@ -21,13 +23,9 @@ const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
 ];
 
 pub(crate) struct SqsSink {
-    sqs: Sqs,
-    /// The name in the configuration.
-    queue: String,
+    batcher: Batcher<QueueSender>,
     /// Updated with each depth, because an operator may raise it while we run.
     max_message_bytes: AtomicUsize,
-    /// Empty until the first publish if the queue was missing at startup.
-    url: OnceCell<String>,
 }
 
 impl SqsSink {
@@ -38,52 +36,34 @@ impl SqsSink {
         max_message_bytes: Option<usize>,
     ) -> Self {
         let max_message_bytes = AtomicUsize::new(max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
-        Self { sqs: sqs.clone(), queue, max_message_bytes, url: OnceCell::new_with(url) }
+        let sender = QueueSender { sqs: sqs.clone(), queue, url: OnceCell::new_with(url) };
+        Self { batcher: Batcher::new(sender, sqs.timeouts.publish), max_message_bytes }
     }
 
-    async fn url(&self) -> Result<&String, PublishError> {
-        let resolve = || resolve_url(&self.sqs.client, &self.queue, self.sqs.timeouts.publish);
-        let url = self.url.get_or_try_init(resolve).await;
-        url.map_err(|error| error.into_publish_error(&self.queue, false))
+    fn limits(&self) -> QueueLimits {
+        QueueLimits { is_fifo: is_fifo(self.name()), max_message_bytes: self.max_message_bytes() }
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
         let is_copy = message.rejection.is_some();
-        let to_error = |error: CallError| error.into_publish_error(&self.queue, is_copy);
-        let refuse = |text: String| to_error(CallError::new(ErrorKind::Refused, text));
-
-        let limits = QueueLimits {
-            is_fifo: is_fifo(&self.queue),
-            max_message_bytes: self.max_message_bytes(),
+        let to_error = |error: CallError| {
+            let error = error.refused_only_if(|code| blames_message(code));
+            error.into_publish_error(self.name(), is_copy)
         };
-        let wire = encode(message, limits).map_err(refuse)?;
-        let mut request = self
-            .sqs
-            .client
-            .send_message()
-            .queue_url(self.url().await?)
-            .message_body(wire.body)
-            .set_message_group_id(wire.group_id)
-            .set_message_deduplication_id(wire.deduplication_id);
-        for attribute in wire.attributes {
-            let (name, value) = attribute.into_sdk().map_err(|error| refuse(error.to_string()))?;
-            request = request.message_attributes(name, value);
-        }
-        let response =
-            call_aws(self.sqs.timeouts.publish, request.send()).await.map_err(to_error)?;
-        response
-            .message_id
-            .ok_or_else(|| to_error(CallError::unavailable("the response has no message id")))
+
+        let wire = encode(message, self.limits())
+            .map_err(|text| to_error(CallError::new(ErrorKind::Refused, text)))?;
+        self.batcher.publish(wire).await.map_err(to_error)
     }
 
-    async fn read_depth(&self) -> Result<Depth, PublishError> {
-        let request = self.sqs.client.get_queue_attributes().queue_url(self.url().await?);
+    async fn read_depth(&self) -> Result<Depth, CallError> {
+        let sender = self.batcher.sender();
+        let request = sender.sqs.client.get_queue_attributes().queue_url(sender.url().await?);
         let call = request
             .set_attribute_names(Some(DEPTH_ATTRIBUTES.to_vec()))
             .attribute_names(QueueAttributeName::MaximumMessageSize)
             .send();
-        let response = call_aws(self.sqs.timeouts.admin, call).await;
-        let response = response.map_err(|error| error.into_publish_error(&self.queue, false))?;
+        let response = call_aws(sender.sqs.timeouts.admin, call).await?;
         let attributes = response.attributes.unwrap_or_default();
 
         let max_bytes = attributes.get(&QueueAttributeName::MaximumMessageSize);
@@ -101,15 +81,25 @@ impl SqsSink {
 
 impl Sink for SqsSink {
     fn name(&self) -> &str {
-        &self.queue
+        &self.batcher.sender().queue
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
     }
 
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        encode(message.clone(), self.limits()).map(drop)
+    }
+
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(self.read_depth())
+        Box::pin(async {
+            self.read_depth().await.map_err(|error| match error.kind {
+                // The host warns about a refusal, but not about an outage.
+                ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
+                _ => error.into_publish_error(self.name(), false),
+            })
+        })
     }
 
     fn max_message_bytes(&self) -> Option<usize> {

@@ -8,5 +8,7 @@ pub const NOT_FOUND: u32 = 5;
 pub const PERMISSION_DENIED: u32 = 7;
 /// A quota is exhausted.
 pub const RESOURCE_EXHAUSTED: u32 = 8;
+/// The resource is in a state that does not allow the call.
+pub const FAILED_PRECONDITION: u32 = 9;
 /// The server is temporarily unavailable.
 pub const UNAVAILABLE: u32 = 14;

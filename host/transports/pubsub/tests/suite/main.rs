@@ -11,6 +11,7 @@
 
 mod common;
 mod environment;
+mod handlers;
 mod logs;
 mod provisioning;
 mod publishing;

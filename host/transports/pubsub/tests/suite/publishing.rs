@@ -151,7 +151,8 @@ async fn c_9_a_failed_publish_is_reported_and_not_retried() {
     for (status, refused) in [
         (code::UNAVAILABLE, false),
         (code::RESOURCE_EXHAUSTED, false),
-        (code::PERMISSION_DENIED, true),
+        (code::PERMISSION_DENIED, false),
+        (code::FAILED_PRECONDITION, false),
         (code::INVALID_ARGUMENT, true),
     ] {
         let rule = proxy.on("Publish").times(1).status(status, "scripted error");
@@ -159,7 +160,7 @@ async fn c_9_a_failed_publish_is_reported_and_not_retried() {
         assert_eq!(matches!(error, PublishError::Refused(..)), refused, "{error}");
         assert!(error.to_string().contains("scripted error") && rule.count() == 1, "{error}");
     }
-    assert_eq!(proxy.count("Publish"), 4);
+    assert_eq!(proxy.count("Publish"), 5);
     sink.publish(keyed()).await.expect("the key is not blocked");
     ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
     assert!(is_empty(source.as_ref()).await);

@@ -205,5 +205,5 @@ fn writable_queues(route: &TopicRouteData) -> Result<Vec<Queue>, CallError> {
 }
 
 fn not_writable_error() -> CallError {
-    CallError::new(ErrorKind::Refused, "the topic has no writable queue")
+    CallError::new(ErrorKind::Denied, "the topic has no writable queue")
 }

@@ -23,7 +23,9 @@
 //!
 //! A source that reads dead letters (C-7) restores everything that wasn't shortened, replaced or
 //! omitted. Other messages are never packed: they are sent unchanged or refused. Their numbers are
-//! sent as texts.
+//! sent as texts, and a message group that RocketMQ can't store is replaced by its hash.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::Outgoing;
@@ -42,6 +44,12 @@ const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
 /// Maximum length of a body. The broker has a lower limit, 4 MiB by default. If a frame exceeds 16
 /// MiB, the broker closes the connection, which all requests share.
 const MAX_BODY_BYTES: usize = 16 * 1024 * 1024 - 512 * 1024;
+
+/// The broker's default `maxMessageSize`. The host doesn't know the actual setting.
+const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
+
+/// The broker's default `timerMaxDelaySec`.
+const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
 /// Maximum length of a message group in bytes.
 const MAX_GROUP_BYTES: usize = 1_024;
@@ -90,20 +98,48 @@ pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMess
     let group = match (key, metadata_to_send(&message)) {
         ("", _) if kind == Kind::Normal => None,
         ("", Some(metadata)) => Some(to_group(&metadata.original_message_id)),
-        ("", None) => Some(id.to_owned()),
-        (key, Some(_)) => Some(to_group(key)),
-        (key, None) if key.contains(SEPARATORS) => {
-            return Err("the ordering key contains U+0001 or U+0002".into());
-        }
-        (key, None) => Some(key.to_owned()),
+        ("", None) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
+        (key, None) if message.is_bare_copy() && !key.contains(SEPARATORS) => Some(key.to_owned()),
+        (key, _) => Some(to_group(key)),
     };
     let original_key = group.as_ref().is_some_and(|group| group != key).then(|| key.to_owned());
-    let properties = group.iter().map(|group| (GROUP.to_owned(), group.clone())).collect();
-    let (properties, body) = RULES.encode(&message, properties, original_key)?;
-    if body.len() > MAX_BODY_BYTES {
-        return Err(format!("body too large: {} bytes, limit {MAX_BODY_BYTES}", body.len()));
+
+    let mut properties = Vec::from_iter(group.clone().map(|group| (GROUP.to_owned(), group)));
+    if let Some(delay) = message.delay {
+        properties.push(to_delay_property(delay, kind)?);
     }
+
+    let (properties, body) = RULES.encode(&message, properties, original_key)?;
+    check_body(&body, MAX_BODY_BYTES)?;
     Ok(WireMessage { body, properties, group })
+}
+
+/// Checks a handler's message. It has stricter rules than a dead letter or a redriven message,
+/// which must keep what its sender chose.
+pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), String> {
+    for name in [names::TAGS, names::KEYS] {
+        if message.headers.get(name).is_some() {
+            return Err(format!("header {name:?}: the name is reserved for RocketMQ"));
+        }
+    }
+    check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
+}
+
+fn check_body(body: &Bytes, max: usize) -> Result<(), String> {
+    if body.len() > max {
+        return Err(format!("body too large: {} bytes, limit {max}", body.len()));
+    }
+    Ok(())
+}
+
+fn to_delay_property(delay: Duration, kind: Kind) -> Result<Attribute, String> {
+    if kind == Kind::Fifo {
+        return Err("a FIFO topic can't delay messages; use a normal topic".to_owned());
+    }
+    if delay > MAX_DELAY {
+        return Err(format!("delay too long: {delay:?}, limit 3 days"));
+    }
+    Ok((names::DELAY_MILLIS.to_owned(), delay.as_nanos().div_ceil(1_000_000).to_string()))
 }
 
 /// The text itself if it can be a message group, otherwise its hash.

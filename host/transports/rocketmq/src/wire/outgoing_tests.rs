@@ -271,7 +271,7 @@ fn an_ordinary_message_is_sent_unchanged_or_refused() {
     assert!(refused(header("l", "v".repeat(MAX_PROPERTIES_BYTES - 2).into())).contains("31743"));
     let unusual =
         Outgoing { ordering_key: Some("a\u{1}".into()), ..sample_message(Headers::new()) };
-    assert!(encode_normal(unusual).expect_err("refused").contains("ordering key"));
+    assert_eq!(encode_normal(unusual).expect("sent").group, Some(hash_key("a\u{1}")));
 }
 
 #[test]

@@ -47,6 +47,6 @@ async fn requests_are_signed() {
     let unauthorized = connect(&server.namesrv()).await;
     let sink = unauthorized.sink(destination(&name, Kind::Normal, Provision::Assume)).await;
     let error = sink.expect("a sink").publish(body()).await.expect_err("denied");
-    assert!(matches!(error, PublishError::Refused(..)), "{error}");
+    assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
     unauthorized.close().await;
 }

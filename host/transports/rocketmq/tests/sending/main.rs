@@ -10,6 +10,7 @@
 mod common;
 mod copies;
 mod failing;
+mod handlers;
 mod queues;
 
 #[path = "../shared/mod.rs"]

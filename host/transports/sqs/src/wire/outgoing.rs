@@ -1,23 +1,30 @@
 //! Converts messages to what SQS accepts: ten attributes, its character set, and the queue's size
 //! limit.
 
+use std::time::Duration;
+
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{HeaderValue, Outgoing};
 use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
+use pumphouse_transport::{ceil_seconds, saturating_i32};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
 use crate::wire::packed::{Packed, entry_length};
 use crate::wire::{body, envelope};
 
-/// The message group for messages without an ordering key. FIFO queues require a group.
-const DEFAULT_GROUP: &str = "pumphouse";
-
-/// A dead letter without an ordering key gets a separate group that starts like this. Copies then
-/// don't hide each other, and readers know that the group isn't a key.
+/// FIFO queues require a group. A message without an ordering key gets a separate one that starts
+/// like this. Such messages then don't hide each other, and readers know that the group isn't a key.
 pub(crate) const UNORDERED_GROUP: &str = "pumphouse-unordered-";
 
 /// SQS's maximum length of message group ids and deduplication ids.
 const MAX_ID_LENGTH: usize = 128;
+
+/// The maximum length of a list of names in an error.
+const MAX_LIST_BYTES: usize = 512;
+
+/// SQS's maximum delay of a new message.
+const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
 
 /// The maximum message size that SQS allows for a queue.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 1_048_576;
@@ -35,23 +42,24 @@ pub(crate) struct WireMessage {
     pub(crate) attributes: Vec<Attribute>,
     pub(crate) group_id: Option<String>,
     pub(crate) deduplication_id: Option<String>,
+    pub(crate) delay_seconds: Option<i32>,
 }
 
 impl WireMessage {
-    fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.body.len() + self.attributes.iter().map(Attribute::size).sum::<usize>()
     }
 }
 
 /// Converts a message. The error says why the queue would refuse it.
 pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, String> {
+    let delay_seconds = message.delay.map(|delay| to_delay_seconds(delay, limits)).transpose()?;
     let (text, encoding) = body::encode(&message.body);
     let deduplication_id =
         limits.is_fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
     let group_id = deduplication_id.as_ref().map(|id| match &message.ordering_key {
         Some(key) => to_fifo_id(key),
-        None if message.rejection.is_some() => format!("{UNORDERED_GROUP}{}", hash_key(id)),
-        None => DEFAULT_GROUP.to_owned(),
+        None => format!("{UNORDERED_GROUP}{}", hash_key(id)),
     });
     let is_bare_copy = message.is_bare_copy();
     let mut headers = from_headers(&message.headers);
@@ -62,7 +70,8 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         .map(|name| Attribute::new(ENCODING, HeaderValue::from(name)))
         .into_iter()
         .collect();
-    let mut wire = WireMessage { body: text, attributes, group_id, deduplication_id };
+    let mut wire =
+        WireMessage { body: text, attributes, group_id, deduplication_id, delay_seconds };
     if is_bare_copy {
         // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't
         // count towards the size.
@@ -80,6 +89,16 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     packed.headers = rest;
     wire.attributes.push(Attribute::new(PACKED, HeaderValue::from(packed.to_json())));
     check_size(wire, limits)
+}
+
+fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, String> {
+    if limits.is_fifo {
+        return Err("a FIFO queue can't delay single messages; use a standard queue".to_owned());
+    }
+    if delay > MAX_DELAY {
+        return Err(format!("delay too long: {delay:?}, limit 15 minutes"));
+    }
+    Ok(saturating_i32(ceil_seconds(delay)))
 }
 
 /// Encodes a copy that has no space for new metadata. Keeps the original's attributes, even one
@@ -119,8 +138,11 @@ fn encode_plain(
     wire.attributes.extend(headers);
     let count = wire.attributes.len();
     if count > MAX_ATTRIBUTES {
+        // The list shows the attributes that the host has added.
+        let names: Vec<_> = wire.attributes.iter().map(|header| header.name.as_str()).collect();
+        let names = shorten(&names.join(", "), MAX_LIST_BYTES);
         return Err(format!(
-            "too many headers: {count} attributes including content type and encoding, limit {MAX_ATTRIBUTES}"
+            "too many headers: {count} attributes, limit {MAX_ATTRIBUTES}: {names}"
         ));
     }
     check_size(wire, limits)
@@ -133,9 +155,9 @@ fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, Str
     }
     let is_encoded = wire.attributes.iter().any(|header| header.name == ENCODING);
     let base64 = if is_encoded { " and a base64 body" } else { "" };
-    Err(format!(
-        "message too large: {size} bytes with attributes{base64}, limit {max}; raise the queue's MaximumMessageSize"
-    ))
+    let advice =
+        if max < MAX_MESSAGE_BYTES { "; raise the queue's MaximumMessageSize" } else { "" };
+    Err(format!("message too large: {size} bytes with attributes{base64}, limit {max}{advice}"))
 }
 
 /// Separates the attributes to send as they are, at most `max_plain`, from those to pack.

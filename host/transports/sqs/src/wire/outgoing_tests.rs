@@ -84,11 +84,12 @@ fn invalid_fifo_ids_are_hashed() {
 }
 
 #[test]
-fn a_fifo_message_gets_a_default_group_and_a_random_deduplication_id() {
+fn a_fifo_message_gets_a_separate_group_and_a_random_deduplication_id() {
     let message = Outgoing { body: Bytes::from_static(b"same"), ..Outgoing::default() };
     let one = encode(message.clone(), FIFO).expect("it fits");
     let other = encode(message, FIFO).expect("it fits");
-    assert_eq!(one.group_id.as_deref(), Some(DEFAULT_GROUP));
+    assert!(one.group_id.as_ref().is_some_and(|group| group.starts_with(UNORDERED_GROUP)));
+    assert_ne!(one.group_id, other.group_id);
     assert!(one.deduplication_id.is_some() && one.deduplication_id != other.deduplication_id);
 }
 

@@ -169,7 +169,7 @@ async fn an_unconfirmed_publish_fails(endpoint: &str) {
     assert_eq!(fixture.proxy.count("SendMessage"), 5, "the transport never retries");
     fixture.proxy.on("SendMessage").nth(1).error(403, "AccessDenied", "no");
     let error = fixture.sink.publish(outgoing("denied")).await.expect_err("denied");
-    assert!(matches!(error, PublishError::Refused(..)), "{error}");
+    assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
     // One message was forwarded before its connection was dropped.
     ack(fixture.source.as_ref(), &receive_one(fixture.source.as_ref(), LEASE).await).await;
     assert!(is_empty(fixture.source.as_ref()).await);

@@ -13,6 +13,7 @@ mod common;
 mod delivering;
 mod environment;
 mod faults;
+mod handlers;
 mod provisioning;
 mod publishing;
 mod roles;
