@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, reserved_names, shorten};
+use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, shorten};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Headers, Message, Outgoing};
 
@@ -110,12 +110,9 @@ impl QueueSink {
 }
 
 fn admission_of(outgoing: &Outgoing) -> Admission {
-    // A sender can set the header too, but not the deduplication id. A handler's message has one,
-    // but it is the idempotency key.
-    let Outgoing { headers, deduplication_id, .. } = outgoing;
-    let is_redriven = headers.get(names::REDRIVEN_FROM).is_some()
-        && deduplication_id.is_some()
-        && deduplication_id.as_deref() != headers.text(names::IDEMPOTENCY_KEY);
+    // A sender can set the header too, but not the deduplication id.
+    let is_redriven =
+        outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
     match &outgoing.rejection {
         Some(rejection) if rejection.message.len() > SHORT_DESCRIPTION => Admission::LongCopy,
         Some(_) => Admission::Replacement,
@@ -159,10 +156,6 @@ impl Sink for QueueSink {
     }
 
     fn check(&self, message: &Outgoing) -> Result<(), String> {
-        // With `originalTopic`, the message would use the room of another queue.
-        if let Some(name) = reserved_names(&message.headers).first() {
-            return Err(format!("header {name:?}: the name is reserved for dead letters"));
-        }
         self.check_limits(message)
     }
 

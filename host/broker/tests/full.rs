@@ -110,12 +110,6 @@ async fn a_full_queue_accepts_a_redrive_but_not_a_sender_who_imitates_one() {
         let refused = queue.sink.publish(message.clone()).await;
         assert!(matches!(refused, Err(PublishError::Full(..))), "{refused:?}");
 
-        // A handler's message has a deduplication id too.
-        message.headers.set(names::IDEMPOTENCY_KEY, "identity");
-        message.deduplication_id = Some("identity".into());
-        let refused = queue.sink.publish(message.clone()).await;
-        assert!(matches!(refused, Err(PublishError::Full(..))), "{refused:?}");
-
         message.deduplication_id = Some("redrive".into());
         queue.sink.publish(message).await.unwrap();
     }

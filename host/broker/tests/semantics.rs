@@ -327,13 +327,11 @@ async fn a_message_that_is_too_large_is_refused(queue: TestQueue) {
 async fn check_finds_what_the_queue_would_refuse(queue: TestQueue) {
     let message = || outgoing(Some("k"), "a");
     let delayed = |days| Outgoing { delay: Some(Duration::from_secs(86_400) * days), ..message() };
-    let forged = [("originalTopic", "other")].into_iter().collect();
 
     assert_eq!(queue.sink.check(&delayed(7)), Ok(()));
     for (message, expected) in [
         (delayed(8), "limit 7 days"),
         (Outgoing { body: vec![0; 4 << 20].into(), ..message() }, "4194305 bytes"),
-        (Outgoing { headers: forged, ..message() }, "reserved"),
     ] {
         let error = queue.sink.check(&message).unwrap_err();
         assert!(error.contains(expected), "{error}");

@@ -19,8 +19,10 @@ const UNSPECIFIED: &str = "UNSPECIFIED";
 const FIFO: &str = "FIFO";
 /// Takes messages of every type.
 const MIXED: &str = "MIXED";
-/// These types differ from a normal topic only for senders.
-const READ_AS_NORMAL: [&str; 2] = ["DELAY", "TRANSACTION"];
+/// These types differ from a normal topic only for senders. The host can send delayed messages,
+/// but no transactional ones.
+const DELAY: &str = "DELAY";
+const TRANSACTION: &str = "TRANSACTION";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Permission {
@@ -62,9 +64,9 @@ pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> V
 fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<String> {
     let (actual, expected) = (message_type(settings).unwrap_or(NORMAL), type_name(kind));
     let used_as = match actual {
-        UNSPECIFIED => NORMAL,
+        UNSPECIFIED | DELAY => NORMAL,
         MIXED => expected,
-        _ if permission == Permission::Read && READ_AS_NORMAL.contains(&actual) => NORMAL,
+        TRANSACTION if permission == Permission::Read => NORMAL,
         _ => actual,
     };
     let advice = match used_as {
@@ -139,6 +141,7 @@ mod tests {
             (topic(Some(FIFO), 6, 4, 4), Kind::Fifo, Permission::Read, vec![]),
             (topic(Some("DELAY"), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
             (topic(Some("TRANSACTION"), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
+            (topic(Some("DELAY"), 6, 8, 8), Kind::Normal, Permission::Write, vec![]),
             (topic(Some("DELAY"), 6, 8, 8), Kind::Fifo, Permission::Read, vec!["\"normal\""]),
             (topic(Some(MIXED), 6, 8, 8), Kind::Fifo, Permission::Write, vec![]),
             (topic(None, 6, 8, 8), Kind::Fifo, Permission::Read, vec!["NORMAL, expected FIFO"]),
@@ -149,10 +152,10 @@ mod tests {
                 vec!["FIFO, expected NORMAL"],
             ),
             (
-                topic(Some("DELAY"), 6, 8, 8),
+                topic(Some("TRANSACTION"), 6, 8, 8),
                 Kind::Normal,
                 Permission::Write,
-                vec!["DELAY, expected"],
+                vec!["TRANSACTION, expected"],
             ),
             (
                 topic(None, 2, 8, 8),

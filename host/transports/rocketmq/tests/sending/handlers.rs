@@ -5,9 +5,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use pumphouse_contract::Outgoing;
 use pumphouse_rocketmq::Kind;
+use pumphouse_test_brokers::TopicKind;
 use pumphouse_test_transports::from_handler;
 
 use crate::common::*;
+use crate::shared::wait_for_route;
 
 fn delayed(delay: Duration) -> Outgoing {
     Outgoing { delay: Some(delay), ..from_handler(0, Some("a key")) }
@@ -15,7 +17,13 @@ fn delayed(delay: Duration) -> Outgoing {
 
 #[tokio::test]
 async fn a_delayed_message_arrives_after_its_delay() {
+    join_all([TopicKind::Normal, TopicKind::Delay].map(check_delay)).await;
+}
+
+async fn check_delay(topic_kind: TopicKind) {
     let (server, name) = (server().await, unique("delayed"));
+    server.create_topic(&name, 4, topic_kind).await.expect("a topic");
+    wait_for_route(server, &name, 1).await;
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
 
