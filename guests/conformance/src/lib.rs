@@ -16,43 +16,52 @@
 //! | `hold` | holds the subscription, then runs `then` | `ms`; `then` |
 //! | `log` | logs `text`, then runs `then` | `text`; `then` |
 //! | `report` | logs the message without its body as JSON, with the context `report`, then runs `then` | `then` |
+//! | `publish` | publishes a message, then runs `then` | `to`; `body`: text or JSON; `bytes`: a body of that size instead; `headers`: an object; `content_type`; `key`; `delay_ms`; `times`; `ignore_error`; `then` |
+//! | `sql` | runs a statement, logs its rows as JSON with the context `sql`, then runs `then` | `statement`; `parameters`: each text or null; `ignore_error`; `then` |
 //! | `expect-count` | acknowledges if the delivery count is `n`, otherwise rejects | `n` |
 //! | `sequence` | runs one of the `steps`: the first on the first delivery, and so on; the last one is repeated | `steps` |
 //!
 //! Any other body is acknowledged. An invalid command is rejected as `delivery-error`, because the
 //! test is wrong.
 //!
+//! If `publish` or `sql` gets an error, the call fails with its text. With `ignore_error`, the text
+//! is logged with the context `ignored`.
+//!
 //! Each call first logs `id=… count=… source=… bytes=…` with the context `call`.
+
+mod effects;
 
 use std::hint::black_box;
 use std::time::{Duration, UNIX_EPOCH};
 
-use pumphouse_sdk::{Message, Outcome, Reason, log};
+use pumphouse_sdk::{Failure, Message, Outcome, Reason, log};
 use serde_json::{Value, json};
 
 pumphouse_sdk::handler!(handle);
 
-fn handle(message: Message) -> Outcome {
+type Answer = Result<Outcome, Failure>;
+
+fn handle(message: Message) -> Answer {
     let Message { id, delivery_count, source, body, .. } = &message;
     let seen = format!("id={id} count={delivery_count} source={source} bytes={}", body.len());
     log::line(log::Level::Info, "call", &seen);
     match serde_json::from_slice::<Value>(body) {
         Ok(command) if command.get("do").is_some() => run(&command, &message),
-        _ => Outcome::ack(),
+        _ => Ok(Outcome::ack()),
     }
 }
 
-fn run(command: &Value, message: &Message) -> Outcome {
+fn run(command: &Value, message: &Message) -> Answer {
     let name = command.get("do").unwrap_or(command).as_str().unwrap_or_default();
     match name {
-        "ack" => Outcome::ack(),
+        "ack" => Ok(Outcome::ack()),
         "defer" => {
-            Outcome::Defer(command.get("ms").and_then(Value::as_u64).map(Duration::from_millis))
+            Ok(Outcome::Defer(command.get("ms").and_then(Value::as_u64).map(Duration::from_millis)))
         }
         "reject-until-redriven" if message.header("redrivenFrom").is_some() => {
             then(command, message)
         }
-        "reject" | "reject-until-redriven" => reject(command),
+        "reject" | "reject-until-redriven" => Ok(reject(command)),
         "trap" => panic!("trap: {}", text(command)),
         "loop" => compute_forever(),
         "memory" => allocate(),
@@ -72,14 +81,26 @@ fn run(command: &Value, message: &Message) -> Outcome {
             log::line(log::Level::Info, "report", &report(message));
             then(command, message)
         }
-        "expect-count" => expect_count(number(command, "n"), message),
+        "publish" => after(effects::publish(command), command, message),
+        "sql" => after(effects::query(command), command, message),
+        "expect-count" => Ok(expect_count(number(command, "n"), message)),
         "sequence" => sequence(command, message),
-        _ => unknown(command),
+        _ => Ok(unknown(command)),
     }
 }
 
-fn then(command: &Value, message: &Message) -> Outcome {
-    command.get("then").map_or(Outcome::Ack, |next| run(next, message))
+fn then(command: &Value, message: &Message) -> Answer {
+    command.get("then").map_or(Ok(Outcome::Ack), |next| run(next, message))
+}
+
+fn after(result: Result<(), Failure>, command: &Value, message: &Message) -> Answer {
+    match result {
+        Err(Failure::Error(text)) if command["ignore_error"] == true => {
+            log::line(log::Level::Info, "ignored", &text);
+        }
+        result => result?,
+    }
+    then(command, message)
 }
 
 fn reject(command: &Value) -> Outcome {
@@ -101,12 +122,12 @@ fn expect_count(expected: u64, message: &Message) -> Outcome {
     }
 }
 
-fn sequence(command: &Value, message: &Message) -> Outcome {
+fn sequence(command: &Value, message: &Message) -> Answer {
     let steps = command.get("steps").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     let step = usize::try_from(message.delivery_count).unwrap_or(usize::MAX);
     match steps.get(step).or(steps.last()) {
         Some(step) => run(step, message),
-        None => unknown(command),
+        None => Ok(unknown(command)),
     }
 }
 
@@ -155,7 +176,7 @@ mod tests {
     use super::*;
 
     fn outcome(count: u32, body: &str) -> Outcome {
-        handle(Message::test(body).with_delivery_count(count))
+        handle(Message::test(body).with_delivery_count(count)).unwrap()
     }
 
     #[test]

@@ -29,9 +29,10 @@
 //!
 //! # Permissions
 //!
-//! `println!` and [`log`] write to the host's log. [`setting`], [`secret`] and [`fetch`] need a
-//! grant in the handler's configuration; without it, their error names the line to add. A handler
-//! has no sockets. Its environment variables are its settings and secrets.
+//! `println!` and [`log`] write to the host's log. [`setting`], [`secret`], [`fetch`],
+//! [`publish`] and [`sql`] need a grant in the handler's configuration; without it, their error
+//! names the line to add. A handler has no sockets. Its environment variables are its settings and
+//! secrets.
 
 // The bindings refer to this crate by its name.
 #[cfg(target_family = "wasm")]
@@ -42,7 +43,9 @@ pub mod http;
 pub mod log;
 mod message;
 mod outcome;
+pub mod publisher;
 pub mod secrets;
+pub mod sql;
 pub mod subscription;
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
@@ -52,6 +55,7 @@ pub use config::setting;
 pub use http::{Request, Response, fetch};
 pub use message::Message;
 pub use outcome::{Failure, IntoOutcome, Outcome, Reason};
+pub use publisher::{OutgoingMessage, publish};
 pub use secrets::secret;
 pub use subscription::hold;
 

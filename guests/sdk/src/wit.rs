@@ -24,8 +24,8 @@ pub use bindings::exports::pumphouse::handler::incoming_handler::Guest;
 pub use bindings::pumphouse::handler::types::{Message, Outcome};
 pub use wit_bindgen::rt as runtime;
 
-use bindings::pumphouse::handler::http;
 use bindings::pumphouse::handler::types::{Rejection, RejectionReason};
+use bindings::pumphouse::handler::{http, publisher};
 use bindings::wasi::{config::store, logging::logging};
 
 pub type Answer = Result<Outcome, String>;
@@ -94,11 +94,43 @@ pub(crate) fn fetch(request: crate::Request) -> Result<crate::Response, String> 
     Ok(crate::Response { status: response.status, headers: response.headers, body: response.body })
 }
 
+pub(crate) fn publish(destination: &str, message: crate::OutgoingMessage) -> Result<(), String> {
+    let crate::OutgoingMessage { body, headers, content_type, ordering_key, delay } = message;
+    let delay = delay.map(millis);
+    let message = publisher::OutgoingMessage { body, headers, content_type, ordering_key, delay };
+    publisher::publish(destination, &message)
+}
+
 pub(crate) fn hold(time: Duration) {
     bindings::pumphouse::handler::subscription::hold(millis(time));
 }
 
 pub(crate) use bindings::pumphouse::handler::secrets;
+
+pub(crate) mod sql {
+    use std::sync::Arc;
+
+    use super::bindings::pumphouse::handler::sql;
+    use crate::sql::{Error, Row, Value};
+
+    pub(crate) fn query(statement: &str, parameters: Vec<Value>) -> Result<(Vec<Row>, u64), Error> {
+        let parameters: Vec<_> = parameters.into_iter().map(parameter).collect();
+        let result = sql::query(statement, &parameters).map_err(error)?;
+
+        let columns: Arc<[String]> = result.columns.into_iter().map(|column| column.name).collect();
+        let rows = result.rows.into_iter().map(|values| Row { columns: columns.clone(), values });
+        Ok((rows.collect(), result.row_count))
+    }
+
+    fn parameter(value: Value) -> sql::Parameter {
+        sql::Parameter { type_oid: value.type_oid(), value: value.into_text() }
+    }
+
+    fn error(error: sql::QueryError) -> Error {
+        let sql::QueryError { code, message, detail, hint, constraint } = error;
+        Error { code, message, detail, hint, constraint }
+    }
+}
 
 pub(crate) mod config {
     use super::store;

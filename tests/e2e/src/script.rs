@@ -52,3 +52,15 @@ pub fn reject_until_redriven(then: &Value) -> Value {
 pub fn sequence(steps: &[Value]) -> Value {
     json!({ "do": "sequence", "steps": steps })
 }
+
+/// Publishes a message to a granted destination, then runs `then`.
+#[must_use]
+pub fn publish(destination: &str, body: &Value, then: &Value) -> Value {
+    json!({ "do": "publish", "to": destination, "body": body, "then": then })
+}
+
+/// Runs a statement, logs its rows, then runs `then`.
+#[must_use]
+pub fn sql(statement: &str, parameters: &[&str], then: &Value) -> Value {
+    json!({ "do": "sql", "statement": statement, "parameters": parameters, "then": then })
+}
