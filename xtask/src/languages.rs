@@ -148,6 +148,7 @@ fn c(builder: &Builder, component: &Path) -> Result<()> {
 
 fn go(builder: &Builder, component: &Path) -> Result<()> {
     builder.build_project(&root().join("guests/go/http"), &folder().join("http-go.wasm"))?;
+    builder.build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
     builder.build_project(&root().join("guests/go/orders"), component)
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "pricing.h"
+#include "sql.h"
 
 __attribute__((noinline)) static void overflow_buffer(ph_text text) {
     char copy[4];
@@ -32,8 +33,23 @@ static ph_outcome copy_asset(void) {
     return ph_reject(PH_NONE, "%s", text);
 }
 
+static ph_outcome publish(ph_text body) {
+    const char *error = ph_publish("audit", (ph_outgoing_message){0});
+    if (error != NULL) return ph_fail("%s", error);
+
+    error = ph_publish("shipping", (ph_outgoing_message){
+        .body = body,
+        .headers = {{"city", "Zürich"}, {"empty", ""}},
+        .content_type = "text/plain",
+        .ordering_key = "customer-7",
+        .delay_ms = 90000,
+    });
+    return error != NULL ? ph_fail("%s", error) : ph_ack();
+}
+
 ph_outcome handle(const ph_message *message) {
     ph_text id = message->id, body = {(const char *)message->body, message->body_len};
+    if (ph_is(body, "sql")) return probe_sql();
     if (ph_is(id, "fail")) return ph_fail("%.*s", (int)body.len, body.data); /* place: fail */
     if (ph_is(id, "crash")) assert(ph_is(body, "currency"));                 /* place: crash */
     if (ph_is(id, "null")) putchar(*ph_find_setting("currency"));            /* place: null */
@@ -51,6 +67,7 @@ ph_outcome handle(const ph_message *message) {
         abort();
     }
     if (ph_is(id, "echo")) printf("%.*s\n", (int)body.len, body.data);
+    if (ph_is(id, "publish")) return publish(body);
     if (ph_is(id, "hold")) ph_hold(2000);
     if (ph_is(id, "random")) return ph_reject(PH_NONE, "%d %d", rand(), rand());
     if (ph_is(id, "price")) {

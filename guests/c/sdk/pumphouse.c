@@ -59,13 +59,19 @@ static size_t character(const uint8_t *at, size_t left) {
     return overlong || beyond ? 0 : whole;
 }
 
-bool ph_body_text(const ph_message *message, ph_text *text) {
-    for (size_t at = 0; at < message->body_len;) {
-        size_t bytes = character(message->body + at, message->body_len - at);
+static bool is_utf8(ph_text text) {
+    for (size_t at = 0; at < text.len;) {
+        size_t bytes = character((const uint8_t *)text.data + at, text.len - at);
         if (bytes == 0) return false;
         at += bytes;
     }
-    *text = (ph_text){(const char *)message->body, message->body_len};
+    return true;
+}
+
+bool ph_body_text(const ph_message *message, ph_text *text) {
+    ph_text body = {(const char *)message->body, message->body_len};
+    if (!is_utf8(body)) return false;
+    *text = body;
     return true;
 }
 
@@ -164,4 +170,33 @@ ph_response ph_fetch(ph_request request) {
         return (ph_response){.error = "the request is too large for ph_fetch; send up to 1 MiB"};
     }
     return ph_host_fetch(request);
+}
+
+/* The host ends a handler that passes it any other string. */
+static bool is_valid(const char *string) { return is_utf8(ph_text_of(string)); }
+
+const char *ph_publish(const char *destination, ph_outgoing_message message) {
+    bool are_valid = is_valid(destination) && is_valid(message.content_type) && is_valid(message.ordering_key);
+    for (size_t i = 0; i < PH_MAX_HEADERS && message.headers[i].name != NULL; i++) {
+        are_valid = are_valid && is_valid(message.headers[i].name) && is_valid(message.headers[i].value);
+    }
+    if (!are_valid) return "can't publish the message: only its body may have bytes that aren't UTF-8";
+    return ph_host_publish(destination, message);
+}
+
+ph_result ph_query_params(const char *statement, size_t count, const char *const *parameters) {
+    bool are_valid = is_valid(statement);
+    for (size_t i = 0; i < count; i++) are_valid = are_valid && is_valid(parameters[i]);
+    if (!are_valid) return (ph_result){.error = "the statement or a parameter isn't UTF-8", .sqlstate = "22021"};
+    return ph_host_query(statement, count, parameters);
+}
+
+const char *ph_value_at(const char *file, int line, const ph_result *result, size_t row, const char *column) {
+    if (result->error != NULL) ph_crash(file, line, result->error);
+    if (row >= result->row_count) ph_crash(file, line, ph_format("the result has no row %zu", row));
+
+    for (size_t at = 0; at < result->column_count; at++) {
+        if (strcmp(result->columns[at], column) == 0) return result->values[row * result->column_count + at];
+    }
+    ph_crash(file, line, ph_format("the result has no column \"%s\"", column));
 }

@@ -15,8 +15,10 @@ extern "C" {
 
 #ifdef __GNUC__
 #define PH_PRINTF(at) __attribute__((format(printf, at, at + 1)))
+#define PH_CHECK __attribute__((warn_unused_result))
 #else
 #define PH_PRINTF(at)
+#define PH_CHECK
 #endif
 
 /* UTF-8 text of `len` bytes, without a zero at the end. `data` is NULL if an optional text is missing. */
@@ -107,13 +109,16 @@ extern uint64_t ph_hold_for_test;
 
 #define PH_MAX_HEADERS 16
 
+/* A header that the handler sends. A name of NULL ends a list of them. */
+typedef struct {
+    const char *name, *value;
+} ph_outgoing_header;
+
 /* An HTTP request. Only `url` is required. */
 typedef struct {
     const char *method; /* defaults to GET, or to POST if there is a body */
     const char *url;
-    struct {
-        const char *name, *value;
-    } headers[PH_MAX_HEADERS];
+    ph_outgoing_header headers[PH_MAX_HEADERS];
     ph_text body; /* any bytes */
 } ph_request;
 
@@ -133,7 +138,49 @@ ph_text ph_response_header(const ph_response *response, const char *name);
 /* Answers the requests of `ph_fetch` in tests. */
 extern ph_response (*ph_fetch_for_test)(ph_request request);
 
+/* A message for `ph_publish`. All fields are optional. */
+typedef struct {
+    ph_text body; /* any bytes */
+    ph_outgoing_header headers[PH_MAX_HEADERS];
+    const char *content_type;
+    const char *ordering_key; /* defaults to the current message's key */
+    uint64_t delay_ms;        /* not every destination can delay a message */
+} ph_outgoing_message;
+
+/* Adds a message to those that leave if `handle` returns `ph_ack()`. Needs `grants.publish.NAME`. Returns NULL, or why
+ * the message can't be published. It can leave more than once, but always has the same header `idempotency-key`. */
+PH_CHECK const char *ph_publish(const char *destination, ph_outgoing_message message);
+/* Receives the messages of `ph_publish` in tests. */
+extern const char *(*ph_publish_for_test)(const char *destination, ph_outgoing_message message);
+
+/* The result of a statement. Values are in PostgreSQL's text format, as in libpq. */
+typedef struct {
+    const char *error;                      /* why the statement failed, or NULL */
+    const char *sqlstate;                   /* the error's code, such as "23505", or NULL */
+    const char *detail, *hint, *constraint; /* optional parts of the error */
+    size_t column_count, row_count;
+    const char *const *columns; /* their names */
+    const char *const *values;  /* row after row; NULL for NULL */
+    uint64_t affected_rows;     /* how many rows the statement returned or changed */
+} ph_result;
+
+/* Runs one statement. Needs `grants.database`. `$1`, `$2` and so on stand for the other arguments, which are strings or
+ * NULL: ph_query("UPDATE stock SET count = $1 WHERE item = $2", ph_format("%d", count), item).
+ *
+ * All statements of a call are in one transaction. It is committed if `handle` returns `ph_ack()`, and rolled back
+ * otherwise. After the server has refused a statement, it can only go on with ROLLBACK TO SAVEPOINT. */
+#define ph_query(statement, ...) \
+    ph_query_params(statement, sizeof(PH_LIST(__VA_ARGS__)) / sizeof(char *) - 1, PH_LIST(__VA_ARGS__) + 1)
+/* The same, with an array of parameters. */
+PH_CHECK ph_result ph_query_params(const char *statement, size_t count, const char *const *parameters);
+/* Returns a value, or NULL for NULL. Rows count from 0. If there is no such row or column, the handler fails. */
+#define ph_value(result, row, column) ph_value_at(__FILE__, __LINE__, result, row, column)
+/* Answers the statements of `ph_query` in tests. */
+extern ph_result (*ph_query_for_test)(const char *statement, size_t count, const char *const *parameters);
+
 /* For the macros above. */
+#define PH_LIST(...) ((const char *[]){NULL, __VA_ARGS__})
+const char *ph_value_at(const char *file, int line, const ph_result *result, size_t row, const char *column);
 ph_outcome ph_fail_at(const char *file, int line, const char *error);
 const char *ph_setting_at(const char *file, int line, const char *name);
 const char *ph_secret_at(const char *file, int line, const char *name);

@@ -95,7 +95,10 @@ static ph_text optional(const abi_optional_text *from) {
 }
 
 static const char *string(ph_text text) {
-    return text.data == NULL ? NULL : ph_format("%.*s", (int)text.len, text.data);
+    if (text.data == NULL) return NULL;
+    char *copy = memcpy(ph_allocate(text.len + 1), text.data, text.len);
+    copy[text.len] = 0;
+    return copy;
 }
 
 static void write_outcome(const ph_outcome *outcome, abi_outcome *to) {
@@ -201,18 +204,120 @@ IMPORT("pumphouse:handler/http@1.0.0", "fetch")
 void ph_abi_fetch(const char *method, size_t method_len, const char *url, size_t url_len, const ph_header *headers,
                   size_t header_count, const char *body, size_t body_len, abi_fetched *to);
 
+/* Returns their number. */
+static size_t write_headers(const ph_outgoing_header *from, ph_header *to) {
+    size_t count = 0;
+    for (; count < PH_MAX_HEADERS && from[count].name != NULL; count++) {
+        to[count] = (ph_header){ph_text_of(from[count].name), ph_text_of(from[count].value)};
+    }
+    return count;
+}
+
 ph_response ph_host_fetch(ph_request request) {
     ph_header headers[PH_MAX_HEADERS];
-    size_t count = 0;
-    for (; count < PH_MAX_HEADERS && request.headers[count].name != NULL; count++) {
-        headers[count] = (ph_header){ph_text_of(request.headers[count].name), ph_text_of(request.headers[count].value)};
-    }
+    size_t count = write_headers(request.headers, headers);
     ph_text method = ph_text_of(request.method), url = ph_text_of(request.url), body = request.body;
     abi_fetched fetched;
     ph_abi_fetch(method.data, method.len, url.data, url.len, headers, count, body.data, body.len, &fetched);
     if (fetched.failed) return (ph_response){.error = string(fetched.of.error)};
     abi_response response = fetched.of.response;
     return (ph_response){NULL, response.status, response.headers, response.header_count, response.body};
+}
+
+IMPORT("pumphouse:handler/publisher@1.0.0", "publish")
+void ph_abi_publish(const char *destination, size_t destination_len, const char *body, size_t body_len,
+                    const ph_header *headers, size_t header_count, bool has_type, const char *type, size_t type_len,
+                    bool has_key, const char *key, size_t key_len, bool has_delay, uint64_t delay, abi_optional_text *error);
+
+const char *ph_host_publish(const char *destination, ph_outgoing_message message) {
+    ph_header headers[PH_MAX_HEADERS];
+    size_t count = write_headers(message.headers, headers);
+    ph_text type = ph_text_of(message.content_type), key = ph_text_of(message.ordering_key);
+    abi_optional_text error;
+    ph_abi_publish(destination, strlen(destination), message.body.data, message.body.len, headers, count,
+                   type.data != NULL, type.data, type.len, key.data != NULL, key.data, key.len,
+                   message.delay_ms > 0, message.delay_ms, &error);
+    return string(optional(&error));
+}
+
+typedef struct {
+    uint32_t type_oid;
+    abi_optional_text value;
+} abi_parameter;
+
+typedef struct {
+    ph_text name;
+    uint32_t type_oid;
+} abi_column;
+
+typedef struct {
+    const abi_optional_text *values;
+    uint32_t value_count;
+} abi_row;
+
+typedef struct {
+    const abi_column *columns;
+    uint32_t column_count;
+    const abi_row *rows;
+    uint32_t row_count;
+    ph_text command;
+    uint64_t affected_rows;
+} abi_query_result;
+
+typedef struct {
+    ph_text code, message;
+    abi_optional_text detail, hint, constraint;
+} abi_query_error;
+
+typedef struct {
+    uint8_t failed;
+    union {
+        abi_query_result result;
+        abi_query_error error;
+    } of;
+} abi_queried;
+
+_Static_assert(sizeof(abi_queried) == 64, "the layout of the result");
+
+IMPORT("pumphouse:handler/sql@1.0.0", "query")
+void ph_abi_query(const char *statement, size_t len, const abi_parameter *parameters, size_t count, abi_queried *to);
+
+static ph_result read_result(const abi_query_result *from) {
+    size_t width = from->column_count;
+    const char **columns = ph_allocate(width * sizeof *columns);
+    for (size_t at = 0; at < width; at++) columns[at] = string(from->columns[at].name);
+
+    const char **values = ph_allocate(from->row_count * width * sizeof *values);
+    for (size_t row = 0; row < from->row_count; row++) {
+        for (size_t at = 0; at < width; at++) values[row * width + at] = string(optional(&from->rows[row].values[at]));
+    }
+    return (ph_result){
+        .column_count = width,
+        .row_count = from->row_count,
+        .columns = columns,
+        .values = values,
+        .affected_rows = from->affected_rows,
+    };
+}
+
+static ph_result read_error(const abi_query_error *from) {
+    return (ph_result){
+        .error = string(from->message),
+        .sqlstate = string(from->code),
+        .detail = string(optional(&from->detail)),
+        .hint = string(optional(&from->hint)),
+        .constraint = string(optional(&from->constraint)),
+    };
+}
+
+ph_result ph_host_query(const char *statement, size_t count, const char *const *parameters) {
+    abi_parameter *list = ph_allocate(count * sizeof *list);
+    for (size_t at = 0; at < count; at++) {
+        list[at] = (abi_parameter){.value = {parameters[at] != NULL, ph_text_of(parameters[at])}};
+    }
+    abi_queried queried;
+    ph_abi_query(statement, strlen(statement), list, count, &queried);
+    return queried.failed ? read_error(&queried.of.error) : read_result(&queried.of.result);
 }
 
 /* The compiler's checks call these functions. Without them, WebAssembly would continue with corrupted memory. */
@@ -276,6 +381,20 @@ ph_response (*ph_fetch_for_test)(ph_request request);
 ph_response ph_host_fetch(ph_request request) {
     if (ph_fetch_for_test == NULL) return (ph_response){.error = "tests don't send requests; set ph_fetch_for_test"};
     return ph_fetch_for_test(request);
+}
+
+const char *(*ph_publish_for_test)(const char *destination, ph_outgoing_message message);
+
+const char *ph_host_publish(const char *destination, ph_outgoing_message message) {
+    if (ph_publish_for_test == NULL) return "tests don't publish; set ph_publish_for_test";
+    return ph_publish_for_test(destination, message);
+}
+
+ph_result (*ph_query_for_test)(const char *statement, size_t count, const char *const *parameters);
+
+ph_result ph_host_query(const char *statement, size_t count, const char *const *parameters) {
+    if (ph_query_for_test != NULL) return ph_query_for_test(statement, count, parameters);
+    return (ph_result){.error = "tests have no database; set ph_query_for_test", .sqlstate = "08003"};
 }
 
 #endif

@@ -9,5 +9,7 @@ void *ph_allocate(size_t size);
 _Noreturn void ph_crash(const char *file, int line, const char *cause);
 void ph_host_log(ph_level level, const char *text);
 ph_response ph_host_fetch(ph_request request);
+const char *ph_host_publish(const char *destination, ph_outgoing_message message);
+ph_result ph_host_query(const char *statement, size_t count, const char *const *parameters);
 
 #endif

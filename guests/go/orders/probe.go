@@ -52,12 +52,27 @@ func probe(message *pumphouse.Message) error {
 		return copyAsset()
 	case "hold":
 		pumphouse.Hold(2 * time.Second)
+	case "publish":
+		return publish(message)
 	case "json":
 		return message.JSON(new(any))
 	case "memory":
 		message.Body = make([]byte, 1<<30)
 	}
 	return nil
+}
+
+func publish(message *pumphouse.Message) error {
+	if err := pumphouse.Publish("audit", pumphouse.OutgoingMessage{}); err != nil {
+		return err
+	}
+	return pumphouse.Publish("shipping", pumphouse.OutgoingMessage{
+		Body:        message.Body,
+		Headers:     []pumphouse.Header{{Name: "city", Value: "Zürich"}, {Name: "empty"}},
+		ContentType: "text/plain",
+		OrderingKey: "customer-7",
+		Delay:       90 * time.Second,
+	})
 }
 
 // copyAsset rejects with the text of a bundled file, after a detour through the temporary folder.

@@ -104,6 +104,7 @@ pub fn guests() -> PathBuf {
             "greeter",
             "secrets",
             "http",
+            "sql",
             "hostile",
         ];
         if needed.iter().any(|name| !folder.join(name).with_extension("wasm").exists()) {

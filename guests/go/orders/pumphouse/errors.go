@@ -50,7 +50,7 @@ func (e *tracedError) locate() (place, trace string) {
 	library := path.Dir(thisFile)
 	frames := runtime.CallersFrames(e.stack)
 	for frame, _ := frames.Next(); frame.PC != 0; frame, _ = frames.Next() {
-		if path.Dir(frame.File) == library || path.Ext(frame.File) != ".go" || strings.HasPrefix(frame.Function, "runtime.") {
+		if strings.HasPrefix(frame.File, library+"/") || path.Ext(frame.File) != ".go" || strings.HasPrefix(frame.Function, "runtime.") {
 			continue
 		}
 		file, isInProject := strings.CutPrefix(frame.File, path.Dir(library)+"/")

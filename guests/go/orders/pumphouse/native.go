@@ -36,3 +36,15 @@ func fetch(request Request) (*Response, error) {
 	}
 	return FetchForTest(request)
 }
+
+// PublishedForTest records the messages of Publish by their destination during tests.
+var PublishedForTest = map[string][]OutgoingMessage{}
+
+func publish(destination string, message OutgoingMessage) error {
+	PublishedForTest[destination] = append(PublishedForTest[destination], message)
+	return nil
+}
+
+func query(string, []RawParameter) (*RawResult, error) {
+	return nil, Errorf("tests have no database; give your code a *sql.DB of another driver")
+}

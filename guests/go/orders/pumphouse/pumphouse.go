@@ -190,6 +190,9 @@ func call(message *Message) (err error) {
 		if value := recover(); value != nil {
 			err = Errorf("panic: %v", value)
 		}
+		if failure := afterCall(); err == nil {
+			err = failure
+		}
 	}()
 	if handler == nil {
 		return errors.New("no handler; call pumphouse.Handle in an init function")

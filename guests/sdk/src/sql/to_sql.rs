@@ -42,7 +42,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Only bytes name their type. Otherwise a column of text would store their hexadecimal digits.
+    /// Only bytes name their type, so that a comparison with text is an error.
     #[cfg(target_family = "wasm")]
     pub(crate) fn type_oid(&self) -> u32 {
         const INFERRED: u32 = 0;

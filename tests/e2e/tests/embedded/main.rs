@@ -31,6 +31,8 @@ mod secrets;
 mod session;
 mod shutdown;
 mod soak;
+#[cfg(feature = "cloud")]
+mod sql_compiled;
 mod status;
 mod stored_logs;
 mod story;
@@ -49,6 +51,8 @@ fn main() -> std::process::ExitCode {
             new_project::TESTS,
             story::TESTS,
             soak::TESTS,
+            #[cfg(feature = "cloud")]
+            sql_compiled::TESTS,
             versions::TESTS,
             dev::TESTS,
             canary::TESTS,

@@ -44,6 +44,14 @@ const RUST_SDK: Files = &[
     ("sdk/src/config.rs", guests!("sdk/src/config.rs")),
     ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),
     ("sdk/src/subscription.rs", guests!("sdk/src/subscription.rs")),
+    ("sdk/src/publisher.rs", guests!("sdk/src/publisher.rs")),
+    ("sdk/src/sql/mod.rs", guests!("sdk/src/sql/mod.rs")),
+    ("sdk/src/sql/array.rs", guests!("sdk/src/sql/array.rs")),
+    ("sdk/src/sql/error.rs", guests!("sdk/src/sql/error.rs")),
+    ("sdk/src/sql/from_sql.rs", guests!("sdk/src/sql/from_sql.rs")),
+    ("sdk/src/sql/row.rs", guests!("sdk/src/sql/row.rs")),
+    ("sdk/src/sql/testing.rs", guests!("sdk/src/sql/testing.rs")),
+    ("sdk/src/sql/to_sql.rs", guests!("sdk/src/sql/to_sql.rs")),
     ("sdk/src/wit.rs", guests!("sdk/src/wit.rs")),
     ("sdk/wit/handler.wit", guests!("sdk/wit/handler.wit")),
     ("sdk/wit/deps/config/config.wit", guests!("sdk/wit/deps/config/config.wit")),
@@ -77,8 +85,16 @@ const GO: Files = &[
     ("pumphouse/pumphouse.go", guests!("go/orders/pumphouse/pumphouse.go")),
     ("pumphouse/errors.go", guests!("go/orders/pumphouse/errors.go")),
     ("pumphouse/services.go", guests!("go/orders/pumphouse/services.go")),
+    ("pumphouse/publish.go", guests!("go/orders/pumphouse/publish.go")),
+    ("pumphouse/sql.go", guests!("go/orders/pumphouse/sql.go")),
     ("pumphouse/abi.go", guests!("go/orders/pumphouse/abi.go")),
+    ("pumphouse/abi_effects.go", guests!("go/orders/pumphouse/abi_effects.go")),
     ("pumphouse/native.go", guests!("go/orders/pumphouse/native.go")),
+    ("pumphouse/sqldriver/arrays.go", guests!("go/orders/pumphouse/sqldriver/arrays.go")),
+    ("pumphouse/sqldriver/driver.go", guests!("go/orders/pumphouse/sqldriver/driver.go")),
+    ("pumphouse/sqldriver/rows.go", guests!("go/orders/pumphouse/sqldriver/rows.go")),
+    ("pumphouse/sqldriver/savepoints.go", guests!("go/orders/pumphouse/sqldriver/savepoints.go")),
+    ("pumphouse/sqldriver/values.go", guests!("go/orders/pumphouse/sqldriver/values.go")),
 ];
 
 const JS: Files = &[
@@ -171,7 +187,8 @@ mod tests {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
                 if path.starts_with("sdk/") || path.contains("pumphouse") {
-                    assert_eq!(fill(text, "my-orders"), *text, "{path}");
+                    // With this name, the imports of Go's SQL driver stay the same too.
+                    assert_eq!(fill(text, "orders"), *text, "{path}");
                 }
             }
         }

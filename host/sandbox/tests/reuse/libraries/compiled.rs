@@ -1,15 +1,21 @@
-//! Environment variables and files in Go and C, whose standard libraries reach them through an
-//! adapter.
+//! Go and C: publishing, and the environment variables and files that their standard libraries
+//! reach through an adapter.
 
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Effects, Handler, Invocation, Outbox};
+use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_sandbox::{Grants, InstancePolicy, SecretText};
 
 use super::Probe;
-use crate::common::description;
+use crate::common::{self, description};
 
 in_languages! {
     settings_and_secrets_are_variables: in_c in_go;
     an_asset_can_be_copied_to_the_temporary_folder: in_c in_go;
     a_source_file_is_not_bundled_and_the_error_says_what_is: in_c in_go;
+    a_message_is_published_with_all_its_parts: in_c in_go;
 }
 
 async fn settings_and_secrets_are_variables(language: &'static str) {
@@ -31,4 +37,44 @@ async fn an_asset_can_be_copied_to_the_temporary_folder(language: &'static str) 
 async fn a_source_file_is_not_bundled_and_the_error_says_what_is(language: &'static str) {
     let fault = Probe::of(language).await.fault("file", "").await;
     assert!(fault.detail.contains("the project's folder `assets`"), "{fault:?}");
+}
+
+#[derive(Default)]
+struct Published(Mutex<Vec<(String, Outgoing)>>);
+
+impl Outbox for Published {
+    fn add(&self, destination: &str, message: Outgoing) -> Result<(), String> {
+        self.0.lock().unwrap().push((destination.to_owned(), message));
+        Ok(())
+    }
+}
+
+async fn a_message_is_published_with_all_its_parts(language: &'static str) {
+    let probe = Probe::of(language).await;
+    let fault = probe.fault("publish", "").await;
+    assert!(fault.detail.contains("add `grants.publish.NAME`"), "{fault:?}");
+
+    let body = "\0é".repeat(100_000);
+    let published = Arc::new(Published::default());
+    let invocation = Invocation {
+        source: "probe".into(),
+        effects: Effects { outbox: Some(published.clone()), transaction: None },
+        ..common::invocation("publish", &body)
+    };
+    assert_eq!(probe.handler.version().call(invocation).await.result, Ok(Outcome::Ack));
+
+    let headers = [("city", "Zürich"), ("empty", "")];
+    let full = Outgoing {
+        headers: headers
+            .into_iter()
+            .map(|(name, text)| (name.to_owned(), text.to_owned()))
+            .collect(),
+        content_type: Some("text/plain".into()),
+        ordering_key: Some("customer-7".into()),
+        delay: Some(Duration::from_secs(90)),
+        body: body.into(),
+        ..Outgoing::default()
+    };
+    let expected = [("audit".to_owned(), Outgoing::default()), ("shipping".to_owned(), full)];
+    assert_eq!(*published.0.lock().unwrap(), expected);
 }

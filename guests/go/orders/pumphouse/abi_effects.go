@@ -1,0 +1,135 @@
+//go:build wasip1
+
+package pumphouse
+
+import (
+	"runtime"
+	"time"
+	"unsafe"
+)
+
+// This file implements the canonical ABI for the interfaces `publisher` and `sql`.
+
+// arguments keeps the texts of one call of the host from being collected. Unlike textOf, it doesn't shorten them.
+type arguments [][]byte
+
+func (a *arguments) text(text string) abiText {
+	block := []byte(text)
+	*a = append(*a, block)
+	return abiText{uint32(uintptr(unsafe.Pointer(unsafe.SliceData(block)))), uint32(len(block))}
+}
+
+type abiList[T any] struct{ data, len uint32 }
+
+func (l abiList[T]) items() []T {
+	if l.len == 0 {
+		return nil
+	}
+	return unsafe.Slice((*T)(pointer(l.data)), l.len)
+}
+
+//go:wasmimport pumphouse:handler/publisher@1.0.0 publish
+func abiPublish(destination, destinationLen uint32, body unsafe.Pointer, bodyLen uint32,
+	headers unsafe.Pointer, headerCount uint32, hasType bool, contentType, contentTypeLen uint32,
+	hasKey bool, key, keyLen uint32, hasDelay bool, delay uint64, to unsafe.Pointer)
+
+func publish(destination string, message OutgoingMessage) error {
+	release()
+	arguments := new(arguments)
+	defer runtime.KeepAlive(arguments)
+
+	headers := make([]abiHeader, len(message.Headers))
+	for at, header := range message.Headers {
+		headers[at] = abiHeader{arguments.text(header.Name), arguments.text(header.Value)}
+	}
+	name := arguments.text(destination)
+	contentType, key := arguments.text(message.ContentType), arguments.text(message.OrderingKey)
+	// Rounds up, so that a message never arrives too early.
+	delay := (uint64(max(message.Delay, 0)) + uint64(time.Millisecond) - 1) / uint64(time.Millisecond)
+
+	failure := new(abiOptionalText)
+	abiPublish(name.data, name.len, unsafe.Pointer(unsafe.SliceData(message.Body)), uint32(len(message.Body)),
+		unsafe.Pointer(unsafe.SliceData(headers)), uint32(len(headers)), contentType.len > 0, contentType.data, contentType.len,
+		key.len > 0, key.data, key.len, delay > 0, delay, unsafe.Pointer(failure))
+	if failure.there != 0 {
+		return Errorf("%s", failure.string())
+	}
+	return nil
+}
+
+type abiParameter struct {
+	typeOID uint32
+	value   abiOptionalText
+}
+
+type abiColumn struct {
+	name    abiText
+	typeOID uint32
+}
+
+type abiQueryResult struct {
+	columns  abiList[abiColumn]
+	rows     abiList[abiList[abiOptionalText]]
+	command  abiText
+	rowCount uint64
+}
+
+type abiQueryError struct {
+	code, message            abiText
+	detail, hint, constraint abiOptionalText
+}
+
+// abiQueried has room for an abiQueryResult or an abiQueryError.
+type abiQueried struct {
+	failed  uint8
+	payload [7]uint64
+}
+
+//go:wasmimport pumphouse:handler/sql@1.0.0 query
+func abiQuery(statement, statementLen uint32, parameters unsafe.Pointer, parameterCount uint32, to unsafe.Pointer)
+
+func query(statement string, parameters []RawParameter) (*RawResult, error) {
+	release()
+	arguments := new(arguments)
+	defer runtime.KeepAlive(arguments)
+
+	list := make([]abiParameter, len(parameters))
+	for at, parameter := range parameters {
+		list[at].typeOID = parameter.TypeOID
+		if parameter.Value != nil {
+			list[at].value = abiOptionalText{1, arguments.text(*parameter.Value)}
+		}
+	}
+
+	text, queried := arguments.text(statement), new(abiQueried)
+	abiQuery(text.data, text.len, unsafe.Pointer(unsafe.SliceData(list)), uint32(len(list)), unsafe.Pointer(queried))
+	defer runtime.KeepAlive(kept) // another goroutine may call release while the result is copied
+
+	payload := unsafe.Pointer(&queried.payload)
+	if queried.failed != 0 {
+		return nil, Errorf("%w", (*abiQueryError)(payload).error())
+	}
+	return (*abiQueryResult)(payload).result(), nil
+}
+
+func (e *abiQueryError) error() *SQLError {
+	return &SQLError{e.code.string(), e.message.string(), e.detail.string(), e.hint.string(), e.constraint.string()}
+}
+
+func (r *abiQueryResult) result() *RawResult {
+	result := &RawResult{Command: r.command.string(), RowCount: int64(r.rowCount), Rows: make([][]*string, r.rows.len)}
+	for _, column := range r.columns.items() {
+		result.Columns = append(result.Columns, RawColumn{column.name.string(), column.typeOID})
+	}
+
+	for number, row := range r.rows.items() {
+		result.Rows[number] = make([]*string, row.len)
+		for at, value := range row.items() {
+			if value.there != 0 {
+				text := value.string()
+				result.Rows[number][at] = &text
+			}
+		}
+	}
+	return result
+}

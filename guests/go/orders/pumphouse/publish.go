@@ -1,0 +1,37 @@
+package pumphouse
+
+import (
+	"time"
+	"unicode/utf8"
+)
+
+// OutgoingMessage is a message for Publish. All fields are optional.
+type OutgoingMessage struct {
+	Body []byte
+	// Headers may be those of the current message: Pumphouse removes its own metadata.
+	Headers []Header
+	// ContentType is the body's media type.
+	ContentType string
+	// OrderingKey keeps messages in order, if the destination supports it. It defaults to the current message's key.
+	OrderingKey string
+	// Delay is how long the broker waits before it delivers the message. Not every destination can do that.
+	Delay time.Duration
+}
+
+// Publish adds a message to those that leave if the handler returns nil. It needs `grants.publish.NAME`. A message can
+// leave more than once, but always has the same header `idempotency-key`.
+//
+// It fails if the destination would refuse the message, or if the call has published too much. The other messages
+// aren't affected.
+func Publish(destination string, message OutgoingMessage) error {
+	texts := []string{destination, message.ContentType, message.OrderingKey}
+	for _, header := range message.Headers {
+		texts = append(texts, header.Name, header.Value)
+	}
+	for _, text := range texts {
+		if !utf8.ValidString(text) {
+			return Errorf("can't publish to %q: only the body may have bytes that aren't UTF-8", destination)
+		}
+	}
+	return publish(destination, message)
+}

@@ -1,0 +1,114 @@
+// Package sqldriver connects database/sql to the handler's PostgreSQL database. It needs `grants.database`.
+//
+//	import _ "YOUR_MODULE/pumphouse/sqldriver"
+//
+//	var db, _ = sql.Open("pumphouse", "")
+//
+// All statements of a call are in one transaction. It is committed if the handler returns nil, and rolled back
+// otherwise. A sql.Tx is a savepoint in it. Errors of the server wrap a *pumphouse.SQLError.
+package sqldriver
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+
+	"orders/pumphouse"
+)
+
+func init() {
+	sql.Register("pumphouse", hostDriver{})
+	pumphouse.AfterCall(current.finish)
+}
+
+type hostDriver struct{}
+
+func (hostDriver) Open(string) (driver.Conn, error) { return new(conn), nil }
+
+// conn is one of many users of the call's transaction.
+type conn struct {
+	// hasTx is set while a sql.Tx uses the connection. That can be longer than its savepoint exists.
+	hasTx bool
+}
+
+func (c *conn) Close() error { return nil }
+
+func (c *conn) Ping(context.Context) error {
+	_, err := current.run(c, "SELECT 1", nil)
+	return err
+}
+
+// CheckNamedValue accepts everything, because encode knows more types than database/sql.
+func (c *conn) CheckNamedValue(value *driver.NamedValue) error {
+	if value.Name != "" {
+		return pumphouse.Errorf("parameters can't have names such as %q; use $1, $2 and so on", value.Name)
+	}
+	return nil
+}
+
+func (c *conn) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
+
+func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
+
+// BeginTx ignores ReadOnly, which would affect the other connections too.
+func (c *conn) BeginTx(_ context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if level := sql.IsolationLevel(options.Isolation); level > sql.LevelReadCommitted {
+		return nil, pumphouse.Errorf("a savepoint can't have the isolation level %v; use the default", level)
+	}
+	if err := current.begin(c); err != nil {
+		return nil, err
+	}
+	c.hasTx = true
+	return c, nil
+}
+
+func (c *conn) Commit() error {
+	defer func() { c.hasTx = false }()
+	return current.commit(c)
+}
+
+func (c *conn) Rollback() error {
+	defer func() { c.hasTx = false }()
+	return current.rollback(c)
+}
+
+// statement is only a text: the host prepares it.
+type statement struct {
+	conn *conn
+	text string
+}
+
+func (s statement) Close() error { return nil }
+
+func (s statement) NumInput() int { return -1 }
+
+func (s statement) Exec(values []driver.Value) (driver.Result, error) {
+	result, err := s.run(values)
+	if err != nil {
+		return nil, err
+	}
+	return driver.RowsAffected(result.RowCount), nil
+}
+
+func (s statement) Query(values []driver.Value) (driver.Rows, error) {
+	result, err := s.run(values)
+	if err != nil {
+		return nil, err
+	}
+	return &rows{result.Columns, result.Rows}, nil
+}
+
+func (s statement) run(values []driver.Value) (*pumphouse.RawResult, error) {
+	if control := controlOf(s.text); control != nil {
+		return new(pumphouse.RawResult), control(s.conn)
+	}
+
+	parameters := make([]pumphouse.RawParameter, len(values))
+	for at, value := range values {
+		var err error
+		if parameters[at], err = encode(value); err != nil {
+			return nil, pumphouse.Errorf("can't convert parameter $%d: %w", at+1, err)
+		}
+	}
+	return current.run(s.conn, s.text, parameters)
+}

@@ -1,0 +1,54 @@
+// Checks the driver for database/sql against a real database. The message's body names the check. It panics at the
+// first difference, and otherwise publishes "passed".
+package main
+
+import (
+	"database/sql"
+	"fmt"
+	"reflect"
+
+	"orders/pumphouse"
+	_ "orders/pumphouse/sqldriver"
+)
+
+var db = must(sql.Open("pumphouse", ""))
+
+func init() { pumphouse.Handle(handle) }
+
+// main is never called.
+func main() {}
+
+func handle(message *pumphouse.Message) error {
+	switch string(message.Body) {
+	case "sql":
+		checkValues()
+		checkArrays()
+		checkColumns()
+		checkTransactions()
+	case "open":
+		must(insert(must(db.Begin()), "undone"))
+	case "overlap":
+		tx := must(db.Begin())
+		must(insert(db, "undone"))
+		_ = tx.Rollback()
+	case "stale":
+		if err := checkStaleTransaction(); err != nil {
+			return err
+		}
+	case "error":
+		_, err := db.Exec("SELECT 1 / 0")
+		return err
+	}
+	return pumphouse.Publish("results", pumphouse.OutgoingMessage{Body: []byte("passed")})
+}
+
+func must[T any](value T, err error) T {
+	expect(err, nil)
+	return value
+}
+
+func expect(actual, expected any) {
+	if !reflect.DeepEqual(actual, expected) {
+		panic(fmt.Sprintf("expected %#v, got %#v (%v)", expected, actual, actual))
+	}
+}

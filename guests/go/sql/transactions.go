@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"orders/pumphouse"
+)
+
+type executor interface {
+	Exec(string, ...any) (sql.Result, error)
+}
+
+func insert(into executor, note string) (sql.Result, error) {
+	return into.Exec("INSERT INTO notes VALUES ($1)", note)
+}
+
+func sqlState(err error) string {
+	var found *pumphouse.SQLError
+	expect(errors.As(err, &found), true)
+	return found.SQLState()
+}
+
+// checkTransactions leaves the notes "kept" and "kept too".
+func checkTransactions() {
+	outer := must(db.Begin())
+	expect(must(must(insert(outer, "kept")).RowsAffected()), int64(1))
+
+	// A failed statement ends only its own transaction.
+	inner := must(db.Begin())
+	must(insert(inner, "undone"))
+	_, err := insert(inner, "kept")
+	expect(sqlState(err), "23505")
+	expect(sqlState(inner.Commit()), "25P02")
+
+	// The older transaction may end first, and reading next to one does no harm.
+	inner = must(db.Begin())
+	expect(outer.Commit(), nil)
+	must(insert(inner, "undone"))
+	expect(db.Ping(), nil)
+	expect(inner.Rollback(), nil)
+
+	for _, statement := range []string{
+		"BEGIN", "INSERT INTO notes VALUES ('undone')", " rollback work; ",
+		"start transaction", "INSERT INTO notes VALUES ('kept too')", "COMMIT;",
+	} {
+		must(db.Exec(statement))
+	}
+
+	_, err = db.BeginTx(context.Background(), &sql.TxOptions{Isolation: sql.LevelSerializable})
+	expect(err != nil, true)
+}
+
+var stale *sql.Tx
+
+// checkStaleTransaction defers until an instance gets the message a second time. Then it leaves the note "kept".
+func checkStaleTransaction() error {
+	if stale == nil {
+		stale = must(db.Begin())
+		return pumphouse.DeferFor(0)
+	}
+
+	tx := must(db.Begin())
+	must(insert(tx, "kept"))
+	_, err := insert(stale, "undone")
+	expect(err, sql.ErrTxDone)
+	expect(stale.Rollback(), sql.ErrTxDone)
+	return tx.Commit()
+}
