@@ -78,7 +78,7 @@ on_fault = "reject"
 /// Returns what the probe published, or its fault. Both inherit the check's ordering key.
 fn run_check(env: &TestEnv, host: &Host, language: &str, check: &str) -> String {
     let key = format!("{language}-{check}");
-    env.publish_with(language, &["--ordering-key", &key], &json!(check));
+    env.publish_with(language, &["--key", &key], &json!(check));
 
     let find = |queue: &str| env.peek(queue).into_iter().find(|it| it["ordering_key"] == *key);
     host.wait_for(2 * TIMEOUT, &key, || match find(&format!("{language}-failed")) {
