@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use pumphouse_config::{CheckDatabaseUrl, Secret};
-use pumphouse_runtime::Store;
+use pumphouse_runtime::{Builder, Store};
 
 /// Checks a URL in `host.store` or `grants.database`.
 #[cfg(feature = "postgres")]
@@ -24,4 +24,15 @@ pub(crate) async fn open(url: &Secret) -> Result<Store> {
 #[cfg(not(feature = "postgres"))]
 pub(crate) async fn open(_url: &Secret) -> Result<Store> {
     Err(pumphouse_runtime::Error::NoSharedStore.into())
+}
+
+/// Lets the host open the databases of its handlers. It refuses roles that can reach its store.
+#[cfg(feature = "postgres")]
+pub(crate) fn with_databases(builder: Builder, store_url: Option<&Secret>) -> Builder {
+    builder.databases(pumphouse_postgres::databases(store_url.map(pumphouse_runtime::url_reader)))
+}
+
+#[cfg(not(feature = "postgres"))]
+pub(crate) fn with_databases(builder: Builder, _store_url: Option<&Secret>) -> Builder {
+    builder
 }

@@ -1,4 +1,4 @@
-//! Finds subscriptions that would get each other's messages, on any broker, and tenants that would
+//! Finds subscriptions that would get each other's messages, on any broker, and handlers that would
 //! get each other's data.
 
 use std::collections::{BTreeMap, HashMap};
@@ -104,16 +104,16 @@ fn check_publish_grants(
     }
 }
 
-/// Handlers with the same role can change each other's marks, and the messages that those store.
+/// Handlers with the same role could change each other's marks, so the host lets only one use it.
 fn check_databases(config: &Config, report: &Report<'_>) {
     let urls =
         || config.handlers.values().filter_map(|it| Some((it, &it.grants.database.as_ref()?.url)));
     for (handler, url) in urls() {
         if let Some((first, _)) = urls().find(|(_, other)| *other == url)
-            && first.tenant != handler.tenant
+            && first.name != handler.name
         {
             let message = format!(
-                "handler {} has the same URL, so each tenant can read and change the other's data and marks; give each its own role",
+                "handler {} has the same URL, and the host refuses a role that two handlers share; give each its own role",
                 first.name
             );
             let key = handler.key_path("grants.database.url");

@@ -143,14 +143,14 @@ fn a_rocketmq_topic_has_the_same_kind_in_a_grant_and_a_source() {
 }
 
 #[test]
-fn two_tenants_with_the_same_database_url_get_a_warning() {
-    let with = |handler| {
-        let other = format!("[tenants.{handler}]\ngrants.database.url.env = 'URL'\n");
+fn two_handlers_with_the_same_database_url_get_a_warning() {
+    let with = |url| {
+        let other = format!("[tenants.acme.handlers.other]\ngrants.database.url.env = '{url}'\n");
         warnings(&(orders("database.url.env = 'URL'") + &other))
     };
-    assert_eq!(with("acme.handlers.other"), []);
-    let key = "tenants.shop.handlers.other.grants.database.url".to_owned();
-    assert_eq!(with("shop.handlers.other"), [(key, Code::Shared)]);
+    assert_eq!(with("OTHER_URL"), []);
+    let key = "tenants.acme.handlers.other.grants.database.url".to_owned();
+    assert_eq!(with("URL"), [(key, Code::Shared)]);
 }
 
 #[test]

@@ -31,6 +31,21 @@ async fn a_new_destination_gets_a_subscription() {
 }
 
 #[tokio::test]
+async fn a_new_topic_for_handlers_needs_somebody_else_to_subscribe() {
+    let (pubsub, raw) = clients().await;
+    let (id, theirs) = (unique("events"), unique("theirs"));
+    let spec = SinkSpec { is_for_handlers: true, ..SinkSpec::new(&id, Provision::Create) };
+    assert_differs(pubsub.sink(spec.clone()).await.map(drop), "would be lost");
+
+    raw.create_subscription(
+        Subscription::new().set_name(subscription(&theirs)).set_topic(topic(&id)),
+    )
+    .await;
+    pubsub.sink(spec).await.expect("a sink");
+    assert!(raw.read(&id).await.is_none(), "a subscription was created that nobody reads");
+}
+
+#[tokio::test]
 async fn one_subscription_is_enough_whatever_its_name() {
     let (pubsub, raw) = clients().await;
     let (id, existing) = (unique("rejected"), unique("theirs"));
