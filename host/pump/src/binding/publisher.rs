@@ -2,8 +2,8 @@
 //! subscription receives nothing (P-7).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
@@ -69,8 +69,8 @@ impl Batch {
 pub(super) struct Publisher {
     subscription: Arc<Subscription>,
     destinations: Arc<Destinations>,
-    /// Keeps the identities of different subscriptions and handlers apart.
-    scope: String,
+    /// Keeps the identities of different subscriptions and handlers apart. Set on first use.
+    scope: OnceLock<String>,
     health: Arc<Health>,
     /// For each destination that is away, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
@@ -81,7 +81,7 @@ impl Publisher {
         Self {
             subscription: subscription.clone(),
             destinations: Arc::new(subscription.grants.destinations.clone()),
-            scope: format!("{}/{}", subscription.name, subscription.handler.version().name()),
+            scope: OnceLock::new(),
             health: health.clone(),
             failed: Mutex::default(),
         }
@@ -92,7 +92,10 @@ impl Publisher {
     }
 
     pub(super) fn new_outbox(&self, incoming: Arc<Message>, identity: &str) -> CallOutbox {
-        CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
+        let Subscription { name, handler, .. } = &*self.subscription;
+        let scope = self.scope.get_or_init(|| format!("{name}/{}", handler.version().name()));
+
+        CallOutbox::new(incoming, scope, identity, self.destinations.clone())
     }
 
     /// Tries each unconfirmed message once. Reports a refusal only if nothing else is left to try.
