@@ -105,7 +105,7 @@ impl Binding {
             let version = attempt.version.insert(self.subscription.handler.version());
             let call = version.ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
-            Ok::<_, Detour>(Instance { call, effects })
+            Ok::<_, Detour>(Instance { call: call.map_err(Box::new), effects })
         };
         let instance = input.wait_during_call(ready).await??;
 

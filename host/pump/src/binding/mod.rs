@@ -54,7 +54,7 @@ use crate::shared_limit::SharedLimit;
 /// Everything that a call needs.
 struct Instance {
     /// A call that can start, or why the handler can't be called.
-    call: Result<Box<dyn Call>, Fault>,
+    call: Result<Box<dyn Call>, Box<Fault>>,
     /// `None` if the handler is granted neither destinations nor a database.
     effects: Option<Box<CallEffects>>,
 }
@@ -287,7 +287,7 @@ impl Binding {
             // Not earlier: the handler or its secrets may be replaced during the wait.
             let call = self.choose_version(candidate.as_deref(), attempt).ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
-            Ok(Instance { call, effects })
+            Ok(Instance { call: call.map_err(Box::new), effects })
         });
         input.wait_for_instance(ready).await?
     }
@@ -347,7 +347,7 @@ impl Binding {
         let started = clock.mono();
         let report = match instance.call {
             Ok(call) => input.wait_during_call(call.run(invocation)).await?,
-            Err(fault) => CallReport::fault(fault),
+            Err(fault) => CallReport::fault(*fault),
         };
         let took = clock.mono().since(started);
 
