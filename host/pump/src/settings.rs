@@ -78,7 +78,7 @@ pub struct EffectGrants {
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
-    /// Where keys are leased, and handled messages are marked. Unused if the handler has a database.
+    /// Where keys are leased, and handled messages are marked. Unused with `grants.database`.
     pub state: Arc<dyn State>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,

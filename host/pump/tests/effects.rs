@@ -1,4 +1,5 @@
-//! A handler that publishes and has a database. Runs on paused time. `counts_once.rs` tests crashes.
+//! A handler that publishes and has a database. Runs on paused time. Crashes are tested in
+//! `counts_once.rs`.
 #![allow(clippy::unwrap_used, reason = "a test's helpers")]
 
 mod common;

@@ -224,7 +224,7 @@ impl Binding {
             attempt.slot.lend();
             attempt.suspect_lock = None;
 
-            // Unlike a call, this wait ends with a drain: a reload may have replaced the destination.
+            // A drain ends this wait, because a reload may have replaced the destination.
             input.wait_before_call(sleep(PUBLISH_BACKOFF.after(failures, random_jitter()))).await?;
             failures = Count(failures.0.saturating_add(1));
         }

@@ -3,8 +3,8 @@
 //! No messages are no bytes. Otherwise, the first byte is the version, and the messages follow:
 //!
 //! ```text
-//! message  = destination, content type, ordering key, delay in ms, body, number of headers, headers
-//! header   = name, kind (one byte), value
+//! message = destination, content type, ordering key, delay in ms, body, header count, headers
+//! header  = name, kind (one byte), value
 //! ```
 //!
 //! Numbers have 8 bytes, most significant first. Texts and bytes follow their length. An empty
