@@ -1,6 +1,7 @@
 //! Decides whether a handler may use a role.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::ReadUrl;
@@ -13,13 +14,20 @@ use super::wire::WireError;
 use crate::connect::{MAX_CONNECTION_AGE, read_settings};
 
 const FIND_DANGER: &str = include_str!("roles.sql");
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// What all pools of a host know about roles.
 pub(super) struct Roles {
     store_url: Option<ReadUrl>,
-    /// Where the store is, and when the host last asked.
-    store: Mutex<Option<(Identity, Instant)>>,
+    /// Locked while the store is asked, so that many new connections cause only one to it.
+    store: tokio::sync::Mutex<KnownStore>,
     in_use: Mutex<Vec<Weak<RoleGuard>>>,
+}
+
+#[derive(Default)]
+struct KnownStore {
+    identity: Option<Identity>,
+    valid_until: Option<Instant>,
 }
 
 /// While it exists, no other handler can use the role.
@@ -30,7 +38,7 @@ pub(super) struct RoleGuard {
 
 impl Roles {
     pub(super) fn new(store_url: Option<ReadUrl>) -> Self {
-        Self { store_url, store: Mutex::default(), in_use: Mutex::default() }
+        Self { store_url, store: tokio::sync::Mutex::default(), in_use: Mutex::default() }
     }
 
     /// Checks the role of a new connection.
@@ -82,18 +90,19 @@ impl Roles {
     /// While the store is away, its last answer counts.
     async fn store(&self) -> Result<Option<Identity>, String> {
         let Some(read_url) = &self.store_url else { return Ok(None) };
-        let known = self.store.lock().clone();
-        if let Some((identity, asked_at)) = &known
-            && asked_at.elapsed() < MAX_CONNECTION_AGE
-        {
-            return Ok(Some(identity.clone()));
+        let mut store = self.store.lock().await;
+
+        if store.valid_until.is_none_or(|time| time <= Instant::now()) {
+            if let Some(identity) = identify(read_url.clone()).await {
+                store.identity = Some(identity);
+            }
+            let delay = if store.identity.is_some() { MAX_CONNECTION_AGE } else { RETRY_DELAY };
+            store.valid_until = Some(Instant::now() + delay);
         }
 
         // The reason is left out, because tenants can read this error.
-        let identity = identify(read_url.clone()).await.or(known.map(|(identity, _)| identity));
-        let identity = identity.ok_or("can't check the role while `host.store` is unavailable")?;
-        *self.store.lock() = Some((identity.clone(), Instant::now()));
-        Ok(Some(identity))
+        let unknown = || "can't check the role while `host.store` is unavailable".to_owned();
+        store.identity.clone().map(Some).ok_or_else(unknown)
     }
 }
 
