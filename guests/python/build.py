@@ -26,7 +26,10 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
 
     entry_file = {"module": code.module, "function": code.function, "own_modules": sorted(code.own_modules)}
     (files / ".entry.json").write_text(json.dumps(entry_file))
-    (work / "left-out.txt").write_text("\n".join(copies), encoding="utf-8")
+
+    # The project's copy of the package `pumphouse` is only for its tests and its editor.
+    sdk_copy = [path for path in own_files if path.startswith("pumphouse/") and path.endswith(".py")]
+    (work / "left-out.txt").write_text("\n".join([*copies, *sdk_copy]), encoding="utf-8")
 
 
 if __name__ == "__main__":

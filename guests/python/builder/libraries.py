@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
-from . import digest, native, read_state, remove, say, sdk_digest, unused
+from . import digest, native, read_state, remove, say, sdk_digest, sql, unused
 from .installer import Installer
 from .sources import Code
 from .unused import package_name
@@ -58,7 +58,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
-    inputs = digest(sdk_digest(), texts, provided, stamps(project / path for path in copies))
+    inputs = digest(sdk_digest(), texts, provided, sql.is_imported(code), stamps(project / path for path in copies))
 
     imported = sorted({it.package for it in code.imports} | {"tzdata"})
 
@@ -74,6 +74,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         paths = local_paths(project, lines)
         installer.install(lines, folder, has_local_packages=bool(paths))
         copy(project, copies, folder)
+        sql.add_if_needed(folder, code)
 
         state = {"inputs": inputs, "paths": paths, "local": local_stamps(project, paths), "native": clean(folder)}
         if unused.is_too_large(folder):

@@ -7,17 +7,19 @@ from .vendored import recorded_files
 
 NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
 
-NO_DATABASES = "a handler has only HTTP, so use an HTTP API of the database, such as the RDS Data API"
+USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy with the URL postgresql+pumphouse://"
 ALTERNATIVES = {
+    "asyncpg": USE_SQL,
     "cryptography": "use hashlib and hmac, or the packages rsa and ecdsa",
     "grpcio": "use the service's HTTP API",
     "lxml": "use xml.etree.ElementTree",
-    "mysqlclient": NO_DATABASES,
+    "mysqlclient": "a handler can reach only PostgreSQL and HTTP, so use an API such as the RDS Data API",
     "numpy": "use math and statistics",
     "orjson": "use json",
     "pandas": "use csv or sqlite3",
-    "psycopg2": NO_DATABASES,
-    "psycopg2-binary": NO_DATABASES,
+    "psycopg-binary": USE_SQL,
+    "psycopg2": USE_SQL,
+    "psycopg2-binary": USE_SQL,
     "pydantic-core": "use marshmallow or dataclasses",
     "rpds-py": "use fastjsonschema, or jsonschema<4.18",
     "ujson": "use json",

@@ -12,6 +12,10 @@ MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler
 #: In a project with a `lambda_handler`, functions with the other names are its helpers.
 FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
 
+#: Stands for every import of that package or its contents. Its dialect must stay out of the snapshot, because an instance
+#: may import SQLAlchemy again.
+SQL_IMPORT = "import pumphouse.sql"
+
 
 @dataclass(frozen=True)
 class Import:
@@ -183,8 +187,11 @@ class Scanner:
         for node, is_early, is_optional in nodes:
             for module, name in imported_names(node, path):
                 place = f"{path}:{node.lineno}"
-                if self.is_own(module) and module != "pumphouse":
-                    self.follow(f"{module}.{name}" if name else module, place, is_early, is_optional)
+                full_name = f"{module}.{name}" if name else module
+                if f"{full_name}.".startswith("pumphouse.sql."):
+                    self.code.imports.append(Import(SQL_IMPORT, place, is_early, is_optional))
+                elif self.is_own(module) and module.partition(".")[0] != "pumphouse":
+                    self.follow(full_name, place, is_early, is_optional)
                 else:
                     statement = f"from {module} import {name}" if name else f"import {module}"
                     self.code.imports.append(Import(statement, place, is_early, is_optional))

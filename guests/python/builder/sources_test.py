@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from . import BuildError, sources
+from . import BuildError, sources, sql
 
 
 class Check(unittest.TestCase):
@@ -33,6 +33,23 @@ class Check(unittest.TestCase):
 
     def test_a_library_can_replace_the_file(self):
         self.assertEqual(self.check("import six"), "")
+
+    def test_only_a_handler_that_imports_sql_gets_it(self):
+        for line, is_needed in [
+            ("from pumphouse import Ack, publish", False),
+            ("from pumphouse import sql", True),
+            ("from pumphouse.sql.errors import UniqueViolation", True),
+        ]:
+            with self.subTest(line), tempfile.TemporaryDirectory() as name:
+                project = Path(name)
+                (project / "pumphouse").mkdir()
+                (project / "pumphouse/__init__.py").touch()
+                (project / "app.py").write_text(f"{line}\ndef handler(event, context): pass")
+
+                code = sources.scan(project, "app.handler", set(), ["app.py", "pumphouse/__init__.py"])
+                sql.add_if_needed(project / "libraries", code)
+                self.assertEqual((project / "libraries/pumphouse/sql").exists(), is_needed)
+                self.assertEqual(code.own_modules, {"app"})
 
     def test_an_entry_needs_a_function(self):
         with self.assertRaisesRegex(BuildError, "write MODULE.FUNCTION, like app.handler"):

@@ -27,7 +27,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             # If the import fails, the next message tries it again.
             if self.function is None:
                 self.function = load(self.entry["module"], self.entry["function"])
-            outcome = pumphouse.answer(self.function, from_wit(message))
+            outcome = pumphouse._host.call(self.function, from_wit(message))
             exchange.send_unread()
             return to_wit(outcome)
         except BaseException as error:

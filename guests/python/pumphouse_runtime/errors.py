@@ -15,6 +15,9 @@ OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
+POSTGRESQL_DRIVERS = {"asyncpg", "pg8000", "psycopg", "psycopg2"}
+USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy with the URL postgresql+pumphouse://"
+
 
 def to_text(value) -> str:
     """Makes a string that the host accepts. Strings from JSON can contain lone surrogates."""
@@ -80,6 +83,8 @@ def advice(error: BaseException, frames) -> str:
         return "; a handler can write only to /tmp"
     if type(error) is ModuleNotFoundError and error.name in sys.stdlib_module_names:
         return "; Python for WebAssembly doesn't have it"
+    if type(error) is ModuleNotFoundError and error.name in POSTGRESQL_DRIVERS:
+        return f"; {USE_SQL}"
     if type(error) is ModuleNotFoundError:
         return f"; add its package to requirements.txt; {NOT_BUNDLED}"
     return ""

@@ -4,7 +4,7 @@ import logging
 
 from componentize_py_types import Err
 from wit_world.imports import logging as host_log
-from wit_world.imports import secrets, store, subscription
+from wit_world.imports import publisher, secrets, sql, store, subscription
 
 import pumphouse
 
@@ -14,6 +14,12 @@ from .fetch import fetch
 
 
 class Host:
+    is_test = False
+    #: False while the handler is imported. That may happen without a message, or for one that is then rolled back.
+    is_in_call = False
+    #: The call's state in `pumphouse.sql`, if it has run a statement.
+    savepoints = None
+
     secret = staticmethod(secrets.get)
     hold = staticmethod(subscription.hold)
     fetch = staticmethod(fetch)
@@ -26,6 +32,33 @@ class Host:
             return store.get(name)
         except Err:
             return None
+
+    def publish(self, message: pumphouse.Published):
+        if not self.is_in_call:
+            raise pumphouse.PublishError("can't publish while the handler is imported; publish in its function")
+
+        fields = message.body, message.headers, message.content_type, message.ordering_key, message.delay
+        try:
+            publisher.publish(message.destination, publisher.OutgoingMessage(*fields))
+        except Err as error:
+            raise pumphouse.PublishError(error.value) from None
+
+    def query(self, statement, parameters):
+        """Returns the result and the error, one of which is None."""
+        try:
+            return sql.query(statement, [sql.Parameter(*it) for it in parameters]), None
+        except Err as error:
+            return None, error.value
+
+    def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
+        self.is_in_call = True
+        try:
+            outcome = pumphouse.answer(function, message)
+            if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):
+                raise self.savepoints.error
+            return outcome
+        finally:
+            self.is_in_call, self.savepoints = False, None
 
 
 class LogHandler(logging.Handler):

@@ -70,4 +70,13 @@ def patch_httpcore(httpcore):
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
 
 
-BY_MODULE = {"dotenv.main": patch_dotenv, "httpcore": patch_httpcore, "urllib.request": patch_urllib}
+def patch_sqlalchemy(dialects):
+    dialects.registry.register("postgresql.pumphouse", "pumphouse.sql.dialect", "Dialect")
+
+
+BY_MODULE = {
+    "dotenv.main": patch_dotenv,
+    "httpcore": patch_httpcore,
+    "sqlalchemy.dialects": patch_sqlalchemy,
+    "urllib.request": patch_urllib,
+}

@@ -9,19 +9,28 @@ import tempfile
 import time
 import traceback
 
+import pumphouse
+
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
 from . import sockets, threads, tls
+from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
 #: Modules that the standard library imports only when it first needs them.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
 #: The same for libraries, by the library that needs them.
-LATE_LIBRARY_IMPORTS = {"httpx": ["import certifi", "import httpcore"]}
+LATE_LIBRARY_IMPORTS = {
+    "httpx": ["import certifi", "import httpcore"],
+    "sqlalchemy": ["import pumphouse.sql", "import sqlalchemy.dialects.postgresql"],
+}
 
 
 def prepare():
     with open(f"{BUILD}/request.json") as file:
         request = json.load(file)
+
+    # An instance doesn't have the runtime's files. If the handler needs `pumphouse.sql`, it is among the libraries.
+    pumphouse.__path__ = [f"{LIBRARIES}/pumphouse"]
 
     install_stand_ins(request["native_modules"])
     if request["needs_standard_library"]:
@@ -89,8 +98,12 @@ def describe(error: BaseException) -> str:
 
     if isinstance(error, ModuleNotFoundError) and error.name in sys.stdlib_module_names:
         return f"Python for WebAssembly has no module {error.name}{where}"
+    if isinstance(error, ModuleNotFoundError) and error.name in POSTGRESQL_DRIVERS:
+        return f"there is no module {error.name}{where}; {USE_SQL}"
     if isinstance(error, ModuleNotFoundError):
         return f"there is no module {error.name}{where}; add its package to requirements.txt"
+    if isinstance(error, ImportError) and "psycopg" in where:  # without its binary package, it looks for libpq
+        return f"psycopg needs native code, which can't run in WebAssembly; {USE_SQL}"
     first_line = str(error).strip().partition("\n")[0]
     return f"{type(error).__name__}: {first_line}{where}"
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use pumphouse_e2e::root;
 use serde::Deserialize;
+use serde_json::{Map, Value};
 
 /// Folders and titles, in the order of the page.
 const LANGUAGES: [(&str, &str); 4] =
@@ -15,13 +16,18 @@ pub(crate) struct Language {
     pub(crate) libraries: Vec<Library>,
 }
 
-/// An entry of `libraries.json`. It has either a project and a job, or the three next fields.
+/// An entry of `libraries.json`. It has either a project and a job, or `refused`,
+/// `requirement` and `source`.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Library {
     pub(crate) name: String,
     pub(crate) project: Option<String>,
     pub(crate) job: Option<String>,
+    /// How often the handler gets the name. Once by default.
+    pub(crate) calls: Option<usize>,
+    /// Some fields of a message that the job must publish, as `pumphouse peek` shows them.
+    pub(crate) publishes: Option<Map<String, Value>>,
     /// A part of the build's error.
     pub(crate) refused: Option<String>,
     /// As `requirements.txt` or `npm install` name it.

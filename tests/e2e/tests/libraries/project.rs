@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use pumphouse_e2e::{Output, TestEnv, root, run_within};
-use pumphouse_test_brokers::Moto;
-use serde_json::json;
+use pumphouse_test_brokers::{Moto, Postgres};
+use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
 
@@ -18,11 +18,14 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");
     let host_keys = format!("http.ca_file = {:?}", moto.ca_file());
-    let env = TestEnv::with_host(&host_keys, &configuration(&moto));
+    let postgres = runtime.block_on(Postgres::start()).expect("PostgreSQL");
+    let mut env = TestEnv::with_host(&host_keys, &configuration(&moto));
+    env.set_var("DATABASE_URL", &runtime.block_on(create_database(&postgres)));
     let _ = build(&env, &language.path(project)).ok();
 
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
-    let names: Vec<_> = libraries.map(|library| json!(library.name)).collect();
+    let calls = |library: &Library| vec![json!(library.name); library.calls.unwrap_or(1)];
+    let names: Vec<_> = libraries.clone().flat_map(calls).collect();
     let host = env.start();
     env.publish_all("jobs", &[], &names);
     host.wait_until(TIMEOUT, "all answers", || {
@@ -34,6 +37,23 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
 
     let failed = env.peek("failed");
     assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
+
+    for fields in libraries.filter_map(|library| library.publishes.as_ref()) {
+        let published = env.peek("published");
+        let matches = |message: &Value| fields.iter().all(|(name, value)| message[name] == *value);
+        assert!(published.iter().any(matches), "{fields:?} isn't in {published:#?}");
+    }
+}
+
+/// Returns the URL for an ordinary role, because the host refuses the administrator.
+async fn create_database(postgres: &Postgres) -> String {
+    let url = postgres.create_database().await.expect("a database");
+    let administrator = Postgres::connect(&url).await.expect("a connection");
+    let setup = "CREATE ROLE jobs LOGIN PASSWORD 'for-tests'; GRANT ALL ON SCHEMA public TO jobs";
+    administrator.batch_execute(setup).await.expect("a role");
+
+    let (_, address) = url.split_once('@').expect("a user in the URL");
+    format!("postgres://jobs:for-tests@{address}")
 }
 
 /// Builds a project that only imports the library.
@@ -83,6 +103,8 @@ fn configuration(moto: &Moto) -> String {
 component = "handler.wasm"
 limits = {{ memory = "128MiB", deadline = "2m" }}
 grants.http = [{}]
+grants.database.url = {{ env = "DATABASE_URL" }}
+grants.publish.published = {{ embedded.queue = "published" }}
 {}
 [subscriptions.jobs]
 source = {{ embedded.queue = "jobs" }}

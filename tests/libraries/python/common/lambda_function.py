@@ -23,7 +23,10 @@ import jinja2
 import jmespath
 import jwt
 import requests
+import sqlalchemy
 import urllib3
+import with_db_api
+import with_sqlalchemy
 import yaml
 from aws_lambda_powertools import Logger
 from aws_lambda_powertools.utilities import batch, parameters
@@ -35,7 +38,7 @@ s3 = boto3.client("s3")
 
 
 def lambda_handler(event, context):
-    name = event["Records"][0]["body"].lower().replace("-", "_")
+    name = event["Records"][0]["body"].lower().replace("-", "_").replace(".", "_")
     return globals()[f"use_{name}"](event, context)
 
 
@@ -101,6 +104,15 @@ def use_botocore(event, context):
     with raises(botocore.exceptions.ClientError, "SignatureDoesNotMatch"):
         key_id = os.environ["AWS_ACCESS_KEY_ID"]
         session.create_client("sts", aws_access_key_id=key_id, aws_secret_access_key="wrong").get_caller_identity()
+
+
+def use_sqlalchemy(event, context):
+    assert_from_snapshot(sqlalchemy)
+    with_sqlalchemy.run()
+
+
+def use_pumphouse_sql(event, context):
+    with_db_api.run()
 
 
 def use_requests(event, context):

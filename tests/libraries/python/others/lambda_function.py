@@ -17,26 +17,6 @@ def lambda_handler(event, context):
     globals()[f"use_{name}"]()
 
 
-def use_sqlalchemy():
-    from sqlalchemy import create_engine, select
-    from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
-
-    class Base(DeclarativeBase):
-        pass
-
-    class Order(Base):
-        __tablename__ = "orders"
-        id: Mapped[int] = mapped_column(primary_key=True)
-        quantity: Mapped[int]
-
-    engine = create_engine("sqlite://")
-    Base.metadata.create_all(engine)
-    with Session(engine) as session:
-        session.add_all([Order(quantity=2), Order(quantity=7)])
-        session.commit()
-        assert session.scalars(select(Order.id).where(Order.quantity > 5)).all() == [2]
-
-
 def check_signatures(sign):
     request = {"Action": "GetCallerIdentity", "Version": "2011-06-15"}
     assert "user/admin" in requests.post(AWS, request, auth=sign(SECRET_KEY)).text

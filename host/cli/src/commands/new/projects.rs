@@ -106,7 +106,19 @@ const PYTHON: Files = &[
     ("requirements.txt", template!("python/requirements.txt")),
     (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
     ("README.md", template!("python/README.md.in")),
-    ("pumphouse.py", guests!("python/pumphouse.py")),
+];
+
+const PYTHON_SDK: Files = &[
+    ("pumphouse/__init__.py", guests!("python/pumphouse/__init__.py")),
+    ("pumphouse/sql/__init__.py", guests!("python/pumphouse/sql/__init__.py")),
+    ("pumphouse/sql/connection.py", guests!("python/pumphouse/sql/connection.py")),
+    ("pumphouse/sql/cursor.py", guests!("python/pumphouse/sql/cursor.py")),
+    ("pumphouse/sql/dialect.py", guests!("python/pumphouse/sql/dialect.py")),
+    ("pumphouse/sql/errors.py", guests!("python/pumphouse/sql/errors.py")),
+    ("pumphouse/sql/parameters.py", guests!("python/pumphouse/sql/parameters.py")),
+    ("pumphouse/sql/results.py", guests!("python/pumphouse/sql/results.py")),
+    ("pumphouse/sql/savepoints.py", guests!("python/pumphouse/sql/savepoints.py")),
+    ("pumphouse/sql/types.py", guests!("python/pumphouse/sql/types.py")),
 ];
 
 pub(super) struct Project {
@@ -121,7 +133,7 @@ impl Project {
             Language::Go => Self { files: &[GO] },
             Language::Js => Self { files: &[JS, NPM] },
             Language::Ts => Self { files: &[TS, NPM] },
-            Language::Python => Self { files: &[PYTHON] },
+            Language::Python => Self { files: &[PYTHON, PYTHON_SDK] },
         }
     }
 

@@ -214,9 +214,16 @@ async fn a_python_handler_may_be_async() {
 
 #[test]
 #[ignore = "needs Python 3.10"]
-fn the_tests_of_the_build_script_pass() {
+fn the_tests_in_plain_python_pass() {
     let mut python = std::process::Command::new("python3");
-    python.args(["-B", "-m", "unittest", "builder.sources_test", "builder.unused_test"]);
+    python.args([
+        "-B",
+        "-m",
+        "unittest",
+        "builder.sources_test",
+        "builder.unused_test",
+        "sdk_test",
+    ]);
     let output = python.current_dir(crate::common::root().join("guests/python")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

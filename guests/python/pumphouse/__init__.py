@@ -1,6 +1,6 @@
 """The messages that a Pumphouse handler receives, the answers that it gives, and the services that it can use.
 
-This module is plain Python, so you can test a handler without building it. `pumphouse build` uses its own copy,
+This package is plain Python, so you can test a handler without building it. `pumphouse build` uses its own copy,
 and connects that to Pumphouse.
 """
 
@@ -9,8 +9,9 @@ import json as _json
 import math
 import os
 from dataclasses import dataclass, field
+from datetime import timedelta
 from itertools import accumulate
-from typing import Any, Callable, Optional, Union
+from typing import Any, Callable, Iterable, Optional, Union
 
 
 class Unacceptable(Exception):
@@ -164,6 +165,76 @@ def hold(milliseconds: float) -> None:
 holds_for_test: list[int] = []
 
 
+class PublishError(Exception):
+    """The destination isn't granted or would refuse the message, or the call has published too much."""
+
+
+@dataclass(frozen=True)
+class Published:
+    """A message that the handler has published."""
+
+    destination: str
+    body: bytes
+    headers: list[tuple[str, str]] = field(default_factory=list)
+    content_type: Optional[str] = None
+    ordering_key: Optional[str] = None
+    #: In milliseconds.
+    delay: Optional[int] = None
+
+    def json(self) -> Any:
+        """Parses the body as JSON."""
+        return _json.loads(self.body)
+
+
+def publish(
+    destination: str,
+    body: Union[bytes, str, dict, list],
+    *,
+    headers: Union[dict[str, str], Iterable[tuple[str, str]], None] = None,
+    content_type: Optional[str] = None,
+    ordering_key: Optional[str] = None,
+    delay: Union[timedelta, float, None] = None,
+) -> None:
+    """Publishes a message to a destination of `grants.publish`. It leaves only if the handler answers Ack().
+
+    A dict or list is sent as JSON. `delay` is a timedelta or a number of milliseconds. Without an `ordering_key`, the
+    message gets that of the current one. Raises PublishError. In tests, appends the message to `published_for_test`.
+    """
+    if isinstance(body, (dict, list)):
+        body = _json.dumps(body, separators=(",", ":"), allow_nan=False)
+        content_type = content_type or "application/json"
+    if isinstance(body, str):
+        body = body.encode()
+    if not isinstance(body, (bytes, bytearray, memoryview)):
+        raise TypeError(f"body must be bytes, str, dict or list, not {type(body).__name__}")
+
+    if isinstance(delay, timedelta):
+        delay /= timedelta(milliseconds=1)
+    if delay is not None and not (isinstance(delay, (int, float)) and delay >= 0):
+        raise TypeError(f"delay must be a timedelta or a number of milliseconds, 0 or more, not {delay!r}")
+
+    pairs = headers.items() if hasattr(headers, "items") else headers or []
+    message = Published(
+        _text("destination", destination),
+        bytes(body),
+        [(_text("a header's name", name), _text(f"the header {name!r}", value)) for name, value in pairs],
+        None if content_type is None else _text("content_type", content_type),
+        None if ordering_key is None else _text("ordering_key", ordering_key),
+        None if delay is None else math.ceil(min(delay, 2**53)),
+    )
+    _host.publish(message)
+
+
+published_for_test: list[Published] = []
+
+
+def _text(what: str, value: str) -> str:
+    """Any other value, or a lone surrogate, would crash the instance on its way to the host."""
+    if not isinstance(value, str):
+        raise TypeError(f"{what} must be str, not {type(value).__name__}")
+    return value.encode().decode()
+
+
 class FetchError(OSError):
     """An HTTP request has failed."""
 
@@ -229,6 +300,8 @@ def fetch(
 
 
 class _TestHost:
+    is_test = True
+    publish = staticmethod(published_for_test.append)
     secret = setting = staticmethod(os.getenv)
     hold = staticmethod(holds_for_test.append)
 

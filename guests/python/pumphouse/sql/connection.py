@@ -1,0 +1,180 @@
+"""Connections. They hold nothing of the host, so they are free to create, and work in any later call."""
+
+import json
+import logging
+import re
+from contextlib import contextmanager
+from typing import Any, Callable, Optional
+
+import pumphouse
+
+from .cursor import Cursor, tuple_row
+from .errors import Error, InterfaceError, NotSupportedError
+from .parameters import Parameter
+from .savepoints import Transaction
+
+log = logging.getLogger("pumphouse.sql")
+
+_SPACE = r"(?:\s|--[^\n]*(?:\n|\Z)|/\*(?:(?!\*/).)*\*/)*"
+_NAME = r'(?:\w+|"(?:[^"]|"")+")'
+
+#: The statements that we don't send, because they control a transaction. Other forms reach the host, which refuses those
+#: that would end the real one.
+CONTROL = re.compile(
+    rf"""{_SPACE} (?:
+        (?P<begin> BEGIN (?:\s+WORK|\s+TRANSACTION)? | START\s+TRANSACTION ) (?P<modes>\s+\w[\w\s,]*)?
+      | (?: (?P<commit>COMMIT|END) | (?P<rollback>ROLLBACK|ABORT) ) (?:\s+WORK|\s+TRANSACTION)?
+        (?: \s+AND\s+NO\s+CHAIN | (?P<chain>\s+AND\s+CHAIN) )?
+      | SAVEPOINT \s+ (?P<savepoint>{_NAME})
+      | RELEASE (?:\s+SAVEPOINT)? \s+ (?P<release>{_NAME})
+      | ROLLBACK (?:\s+WORK|\s+TRANSACTION)? \s+TO (?:\s+SAVEPOINT)? \s+ (?P<rollback_to>{_NAME})
+    ) {_SPACE} (?:;{_SPACE})?""",
+    re.IGNORECASE | re.VERBOSE | re.DOTALL,
+)
+DEFAULT_MODES = re.compile(r"(?:[\s,]|ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)*", re.IGNORECASE)
+
+#: The name of the savepoint of `Connection.transaction`. No statement can name it.
+BLOCK = ""
+
+
+class Connection:
+    """A connection to the handler's database.
+
+    Its changes last if the handler answers Ack(), even without commit(). They are undone by rollback(), by close() before
+    commit(), and by an exception that leaves `with`. The connection stays open after `with`.
+    """
+
+    def __init__(self, autocommit: bool, row_factory: Callable, json_loads: Callable[[str], Any]):
+        #: Whether each statement is a separate transaction, except after `BEGIN`.
+        self.autocommit = autocommit
+        self.row_factory = row_factory
+        self.json_loads = json_loads
+        self.closed = False
+        self._transaction: Optional[Transaction] = None
+
+    def __enter__(self) -> "Connection":
+        return self
+
+    def __exit__(self, kind, error, traceback):
+        if error is not None:
+            self._undo_after_error(self.rollback)
+        elif not self.closed:
+            self.commit()
+
+    def cursor(self, *, row_factory: Optional[Callable] = None) -> Cursor:
+        self._check_open()
+        return Cursor(self, row_factory or self.row_factory)
+
+    def execute(self, query: str, params=None) -> Cursor:
+        """Runs a statement with a new cursor, and returns that."""
+        return self.cursor().execute(query, params)
+
+    def commit(self):
+        """Protects the changes from a later rollback(). They still last only if the handler answers Ack()."""
+        self._check_open()
+        if self._is_in_transaction():
+            self._transaction.commit()
+
+    def rollback(self):
+        """Undoes this call's statements since the last commit(). Doesn't undo publish()."""
+        self._check_open()
+        if self._is_in_transaction():
+            self._transaction.roll_back()
+
+    def close(self):
+        """Rolls back, as PEP 249 requires."""
+        if self._is_in_transaction():
+            if self._transaction.has_changes:
+                log.warning("connection closed without commit(); its changes are rolled back")
+            self.rollback()
+        self.closed = True
+
+    @contextmanager
+    def transaction(self):
+        """Undoes the block's statements if an exception leaves it. Blocks can be nested."""
+        self._check_open()
+        if pumphouse._host.is_test:
+            yield
+        elif not self._is_in_transaction():
+            self._begin()
+            with self:
+                yield
+        else:
+            transaction = self._transaction
+            transaction.add_savepoint(BLOCK)
+            try:
+                yield
+                transaction.release(BLOCK)
+            except BaseException:
+                if transaction.is_open:
+                    self._undo_after_error(lambda: (transaction.roll_back_to(BLOCK), transaction.release(BLOCK)))
+                raise
+
+    def _undo_after_error(self, undo: Callable):
+        """Keeps the first error. If undoing fails, the host can't commit the call."""
+        try:
+            undo()
+        except Error as error:
+            if not self.closed:
+                log.warning("rollback failed: %s", error)
+
+    def _abandon(self):
+        """Leaves the open transaction to the end of the call."""
+        self._transaction = None
+
+    def _check_open(self):
+        if self.closed:
+            raise InterfaceError("the connection is closed")
+
+    def _is_in_transaction(self) -> bool:
+        return self._transaction is not None and self._transaction.is_open
+
+    def _begin(self) -> Transaction:
+        if not self._is_in_transaction():
+            self._transaction = Transaction()
+        return self._transaction
+
+    def _run(self, statement: str, parameters: list[Parameter]):
+        """Returns the host's result, or None if the statement controls the transaction."""
+        if match := CONTROL.fullmatch(statement):
+            self._control(match)
+            return None
+        if self.autocommit and not self._is_in_transaction():
+            with self:
+                return self._begin().run(statement, parameters)
+        return self._begin().run(statement, parameters)
+
+    def _control(self, match: re.Match):
+        if not DEFAULT_MODES.fullmatch(match["modes"] or ""):
+            raise NotSupportedError(f"can't apply `{match['modes'].strip()}`: the call's transaction has already begun")
+
+        if match["commit"]:
+            self.commit()
+        elif match["rollback"]:
+            self.rollback()
+        elif match["savepoint"]:
+            self._begin().add_savepoint(unquote(match["savepoint"]))
+        elif match["release"]:
+            self._begin().release(unquote(match["release"]))
+        elif match["rollback_to"]:
+            self._begin().roll_back_to(unquote(match["rollback_to"]))
+
+        if match["begin"] or match["chain"]:
+            self._begin()
+
+
+def unquote(name: str) -> str:
+    return name[1:-1] if name.startswith('"') else name.lower()
+
+
+def connect(
+    dsn: str = "",
+    *,
+    autocommit: bool = False,
+    row_factory: Callable = tuple_row,
+    json_loads: Callable[[str], Any] = json.loads,
+) -> Connection:
+    """Returns a connection to the database of `grants.database`. With `row_factory=sql.dict_row`, rows are dicts."""
+    if dsn:
+        raise InterfaceError("connect() takes no address; put it into `grants.database.url` in the configuration")
+    return Connection(autocommit, row_factory, json_loads)

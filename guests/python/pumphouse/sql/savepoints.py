@@ -1,0 +1,177 @@
+"""Builds the transactions of all connections from savepoints in the call's one real transaction.
+
+A statement runs in a segment: the work between one savepoint and the next. Each segment belongs to one transaction, so we
+know what a rollback would undo. Only opening a segment and rolling back cost a round trip; a commit costs none.
+"""
+
+import re
+from dataclasses import dataclass
+from typing import Optional
+
+import pumphouse
+
+from . import errors
+from .parameters import Parameter
+
+#: The server holds a lock for each open savepoint. So we release this many together when no rollback needs them.
+RELEASE_BATCH = 32
+
+#: The words by which a `SELECT` changes or locks rows. We can't see what a function does.
+CHANGE = re.compile(r"\b(?:INSERT|UPDATE|DELETE|INTO|CREATE|SHARE|PG_\w*ADVISORY\w*|PG_NOTIFY|SET_CONFIG)\b", re.I)
+
+CONFLICT = (
+    "can't roll back, because that would also undo the later changes of another connection; "
+    "all connections share one transaction, so use only one, or finish one's changes before another's begin"
+)
+
+
+@dataclass
+class Segment:
+    #: None if it is empty after a rollback. The next statement can then use it.
+    owner: Optional["Transaction"]
+    #: Later segments have higher numbers.
+    number: int
+    has_changes: bool = False
+
+
+class Savepoints:
+    """The savepoints of one call. The host forgets this object when the call ends."""
+
+    def __init__(self):
+        #: A savepoint's name is its index here.
+        self.segments: list[Segment] = []
+        self.next_number = 0
+        #: Set if a rollback was impossible. The call must not be committed then.
+        self.error: Optional[errors.Error] = None
+
+    def enter(self, owner: "Transaction", min_number: int) -> Segment:
+        """Returns the last segment, after opening a new one if necessary."""
+        last = self.segments[-1] if self.segments else None
+        if last and last.owner is owner and last.number >= min_number:
+            return last
+
+        if last and last.owner is None:
+            self.segments.pop()
+        else:
+            self.release_unneeded()
+            query(f"SAVEPOINT pumphouse_{len(self.segments)}")
+        self.segments.append(Segment(owner, self.next_number))
+        self.next_number += 1
+        return self.segments[-1]
+
+    def release_unneeded(self):
+        """Joins the last segments if every rollback would undo either all of them or none."""
+        batch = self.segments[-RELEASE_BATCH:]
+        if len(batch) == RELEASE_BATCH and len({it.owner.scope_of(it) for it in batch}) == 1:
+            second = len(self.segments) - RELEASE_BATCH + 1
+            query(f"RELEASE pumphouse_{second}")
+            batch[0].has_changes = any(it.has_changes for it in batch)
+            del self.segments[second:]
+
+    def roll_back(self, owner: "Transaction", min_number: int):
+        """Undoes the owner's segments from this number on. Skips those that only read, if another's follow them."""
+        start, has_seen_other = None, False
+        for index, segment in reversed(list(enumerate(self.segments))):
+            if segment.number < min_number:
+                break
+            if segment.owner is not owner:
+                has_seen_other |= segment.owner is not None
+            elif segment.has_changes or not has_seen_other:
+                start = index
+        if start is None:
+            return
+
+        if any(it.has_changes and it.owner is not owner for it in self.segments[start:]):
+            self.error = errors.NotSupportedError(CONFLICT)
+            raise self.error
+        query(f"ROLLBACK TO pumphouse_{start}")
+        self.segments[start:] = [Segment(None, self.next_number)]
+
+
+class Transaction:
+    """What a connection regards as its transaction."""
+
+    def __init__(self):
+        host = pumphouse._host
+        if not host.is_in_call:
+            raise errors.InterfaceError("statements can't run while the handler is imported; run them in its function")
+        self.savepoints = host.savepoints = host.savepoints or Savepoints()
+        self.first_number = self.savepoints.next_number
+
+        #: The savepoints that the user has named, each with the number of its first segment.
+        self.named: list[tuple[str, int]] = []
+        self.has_ended = False
+        self.has_failed = False
+
+    @property
+    def is_open(self) -> bool:
+        return not self.has_ended and self.savepoints is pumphouse._host.savepoints
+
+    @property
+    def has_changes(self) -> bool:
+        return any(it.owner is self and it.has_changes for it in self.savepoints.segments)
+
+    def scope_of(self, segment: Segment) -> Optional[tuple]:
+        """Identifies the innermost rollback that would undo the segment."""
+        return None if self.has_ended else (self, sum(number <= segment.number for _, number in self.named))
+
+    def run(self, statement: str, parameters: list[Parameter]):
+        self.check_not_failed()
+        segment = self.savepoints.enter(self, self.named[-1][1] if self.named else 0)
+        try:
+            result = query(statement, parameters)
+        except errors.Error:
+            self.has_failed = True
+            raise
+
+        if not segment.has_changes:
+            segment.has_changes = result.command not in ("SELECT", "SHOW") or bool(CHANGE.search(statement))
+        return result
+
+    def commit(self):
+        """PostgreSQL would silently roll back a failed transaction. We do so only if that loses no changes."""
+        if self.has_failed:
+            had_changes = self.has_changes
+            self.roll_back()
+            if had_changes:
+                raise errors.InFailedSqlTransaction(
+                    "can't commit after a failed statement, so the earlier changes were rolled back; "
+                    "put a statement that may fail into `with connection.transaction():`"
+                )
+        self.has_ended = True
+
+    def roll_back(self):
+        try:
+            self.savepoints.roll_back(self, self.first_number)
+        finally:
+            self.has_ended = True
+
+    def add_savepoint(self, name: str):
+        self.check_not_failed()
+        self.named.append((name, self.savepoints.next_number))
+
+    def release(self, name: str):
+        self.check_not_failed()
+        del self.named[self.find(name) :]
+
+    def roll_back_to(self, name: str):
+        del self.named[self.find(name) + 1 :]
+        self.savepoints.roll_back(self, self.named[-1][1])
+        self.has_failed = False
+
+    def find(self, name: str) -> int:
+        for index in reversed(range(len(self.named))):
+            if self.named[index][0] == name:
+                return index
+        raise errors.InvalidSavepointSpecification(f'savepoint "{name}" does not exist')
+
+    def check_not_failed(self):
+        if self.has_failed:
+            raise errors.InFailedSqlTransaction("an earlier statement of this transaction has failed; call rollback()")
+
+
+def query(statement: str, parameters: list[Parameter] = ()):
+    result, failure = pumphouse._host.query(statement, parameters)
+    if failure:
+        raise errors.from_host(failure)
+    return result
