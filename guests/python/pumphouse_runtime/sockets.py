@@ -11,7 +11,7 @@ import weakref
 from . import exchange, imports
 from .connection import Connection, normalize, unsupported
 
-ONLY_HTTP = "a handler has no sockets, only HTTP: use urllib, requests, httpx, boto3 or pumphouse.fetch"
+ONLY_HTTP = "a handler has no sockets, only HTTP: use urllib, requests, httpx, boto3 or pumphouse.fetch; for PostgreSQL, pumphouse.sql"
 
 #: Connecting succeeds before the server is reached. That would mislead other callers, such as a check for open ports.
 HTTP_CLIENTS = ("http.client", "urllib3", "httpcore", "httplib2")
