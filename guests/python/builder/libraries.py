@@ -35,6 +35,7 @@ UNNEEDED = [
     "**/__pycache__",
     "**/*.pyi",
     "botocore/data/*/*/examples-1.json*",
+    "sqlalchemy/testing",
 ]
 
 

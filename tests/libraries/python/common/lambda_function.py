@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import hmac
+import importlib
 import io
 import json
 import os
@@ -23,10 +24,8 @@ import jinja2
 import jmespath
 import jwt
 import requests
-import sqlalchemy
 import urllib3
 import with_db_api
-import with_sqlalchemy
 import yaml
 from aws_lambda_powertools import Logger
 from aws_lambda_powertools.utilities import batch, parameters
@@ -35,6 +34,9 @@ HTTPBIN = os.environ["HTTPBIN_URL"]
 BUCKET = f"bucket-{uuid.uuid4()}"
 
 s3 = boto3.client("s3")
+
+# The build doesn't see this import. With SQLAlchemy in the snapshot too, the component would be too large.
+with_sqlalchemy = importlib.import_module("with_sqlalchemy")
 
 
 def lambda_handler(event, context):
@@ -106,8 +108,7 @@ def use_botocore(event, context):
         session.create_client("sts", aws_access_key_id=key_id, aws_secret_access_key="wrong").get_caller_identity()
 
 
-def use_sqlalchemy(event, context):
-    assert_from_snapshot(sqlalchemy)
+def use_pumphouse_sql_dialect(event, context):
     with_sqlalchemy.run()
 
 

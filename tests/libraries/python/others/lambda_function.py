@@ -4,6 +4,8 @@ import json
 import os
 
 import requests
+from sqlalchemy import create_engine, select
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 HTTPBIN = os.environ["HTTPBIN_URL"]
 AWS = os.environ["AWS_ENDPOINT_URL"]
@@ -15,6 +17,27 @@ QUERY = {"query": {"match": {"title": "order"}}}
 def lambda_handler(event, context):
     name = event["Records"][0]["body"].lower().replace("-", "_")
     globals()[f"use_{name}"]()
+
+
+def use_sqlalchemy():
+    from pumphouse_runtime.imports import packages
+
+    assert packages["sqlalchemy"].modules["sqlalchemy.orm"].Session is Session, "not from the snapshot"
+
+    class Base(DeclarativeBase):
+        pass
+
+    class Order(Base):
+        __tablename__ = "orders"
+        id: Mapped[int] = mapped_column(primary_key=True)
+        quantity: Mapped[int]
+
+    for engine in map(create_engine, ["postgresql+pumphouse://", "sqlite://"]):
+        Base.metadata.create_all(engine)
+        with Session(engine) as session:
+            session.add_all([Order(quantity=2), Order(quantity=7)])
+            session.commit()
+            assert session.scalars(select(Order.id).where(Order.quantity > 5)).all() == [2]
 
 
 def check_signatures(sign):
