@@ -6,7 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import PYTHON_VERSION, BuildError, say
+from . import PYTHON_VERSION, BuildError, native, say
+from .unused import package_name
 
 #: For WebAssembly, an installer would choose ancient or empty releases of native packages. So we ask for what Lambda
 #: would get, and remove the native code afterwards.
@@ -52,6 +53,8 @@ class Installer:
 
             say(f"building {line.split()[0].rpartition('@')[2]} from its source")
             if (result := self.run(install, [*options, line])).returncode != 0:
+                if (name := package_name(line)) in native.ALTERNATIVES:
+                    raise BuildError(native.explain(name))
                 reason = "\n".join(result.stderr.strip().splitlines()[:8])
                 raise BuildError(f"can't install a package; if it has native code, a handler can't use it:\n{reason}")
 

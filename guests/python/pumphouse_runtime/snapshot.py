@@ -86,8 +86,12 @@ def try_import(statement: str) -> dict | None:
         # Some libraries replace the error with their own.
         if is_final and not text and imports.missed_modules and not isinstance(error, ModuleNotFoundError):
             text = imports.native_modules[imports.missed_modules[-1]]
+
+        package = statement.split()[1].partition(".")[0]
+        if not text and package in POSTGRESQL_DRIVERS:
+            text, is_final = f"{package} can't work in a handler; {USE_SQL}", True
         if not is_final:
-            imports.packages[statement.split()[1].partition(".")[0]].depends_on_instance = True
+            imports.packages[package].depends_on_instance = True
         return {"text": text or describe(error), "is_final": is_final}
 
 
@@ -98,12 +102,8 @@ def describe(error: BaseException) -> str:
 
     if isinstance(error, ModuleNotFoundError) and error.name in sys.stdlib_module_names:
         return f"Python for WebAssembly has no module {error.name}{where}"
-    if isinstance(error, ModuleNotFoundError) and error.name in POSTGRESQL_DRIVERS:
-        return f"there is no module {error.name}{where}; {USE_SQL}"
     if isinstance(error, ModuleNotFoundError):
         return f"there is no module {error.name}{where}; add its package to requirements.txt"
-    if isinstance(error, ImportError) and "psycopg" in where:  # without its binary package, it looks for libpq
-        return f"psycopg needs native code, which can't run in WebAssembly; {USE_SQL}"
     first_line = str(error).strip().partition("\n")[0]
     return f"{type(error).__name__}: {first_line}{where}"
 
