@@ -38,6 +38,7 @@ class Dialect(PGDialect):
     supports_statement_cache = True
     supports_sane_multi_rowcount = True
     _has_native_hstore = False
+    _backslash_escapes = False  # the host sets standard_conforming_strings
 
     # We send and return the same values as psycopg, except for its own classes for JSON and ranges.
     colspecs = {
@@ -71,10 +72,6 @@ class Dialect(PGDialect):
     @cached_property
     def default_schema_name(self):
         return ask("SELECT current_schema()")
-
-    @cached_property
-    def _backslash_escapes(self):
-        return ask("SHOW standard_conforming_strings") == "off"
 
     @cached_property
     def _supports_jsonb_subscripting(self):
