@@ -52,4 +52,75 @@ declare module "pumphouse" {
    * `max_deliveries`.
    */
   export function hold(milliseconds: number): void;
+
+  export interface PublishOptions {
+    /** An object, or pairs such as `message.headers`. A header without a value is left out. */
+    headers?: Record<string, string | null | undefined> | Iterable<readonly [string, string]>;
+    /** The default is `application/json` if the body is converted to JSON, and none otherwise. */
+    contentType?: string | null;
+    /** The default is the key of the current message. */
+    orderingKey?: string | null;
+    /** In milliseconds. Not every destination can delay a message. */
+    delay?: number | null;
+  }
+
+  /**
+   * Publishes to a destination of `grants.publish`. The message leaves only if the handler answers `ack`.
+   *
+   * Text and bytes are sent as they are, and other values as JSON. Throws if the destination isn't granted or would
+   * refuse the message.
+   */
+  export function publish(destination: string, body: unknown, options?: PublishOptions): void;
+
+  /**
+   * The database of `grants.database`, as a pool of the package pg. All statements of a call are in one transaction,
+   * which is committed if the handler answers `ack`.
+   */
+  export const sql: Pool;
+
+  export interface Pool {
+    /** Runs one statement, in which `$1`, `$2` and so on stand for the values. Fails with a `DatabaseError`. */
+    query<Row = any>(query: string | Query, values?: readonly unknown[]): Promise<QueryResult<Row>>;
+    /** Returns a client. Between its `BEGIN` and its `COMMIT` or `ROLLBACK`, the statements of other clients wait. */
+    connect(): Promise<PoolClient>;
+    /** Isn't needed. The pool stays usable. */
+    end(): Promise<void>;
+    readonly options: object;
+  }
+
+  export interface PoolClient {
+    query<Row = any>(query: string | Query, values?: readonly unknown[]): Promise<QueryResult<Row>>;
+    /** Throws, because cursors aren't supported. Kysely's types need this form. */
+    query(cursor: { read: unknown }): never;
+    /** Rolls back the client's transaction, if it's still open. */
+    release(): void;
+  }
+
+  export interface Query {
+    text: string;
+    values?: readonly unknown[];
+    /** Returns each row as an array instead of an object. */
+    rowMode?: "array";
+    /** Replaces the conversion of results. It's called with the OID of each column's type. */
+    types?: { getTypeParser(oid: number): (text: string) => unknown };
+  }
+
+  export interface QueryResult<Row = any> {
+    rows: Row[];
+    /** How many rows the statement returned or changed. As in pg, it is null for a statement such as `CREATE`. */
+    rowCount: number;
+    /** The kind of statement, such as `SELECT`. It's a string, but Kysely's types expect only some. */
+    command: any;
+    fields: { name: string; dataTypeID: number }[];
+  }
+
+  /** The server or the host refused a statement. To use `instanceof`, import this class from "pg". */
+  export interface DatabaseError extends Error {
+    /** The SQLSTATE, such as `23505`. */
+    code: string;
+    detail?: string;
+    hint?: string;
+    /** The name of the violated constraint. */
+    constraint?: string;
+  }
 }

@@ -90,7 +90,7 @@ const externalImports = (project, { libraries, missing }) => ({
     builder.onResolve({ filter: /^[^./]/ }, async ({ path: name, kind, importer, resolveDir, namespace, pluginData }) => {
       if (pluginData === "inner") return undefined;
       if (namespace === "external-module") return { path: importer, namespace: "external" };
-      if (name === "pumphouse" || isBuiltin(name)) return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
+      if (name === "pumphouse" || name === "pg" || isBuiltin(name)) return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
 
       const found = await builder.resolve(name, { kind, importer, resolveDir, pluginData: "inner" });
       if (!found.path && missing && name.startsWith("@aws-sdk/")) {

@@ -11,7 +11,8 @@ const SOCKETS = "needs sockets; use a service with an HTTP API";
 const PACKAGES = {
   bcrypt: "is a native addon; use bcryptjs",
   sharp: "is a native addon; use jimp",
-  pg: DATABASE,
+  pg: 'is replaced by the runtime, which lacks its inner files; import only "pg"',
+  postgres: 'needs sockets; use pg, or `sql` from "pumphouse"',
   mysql: DATABASE,
   mysql2: DATABASE,
   mongodb: DATABASE,

@@ -106,7 +106,7 @@ async function bundleLibraries(project, work, libraries) {
     banner: { js: "export default function (require, module) {" },
     footer: { js: "return module.exports; }" },
     define: { __dirname: '"/node_modules"', __filename: '"/node_modules/index.js"', "import.meta.url": '"file:///node_modules/index.js"' },
-    external: ["*.node", "cls-hooked", "pumphouse"],
+    external: ["*.node", "cls-hooked", "pg", "pumphouse"],
     plugins: [serviceModels(files)],
   }).catch(explainFailure);
 

@@ -1,13 +1,26 @@
 // Node's modules. Each is loaded when it's first imported.
 import lambda from "pumphouse:handler/lambda@1.0.0";
 
-import * as pumphouse from "../runtime/pumphouse.js";
+import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../runtime/pumphouse.js";
 import { throwIfBuilding } from "../runtime/snapshot.js";
 import { Buffer } from "./buffer.js";
 import { refuse, refuseOthers } from "./unsupported.js";
 
 const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
 const load = (name) => requireBuiltin(name);
+
+let publish, pool;
+
+/** Handlers that don't use `publish` or `sql` never load their code. */
+const pumphouse = {
+  ...{ DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting },
+  get publish() {
+    return (publish ??= require("../runtime/publish.js").publish);
+  },
+  get sql() {
+    return (pool ??= new (load("pg").Pool)());
+  },
+};
 
 const MODULES = {
   assert: () => require("assert"),
@@ -32,6 +45,7 @@ const MODULES = {
   path: () => require("./path.js").default,
   "path/posix": () => load("path"),
   perf_hooks: () => refuseOthers("perf_hooks", { performance }),
+  pg: () => require("../runtime/sql/pg.js"),
   process: () => process,
   pumphouse: () => pumphouse,
   querystring: () => require("./querystring.js"),

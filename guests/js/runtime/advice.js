@@ -1,6 +1,6 @@
 /** Errors of typical mistakes, and what to do about them. */
 const ADVICE = [
-  [/\b(ack|defer|reject|secret|setting|Unacceptable|DeliveryError) is not defined/, 'import it from "pumphouse"'],
+  [/\b(ack|defer|reject|secret|setting|publish|sql|Unacceptable|DeliveryError) is not defined/, 'import it from "pumphouse"'],
   [/\b(WebSocket|WebAssembly|Worker) is not defined/, "handlers don't have it"],
   [/^unexpected token: 'object'$/, "JSON.parse() got an object; to read a message, use message.json()"],
   [/^not a function$/, "check its name, and whether an `await` is missing"],

@@ -15,11 +15,21 @@ let lastTimer = 0;
 const watchers = new Map();
 /** Objects with a method `start`, which is called before the loop waits. It's told whether it may block. */
 export const unsentRequests = [];
-/** Objects with a method `close`, which hold handles of the host that must not outlive the message. */
+/**
+ * Objects with a method `close`, whose handles or state must not outlive the message. The session of SQL also has
+ * `failWaiting` and `checkAck`.
+ */
 export const openResources = new Set();
 
 /** Counts the messages. It's 0 while the handler's modules load. */
 let currentMessage = 0;
+
+export const isLoading = () => currentMessage === 0;
+
+/** Modules load once for many messages, so their effects would belong to a random one. */
+export function throwIfLoading(caller) {
+  if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
+}
 
 export class Timer {
   constructor(callback, delay, values, repeats) {
@@ -114,10 +124,13 @@ export function runUntil(isDone) {
     if (isDone()) return true;
 
     if (unsentRequests.length > 0) sendNextRequest();
+    else if (breakDeadlock()) continue;
     else if (timers.length > 0 || watchers.size > 0) step();
     else return false;
   }
 }
+
+const breakDeadlock = () => openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
 
 function sendNextRequest() {
   const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);

@@ -3,7 +3,7 @@ import "./globals.js";
 
 import { startProcess } from "../node/process.js";
 import { describeError, flushOutput } from "./console.js";
-import { endMessage, hasTimers, isIdle, runShortTimers, runUntil, startLoading, startMessage, unsentRequests } from "./event-loop.js";
+import { endMessage, hasTimers, isIdle, openResources, runShortTimers, runUntil, startLoading, startMessage, unsentRequests } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { countUnanswered } from "./http/exchange.js";
 import { callLambda } from "./lambda.js";
@@ -44,6 +44,7 @@ function handle(fields) {
     startMessage();
     const outcome = call(fields);
     runShortTimers();
+    if (openResources.size > 0 && outcome.tag === "ack") for (const resource of openResources) resource.checkAck?.();
     if (!hasWarned && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
       hasWarned = true;
       console.warn("the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?");

@@ -1,4 +1,4 @@
-// What a handler imports from "pumphouse". ../pumphouse.d.ts documents it.
+// The answers, settings and secrets that a handler imports from "pumphouse". ../pumphouse.d.ts documents them.
 import secrets from "pumphouse:handler/secrets@1.0.0";
 import subscription from "pumphouse:handler/subscription@1.0.0";
 import settings from "wasi:config/store@0.2.0-rc.1";
@@ -19,7 +19,7 @@ export function hold(milliseconds) {
   subscription.hold(toWhole(milliseconds, "hold()"));
 }
 
-function toWhole(milliseconds, caller) {
+export function toWhole(milliseconds, caller) {
   if (typeof milliseconds !== "number" || !(milliseconds >= 0)) {
     throw new TypeError(`${caller} takes a number of milliseconds, 0 or more`);
   }

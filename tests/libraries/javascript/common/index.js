@@ -1,4 +1,4 @@
-// Does the real job of the library that the message names, against moto or httpbin.
+// Does the real job of the library that the message names, against moto, httpbin or PostgreSQL.
 import assert from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { Readable } from "node:stream";
@@ -13,6 +13,9 @@ import dotenv from "dotenv";
 import _ from "lodash";
 import { v4, v5, validate } from "uuid";
 import { z } from "zod";
+
+import { callJobs } from "./calls.js";
+import { sqlJobs } from "./sql.js";
 
 const s3 = new S3Client({ forcePathStyle: true });
 const dynamodb = new DynamoDBClient({});
@@ -39,6 +42,9 @@ async function writeAndRead(Item) {
 }
 
 const jobs = {
+  ...callJobs,
+  ...sqlJobs,
+
   async "@aws-sdk/client-s3"() {
     const object = { Bucket: randomUUID(), Key: "orders/köln.txt" };
     await s3.send(new CreateBucketCommand({ Bucket: object.Bucket }));

@@ -1,0 +1,33 @@
+// Converts parameters to PostgreSQL's text format, as the package pg does.
+import { toBytes } from "../text.js";
+import { builtins } from "./types.js";
+
+const INFERRED = 0;
+
+const isBytes = (value) => ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
+
+export function toParameter(value) {
+  return { typeOid: isBytes(value) ? builtins.BYTEA : INFERRED, value: toText(value)?.toWellFormed() ?? null };
+}
+
+function toText(value) {
+  if (value == null) return null;
+  if (typeof value !== "object") return String(value);
+  if (isBytes(value)) return `\\x${toBytes(value).toHex()}`;
+  if (value instanceof Date) return formatDate(value);
+  if (Array.isArray(value)) return `{${Array.from(value, formatElement).join(",")}}`;
+  return typeof value.toPostgres === "function" ? toText(value.toPostgres(toText)) : JSON.stringify(value);
+}
+
+function formatElement(value) {
+  const text = toText(value);
+  if (text === null) return "NULL";
+  return Array.isArray(value) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
+}
+
+/** PostgreSQL's years have no sign, and its year before 1 is 1 BC. */
+function formatDate(date) {
+  const afterYear = date.toISOString().slice(-"-01-01T00:00:00.000Z".length, -1);
+  const year = date.getUTCFullYear();
+  return `${String(year < 1 ? 1 - year : year).padStart(4, "0")}${afterYear}+00:00${year < 1 ? " BC" : ""}`;
+}

@@ -1,0 +1,152 @@
+// Shares the call's one transaction between clients.
+//
+// A client's own transaction is a savepoint. Rolling it back undoes everything that ran since, so other clients wait
+// until it ends.
+import { openResources } from "../event-loop.js";
+import { createError, execute } from "./statement.js";
+
+const SAVEPOINT = "pumphouse_client";
+
+/** The host refuses other forms, such as `COMMIT AND CHAIN`. */
+const BEGIN = /^\s*(?:begin(?:\s+work|\s+transaction)?|start\s+transaction)(\s+(?:isolation|read|not|deferrable)\b[a-z,\s]*)?[\s;]*$/i;
+const COMMIT = /^\s*(?:commit|end)(?:\s+work|\s+transaction)?[\s;]*$/i;
+const ROLLBACK = /^\s*(?:rollback|abort)(?:\s+work|\s+transaction)?[\s;]*$/i;
+
+const IN_FAILED_TRANSACTION = "25P02";
+const ACTIVE_TRANSACTION = "25001";
+
+let current;
+
+/** Each call has a new session. */
+export const currentSession = () => (current ??= new Session());
+
+class Session {
+  /** The client whose transaction is open. */
+  #owner;
+  /** The other clients' actions, oldest first. */
+  #waiting = [];
+  /** Set if two tasks have mixed their transactions, or a rollback failed. The call must not be committed then. */
+  #failure;
+
+  constructor() {
+    openResources.add(this);
+  }
+
+  query(client, text, parameters) {
+    return this.#schedule(client, () => this.#run(client, text, parameters));
+  }
+
+  /** Rolls back the client's transaction, as closing a connection does. */
+  disconnect(client) {
+    const isInvolved = this.#owner === client || this.#waiting.some((task) => task.client === client);
+    return isInvolved ? this.query(client, "ROLLBACK") : Promise.resolve();
+  }
+
+  /** The event loop calls this if nothing else can happen. Returns whether a statement was waiting. */
+  failWaiting() {
+    const message =
+      "the statement waits for another client's transaction, which doesn't end; inside a transaction, use its client " +
+      "(in Kysely `trx`, not `db`), and end it with COMMIT or ROLLBACK";
+    const waiting = this.#waiting.splice(0);
+    for (const { reject } of waiting) reject(new Error(message));
+    return waiting.length > 0;
+  }
+
+  checkAck() {
+    if (this.#failure) throw this.#failure;
+    if (this.#owner) throw new Error("the handler answered inside a transaction, so nothing is committed; is a COMMIT or an `await` missing?");
+  }
+
+  close() {
+    openResources.delete(this);
+    current = undefined;
+  }
+
+  #mayRun(client) {
+    return !this.#owner || this.#owner === client;
+  }
+
+  #schedule(client, action) {
+    return new Promise((resolve, reject) => {
+      const task = { client, action, resolve, reject };
+      if (!this.#mayRun(client)) return void this.#waiting.push(task);
+
+      for (let next = task; next; next = this.#takeNext()) {
+        try {
+          next.resolve(next.action());
+        } catch (error) {
+          next.reject(error);
+        }
+      }
+    });
+  }
+
+  #takeNext() {
+    const at = this.#waiting.findIndex(({ client }) => this.#mayRun(client));
+    return at < 0 ? undefined : this.#waiting.splice(at, 1)[0];
+  }
+
+  #run(client, text, parameters) {
+    const begin = BEGIN.exec(text);
+    if (begin) return this.#begin(client, begin[1]);
+    if (COMMIT.test(text)) return this.#commit();
+    if (ROLLBACK.test(text)) return this.#rollBack();
+    return this.#execute(text, parameters);
+  }
+
+  #execute(text, parameters) {
+    try {
+      return execute(text, parameters);
+    } catch (error) {
+      // With pg, a failed statement outside of a transaction doesn't affect the next one.
+      if (error.code !== IN_FAILED_TRANSACTION || this.#owner) throw error;
+      const message = "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and ROLLBACK";
+      throw createError({ code: error.code, message });
+    }
+  }
+
+  #begin(client, modes) {
+    if (this.#owner) {
+      const message = "BEGIN inside a transaction; give each concurrent transaction its own client, from connect()";
+      throw (this.#failure = createError({ code: ACTIVE_TRANSACTION, message }));
+    }
+
+    this.#execute(`SAVEPOINT ${SAVEPOINT}`);
+    this.#owner = client;
+    try {
+      // The server refuses what a savepoint can't have, such as another isolation level.
+      if (modes) execute(`SET TRANSACTION ${modes}`);
+    } catch (error) {
+      this.#rollBack();
+      if (error.code !== ACTIVE_TRANSACTION) throw error;
+      const message = `the call's transaction has begun, and can't change to "${modes.trim()}"; lock rows with FOR UPDATE instead`;
+      throw createError({ code: error.code, message });
+    }
+    return { command: "BEGIN" };
+  }
+
+  #commit() {
+    try {
+      if (this.#owner) execute(`RELEASE SAVEPOINT ${SAVEPOINT}`);
+    } catch (error) {
+      if (error.code !== IN_FAILED_TRANSACTION) throw error;
+      this.#rollBack();
+      throw createError({ code: error.code, message: "the transaction was rolled back, because one of its statements failed" });
+    }
+    this.#owner = undefined;
+    return { command: "COMMIT" };
+  }
+
+  #rollBack() {
+    if (!this.#owner) return { command: "ROLLBACK" };
+
+    this.#owner = undefined;
+    try {
+      execute(`ROLLBACK TO SAVEPOINT ${SAVEPOINT}`);
+      execute(`RELEASE SAVEPOINT ${SAVEPOINT}`);
+    } catch (error) {
+      throw (this.#failure = error);
+    }
+    return { command: "ROLLBACK" };
+  }
+}

@@ -1,0 +1,39 @@
+// Runs one statement in the host, and gives its result or error the form that the package pg has.
+import host from "pumphouse:handler/sql@1.0.0";
+
+/** The server reports a number of rows only for these. */
+const COUNTED = new Set(["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "FETCH", "MOVE", "COPY"]);
+
+export class DatabaseError extends Error {
+  name = "DatabaseError";
+}
+
+export function createError({ code, message, detail, hint, constraint }) {
+  const fields = { code, detail: detail ?? undefined, hint: hint ?? undefined, constraint: constraint ?? undefined };
+  return Object.assign(new DatabaseError(message), fields);
+}
+
+/** Blocks until the server has answered. */
+export function execute(text, parameters = []) {
+  try {
+    return host.query(text.toWellFormed(), parameters);
+  } catch (error) {
+    throw error.payload?.code === undefined ? error : createError(error.payload);
+  }
+}
+
+export function toResult({ columns = [], rows = [], command, rowCount }, types, rowMode) {
+  // QuickJS passes an OID as a signed number.
+  const fields = columns.map(({ name, typeOid }) => ({ name, dataTypeID: typeOid >>> 0, format: "text" }));
+  const parsers = fields.map(({ dataTypeID }) => types.getTypeParser(dataTypeID, "text"));
+  const keys = fields.map(({ name }, at) => (rowMode === "array" ? at : name));
+  // In a copy of this, a column named `__proto__` is an ordinary property.
+  const empty = Object.fromEntries(keys.map((key) => [key, null]));
+
+  function toRow(values) {
+    const row = rowMode === "array" ? [] : { ...empty };
+    for (let at = 0; at < keys.length; at++) row[keys[at]] = values[at] == null ? null : (0, parsers[at])(values[at]);
+    return row;
+  }
+  return { command, rowCount: COUNTED.has(command) ? Number(rowCount) : null, rows: rows.map(toRow), fields };
+}
