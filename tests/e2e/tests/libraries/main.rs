@@ -13,6 +13,7 @@
 
 mod list;
 mod project;
+mod sql_js;
 mod table;
 
 use std::collections::BTreeSet;

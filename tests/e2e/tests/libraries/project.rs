@@ -9,6 +9,7 @@ use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
+use crate::{COMMON, sql_js};
 
 /// For downloading, building or compiling on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -42,6 +43,10 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
         let published = env.peek("published");
         let matches = |message: &Value| fields.iter().all(|(name, value)| message[name] == *value);
         assert!(published.iter().any(matches), "{fields:?} isn't in {published:#?}");
+    }
+
+    if (language.folder, project) == ("javascript", COMMON) {
+        sql_js::only_complete_calls_count(&env, &host);
     }
 }
 

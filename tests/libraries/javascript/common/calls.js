@@ -2,21 +2,22 @@
 import assert from "node:assert/strict";
 
 import { Pool } from "pg";
-import { publish, sql } from "pumphouse";
+import { DeliveryError, publish, sql } from "pumphouse";
 
 const pool = new Pool();
 pool.on("connect", (client) => client.query("SET application_name = 'prepared'"));
 
-let calls = 0;
+/** Shows that the instance was reused. */
+let previous;
 
 async function note(name) {
-  calls++;
-  await pool.query("INSERT INTO calls VALUES ($1, current_setting('application_name'), $2)", [name, calls]);
+  await pool.query("INSERT INTO calls VALUES ($1, current_setting('application_name'), $2)", [name, previous]);
+  previous = name;
 }
 
 export const callJobs = {
   async first() {
-    await sql.query("CREATE TABLE calls (name text, application text, number int)");
+    await sql.query("CREATE TABLE calls (name text, application text, previous text)");
     await note("first");
   },
 
@@ -32,14 +33,21 @@ export const callJobs = {
     await Promise.all([transact(), transact()]);
   },
 
+  async rejected() {
+    await note("rejected");
+    await sql.query("BEGIN");
+    pool.query("INSERT INTO calls VALUES ('waiting')");
+    throw new DeliveryError("on purpose");
+  },
+
   async last() {
     await sql.query("BEGIN");
     await sql.query("COMMIT");
     await note("last");
 
-    publish("published", (await sql.query({ text: "SELECT * FROM calls ORDER BY number", rowMode: "array" })).rows);
-    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 1 });
+    publish("published", (await sql.query({ text: "SELECT * FROM calls ORDER BY name", rowMode: "array" })).rows);
     publish("published", Buffer.from("-bytes").subarray(1), { headers: new Map([["color", "blue"]]) });
+    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 1 });
 
     assert.throws(() => publish("other", ""), /other/);
     assert.throws(() => publish("published", Promise.resolve()), /not Promise/);
