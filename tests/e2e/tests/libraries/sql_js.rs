@@ -21,14 +21,22 @@ pub(crate) fn only_complete_calls_count(env: &TestEnv, host: &Host) {
     }
 
     let fields = |it: &Value| {
-        json!([it["body"], it["content_type"], it["ordering_key"], it["headers"]["color"]])
+        json!([
+            it["body"],
+            it["content_type"],
+            it["ordering_key"],
+            it["headers"]["color"],
+            it["state"]
+        ])
     };
-    let published: Vec<_> = env.peek("published").iter().map(fields).collect();
+    let mut published: Vec<_> = env.peek("published").iter().map(fields).collect();
+    published.sort_by_key(Value::to_string);
+
     let rows = json!([["first", "prepared", null], ["last", "prepared", "rejected"]]);
     let expected = [
-        json!([rows.to_string(), "application/json", null, null]),
-        json!(["bytes", null, null, "blue"]),
-        json!(["é", "text/plain", "A", "red"]),
+        json!([rows.to_string(), "application/json", null, null, "ready"]),
+        json!(["bytes", null, null, "blue", "ready"]),
+        json!(["é", "text/plain", "A", "red", "delayed"]),
     ];
     assert_eq!(published, expected);
 }

@@ -47,7 +47,7 @@ export const callJobs = {
 
     publish("published", (await sql.query({ text: "SELECT * FROM calls ORDER BY name", rowMode: "array" })).rows);
     publish("published", Buffer.from("-bytes").subarray(1), { headers: new Map([["color", "blue"]]) });
-    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 1 });
+    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 900_000 });
 
     assert.throws(() => publish("other", ""), /other/);
     assert.throws(() => publish("published", Promise.resolve()), /not Promise/);
