@@ -1,4 +1,4 @@
-//! Decides how much of the disk the index of dead letters may use.
+//! Decides how much of the disk the index of dead letters and the tenants may use.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -8,6 +8,13 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 const RESERVE_FILE: &str = "dead-letters.reserve";
 /// Enough for the write-ahead log of a few requests.
 const RESERVE_BYTES: i64 = 4 << 20;
+/// The reserve grows in steps, because an allocation that fails gives back all of its space.
+const STEP_BYTES: i64 = 256 << 10;
+/// Allows for as many steps that fail as steps that succeed.
+const MAX_STEPS: i64 = 2 * RESERVE_BYTES / STEP_BYTES;
+/// More than this reserve and the embedded broker's together. Less free space may be what they have
+/// released.
+const MIN_FREE_TO_SPARE: i64 = 4 * RESERVE_BYTES;
 /// The index adds no message if less is free.
 const MIN_FREE_FOR_MESSAGES: i64 = 2 * RESERVE_BYTES;
 /// The index adds no entry if less is free. So entries can use only a part of the reserve.
@@ -56,12 +63,12 @@ impl Space {
 
     /// Occupies what is left of the borrowed space, before other programs use it.
     pub(crate) fn return_reserve(&self, bytes: i64) {
-        self.allocate(bytes.min(self.free()));
+        self.allocate(bytes);
     }
 
     /// Restores the whole reserve, unless others may need the space more.
     pub(crate) fn fill_reserve(&self) {
-        if self.reserved() < RESERVE_BYTES && self.free() >= 4 * RESERVE_BYTES {
+        if self.reserved() < RESERVE_BYTES && has_spare_room(&self.directory) {
             self.allocate(RESERVE_BYTES);
         }
     }
@@ -71,17 +78,36 @@ impl Space {
         file.map_or(0, |file| file.len().cast_signed())
     }
 
-    /// Ignores errors, because the index needs no reserve until the disk is full.
+    /// Takes as much of `bytes` as it can get. Others may write to the disk at the same time.
     fn allocate(&self, bytes: i64) {
-        if let Some(Ok(file)) = self.reserve.as_ref().map(File::create) {
-            let _ = fallocate(file, FallocateFlags::empty(), 0, bytes.unsigned_abs());
+        let Some(Ok(file)) = self.reserve.as_ref().map(File::create) else { return };
+
+        let mut size = 0;
+        for _ in 0..MAX_STEPS {
+            let step = STEP_BYTES.min(bytes - size).min(self.free());
+            if step == 0 {
+                return;
+            }
+            let flags = FallocateFlags::empty();
+            if fallocate(&file, flags, size.unsigned_abs(), step.unsigned_abs()).is_ok() {
+                size += step;
+            }
         }
     }
 
-    /// Unlimited if the file system doesn't report it.
     fn free(&self) -> i64 {
-        let disk = statvfs(&self.directory).ok().filter(|disk| disk.f_blocks > 0);
-        let bytes = disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-        bytes.and_then(|bytes| bytes.try_into().ok()).unwrap_or(i64::MAX)
+        free_bytes(&self.directory)
     }
+}
+
+/// Whether the disk has space that neither the index nor the embedded broker needs.
+pub(crate) fn has_spare_room(directory: &Path) -> bool {
+    free_bytes(directory) >= MIN_FREE_TO_SPARE
+}
+
+/// Unlimited if the file system doesn't report it.
+fn free_bytes(directory: &Path) -> i64 {
+    let disk = statvfs(directory).ok().filter(|disk| disk.f_blocks > 0);
+    let bytes = disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+    bytes.and_then(|bytes| bytes.try_into().ok()).unwrap_or(i64::MAX)
 }

@@ -17,7 +17,7 @@ const DELETE_OLD: &str = "DELETE FROM log_lines WHERE handler = ? AND number <= 
 
 impl Logs for TenantDatabase {
     fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
-        self.run(move |sql| {
+        self.run_if_room(move |sql| {
             let transaction = sql.transaction()?;
             for (handler, lines) in &lines {
                 append(&transaction, handler, lines)?;

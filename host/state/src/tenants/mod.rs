@@ -17,6 +17,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::database::describe;
+use crate::space::has_spare_room;
 
 pub(crate) const FILE: &str = "tenants.db";
 
@@ -45,6 +46,22 @@ pub(crate) struct TenantDatabase {
 impl TenantDatabase {
     pub(crate) fn new(directory: &Path) -> Self {
         Self { path: directory.join(FILE), connection: Arc::default() }
+    }
+
+    /// Like [`run`](Self::run), for log lines and uploads. They fail on a nearly full disk, because
+    /// settling messages and removing dead letters need its last space.
+    fn run_if_room(
+        &self,
+        request: impl FnOnce(&mut Connection) -> Result<()> + Send + 'static,
+    ) -> StoreResult<'_, ()> {
+        let path = self.path.clone();
+        self.run(move |sql| {
+            if !path.parent().is_none_or(has_spare_room) {
+                let text = "the disk is nearly full".to_owned();
+                return Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), Some(text)));
+            }
+            request(sql)
+        })
     }
 
     /// Runs one request at a time, on a thread that may block.

@@ -98,7 +98,7 @@ impl Versions for TenantDatabase {
         bytes: Vec<u8>,
     ) -> StoreResult<'a, ()> {
         let (handler, digest) = (handler.to_owned(), digest.to_string());
-        self.run(move |sql| {
+        self.run_if_room(move |sql| {
             let transaction = sql.transaction()?;
             transaction.execute("INSERT INTO chunk_bytes (bytes) VALUES (?)", [bytes])?;
             transaction.execute(INSERT_CHUNK, params![handler, digest, index])?;

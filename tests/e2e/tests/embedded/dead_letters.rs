@@ -173,7 +173,15 @@ fn dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk() {
         &["discard", "--all", "--yes"],
     ] {
         disk.fill();
-        let _ = env.dead_letters(command).ok();
+        std::thread::scope(|scope| {
+            let running = scope.spawn(|| env.dead_letters(command).ok());
+            // Another program takes a little of any space that becomes free.
+            while !running.is_finished() {
+                let _ = fs::write(disk.path().join("other"), "x");
+                std::thread::sleep(Duration::from_millis(1));
+                let _ = fs::remove_file(disk.path().join("other"));
+            }
+        });
     }
     assert_eq!((saved(&env).len(), env.done_ids().len(), env.peek("dead").len()), (2, 2, 0));
 }

@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 use std::time::Instant;
 
-use pumphouse_e2e::script::{done_after, sequence};
+use pumphouse_e2e::script::{done, done_after, sequence};
 use pumphouse_e2e::{SmallDisk, TIMEOUT, TestEnv};
 use serde_json::json;
 
@@ -11,6 +11,7 @@ use crate::common::{set, work};
 
 pumphouse_e2e::tests! {
     a_full_disk_refuses_publishing_and_loses_nothing,
+    log_lines_leave_the_last_space_to_messages,
     a_read_only_disk_prevents_the_start,
 }
 
@@ -65,6 +66,23 @@ fn a_full_disk_refuses_publishing_and_loses_nothing() {
         all.is_subset(&done) && env.peek("work").is_empty()
     });
     assert_eq!(host.stop(), 0);
+}
+
+/// The reserves take half of this disk.
+fn log_lines_leave_the_last_space_to_messages() {
+    let env = TestEnv::new(&work(""));
+    let disk = SmallDisk::mount(&env.path("state"), "24m");
+    let compiled = std::fs::read_link(env.path("state/cache")).unwrap();
+    symlink(compiled, disk.path().join("cache")).unwrap();
+    let mut host = env.spawn_through(&disk.nsenter());
+    host.wait_ready();
+    host.wait_until_done(TIMEOUT, &[env.publish("work", &done())]);
+    // A host that stops writes its last lines.
+    assert_eq!(host.stop(), 0);
+
+    let mut host = env.spawn_through(&disk.nsenter());
+    host.wait_ready();
+    assert_eq!(env.for_handler("work", &["logs", "--json"]).ok().stdout, "");
 }
 
 /// The host exits with an error that names the state directory.
