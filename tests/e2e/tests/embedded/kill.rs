@@ -23,10 +23,15 @@ const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(90);
 fn counts_delays_and_order_survive_a_kill() {
     let env = TestEnv::new(&work("concurrency = 8\nretry = { backoff = \"100ms\" }"));
     let defer_once = sequence(&[json!({ "do": "defer", "ms": 4_000 }), done()]);
-    let (mut all, mut deferred) = (Vec::new(), Vec::new());
+    let (mut all, mut deferred, mut postponed) = (Vec::new(), Vec::new(), Vec::new());
+    let mut settled = BTreeSet::new();
     let mut by_key = [("a", Vec::new()), ("b", Vec::new())];
     for _ in 0..2 {
         let host = env.start();
+        // This delay outlasts the test, however slow the machine is.
+        postponed.push(env.publish("work", &json!({ "do": "defer", "ms": 3_600_000 })));
+        host.wait_until(TIMEOUT, "the deferral", || set(&postponed).is_subset(&delayed(&env)));
+
         all.extend(env.publish_all("work", &[], &vec![done_after(400); 20]));
         deferred.extend(env.publish_all("work", &[], &vec![defer_once.clone(); 10]));
         for (key, ids) in &mut by_key {
@@ -34,6 +39,7 @@ fn counts_delays_and_order_survive_a_kill() {
         }
         let unfinished = env.publish_all("work", &[], &[hang_once()]);
         host.wait_for_calls(&unfinished);
+        settled.extend(delayed(&env));
         host.kill();
         all.extend(unfinished);
     }
@@ -44,19 +50,29 @@ fn counts_delays_and_order_survive_a_kill() {
     host.wait_until(REDELIVERY_TIMEOUT, "every message handled", || {
         set(&env.done_ids()) == set(&all)
     });
-    host.wait_until(TIMEOUT, "an empty queue", || env.peek("work").is_empty());
+    host.wait_until(TIMEOUT, "the acknowledgements", || env.peek("work").len() <= postponed.len());
+    let deliveries: Vec<_> =
+        env.peek("work").iter().map(|it| it["delivery_count"].as_u64()).collect();
+    assert_eq!((delayed(&env), deliveries), (set(&postponed), vec![Some(1); 2]));
     assert_eq!(host.stop(), 0);
 
     let calls = env.calls();
     for id in &all {
         let calls: Vec<_> = calls.iter().filter(|call| call.id == *id).collect();
         assert!(calls.is_sorted_by(|a, b| a.count < b.count), "{calls:?}");
-        // A kill between the receive and the call skips the delivery that defers.
-        if deferred.contains(id) && calls[0].count == 0 {
+        // A kill before the call skips the delivery that defers. A kill between the call and its
+        // settlement loses the delay: the broker delivers the message as soon as it is back.
+        if deferred.contains(id) && settled.contains(id) && calls[0].count == 0 {
             assert!(calls[1].since(calls[0]) >= Duration::from_millis(3_900), "{calls:?}");
         }
     }
     by_key.iter().for_each(|(_, ids)| assert_order(&env, ids));
+}
+
+/// The messages that wait for the end of a delay. The broker shows a delay once it is on the disk.
+fn delayed(env: &TestEnv) -> BTreeSet<String> {
+    let delayed = env.peek("work").into_iter().filter(|message| message["state"] == "delayed");
+    delayed.map(|message| message["id"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Checks that each message was done before the handler was called with the next one.
