@@ -33,6 +33,9 @@ pub struct Configuration {
     pub reports_first_receive_late: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
+    /// How long after the end of its wait a receive is abandoned, if a busy machine can stall for
+    /// that long. Its messages are then lost on their way, so a trial that fails runs once more.
+    pub receive_margin: Option<Duration>,
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.
     pub withholds_expired: bool,
@@ -60,6 +63,7 @@ impl Configuration {
             has_optional_counter: false,
             reports_first_receive_late: false,
             min_lease: Duration::from_secs(2),
+            receive_margin: None,
             withholds_expired: false,
             reports_depth: false,
             reports_age: false,

@@ -12,6 +12,7 @@ use pumphouse_transport::{
     ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView, Transport, TransportInfo,
 };
 
+use crate::timeouts::ReceiveTimeouts;
 use crate::wrappers::{FaultySink, RecordingSource, SinkFaults, SourceFaults};
 
 /// The failures to simulate in one host.
@@ -32,6 +33,7 @@ impl Faults {
 pub(crate) struct FaultyTransport {
     pub(crate) inner: Arc<dyn Transport>,
     pub(crate) faults: Arc<Faults>,
+    pub(crate) timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl Transport for FaultyTransport {
@@ -75,8 +77,8 @@ impl Transport for FaultyTransport {
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
         Box::pin(async {
             let inner = self.inner.connect(config, context).await?;
-            Ok(Arc::new(FaultyConnection { inner, faults: self.faults.clone() })
-                as Arc<dyn Connection>)
+            let (faults, timeouts) = (self.faults.clone(), self.timeouts.clone());
+            Ok(Arc::new(FaultyConnection { inner, faults, timeouts }) as Arc<dyn Connection>)
         })
     }
 }
@@ -84,6 +86,7 @@ impl Transport for FaultyTransport {
 struct FaultyConnection {
     inner: Arc<dyn Connection>,
     faults: Arc<Faults>,
+    timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl Connection for FaultyConnection {
@@ -118,7 +121,11 @@ impl Connection for FaultyConnection {
         Box::pin(async {
             let OpenSource { source, info } = self.inner.open_reader(reader).await?;
             Ok(OpenSource {
-                source: RecordingSource::new(source, self.faults.readers.clone()),
+                source: RecordingSource::new(
+                    source,
+                    self.faults.readers.clone(),
+                    self.timeouts.clone(),
+                ),
                 info,
             })
         })

@@ -20,6 +20,8 @@ use crate::backend::{Backend, QueueNames, QueueOptions, QueueSettings, Role};
 use crate::configuration::{Configuration, Dispatch};
 use crate::host::{Host, HostOptions};
 use crate::shared::Shared;
+use crate::timeouts::ReceiveTimeouts;
+use crate::wrappers::RecordingSource;
 
 /// Time limit for events that must happen.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,6 +41,7 @@ struct Inner {
     backend: Box<dyn Backend>,
     next_number: AtomicU32,
     hosts: Mutex<Vec<Arc<Host>>>,
+    timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl Fixture {
@@ -47,16 +50,17 @@ impl Fixture {
         backend: Box<dyn Backend>,
         configuration: Configuration,
         dispatch: Dispatch,
-        number: usize,
+        prefix: String,
     ) -> Self {
         Self(Arc::new(Inner {
             shared,
             configuration,
             dispatch,
-            prefix: format!("t{number}"),
+            prefix,
             backend,
             next_number: AtomicU32::new(0),
             hosts: Mutex::default(),
+            timeouts: Arc::new(ReceiveTimeouts::new(configuration.receive_margin)),
         }))
     }
 
@@ -74,6 +78,10 @@ impl Fixture {
 
     pub(crate) fn backend(&self) -> &dyn Backend {
         &*self.0.backend
+    }
+
+    pub(crate) fn timeouts(&self) -> Arc<ReceiveTimeouts> {
+        self.0.timeouts.clone()
     }
 
     pub(crate) fn address(&self, queue: &str) -> Address {
@@ -183,7 +191,8 @@ impl Queues {
     }
 
     pub(crate) async fn source(&self) -> Result<Arc<dyn Source>> {
-        self.backend().source(&self.names).await.context("opening the source")
+        let source = self.backend().source(&self.names).await.context("opening the source")?;
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
     }
 
     pub(crate) async fn sink(&self, role: Role) -> Result<Arc<dyn Sink>> {
@@ -192,7 +201,9 @@ impl Queues {
 
     /// Opens a queue for the case itself, without the proxy.
     pub(crate) async fn direct_source(&self, role: Role) -> Result<Arc<dyn Source>> {
-        self.backend().reader(&self.queue(role)).await.context("opening a queue without the proxy")
+        let source = self.backend().reader(&self.queue(role)).await;
+        let source = source.context("opening a queue without the proxy")?;
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
     }
 
     pub(crate) async fn facts(&self) -> Result<QueueSettings> {

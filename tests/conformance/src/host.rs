@@ -21,6 +21,7 @@ use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
 use crate::recorder::{Calls, Events, RecordingHandler};
+use crate::timeouts::ReceiveTimeouts;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
 /// How long a call may take. Short leases would otherwise abort calls on a busy machine.
@@ -68,6 +69,7 @@ impl Host {
             name: name.clone(),
             options,
             source_faults,
+            timeouts: queues.fixture.timeouts(),
             events: events.clone(),
             started,
         };
@@ -225,8 +227,11 @@ fn read_config(
     directory: &TempDir,
     faults: &Arc<Faults>,
 ) -> Result<Config> {
-    let transport =
-        FaultyTransport { inner: queues.fixture.backend().transport(), faults: faults.clone() };
+    let transport = FaultyTransport {
+        inner: queues.fixture.backend().transport(),
+        faults: faults.clone(),
+        timeouts: queues.fixture.timeouts(),
+    };
     let transports = Transports::new().with(transport);
     let text = options.to_toml(queues);
     let loaded =
@@ -244,6 +249,7 @@ struct Recording {
     name: String,
     options: HostOptions,
     source_faults: Arc<SourceFaults>,
+    timeouts: Arc<ReceiveTimeouts>,
     events: Arc<Events>,
     started: mpsc::UnboundedSender<Arc<RecordingSource>>,
 }
@@ -254,7 +260,11 @@ impl Recording {
             return;
         }
 
-        let source = RecordingSource::new(subscription.source.clone(), self.source_faults.clone());
+        let source = RecordingSource::new(
+            subscription.source.clone(),
+            self.source_faults.clone(),
+            self.timeouts.clone(),
+        );
         let (inner, calls) = (subscription.handler.clone(), self.options.calls.clone());
         subscription.source = source.clone();
         subscription.handler = Arc::new(RecordingHandler { inner, calls });

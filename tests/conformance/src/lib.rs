@@ -34,6 +34,7 @@ mod recorder;
 mod results;
 mod shared;
 mod suite;
+mod timeouts;
 mod wrappers;
 
 pub use allocations::count as count_allocations;

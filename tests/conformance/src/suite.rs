@@ -1,5 +1,6 @@
 //! Runs each case on each configuration.
 
+use std::io::{Write, stderr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +54,7 @@ impl Suite {
         Self::default()
     }
 
-    /// Adds a configuration. Each of its trials calls `connect` once.
+    /// Adds a configuration. Each run of a trial calls `connect` once.
     pub fn add<F>(
         &mut self,
         configuration: Configuration,
@@ -174,22 +175,36 @@ impl Runner {
     }
 
     async fn run_case(&self, trial: &TrialSpec) -> Result<Verdict> {
-        let TrialSpec { case, target, dispatch, number } = trial;
+        let fixture = self.new_fixture(trial, format!("t{}", trial.number)).await?;
+        let timeouts = fixture.timeouts();
+        match run_once(trial.case, fixture).await {
+            Err(error) if timeouts.has_occurred() => {
+                // Without a report, nobody would notice that this happens too often.
+                let name = trial.name();
+                let _ =
+                    writeln!(stderr(), "{name} runs again, because a receive timed out: {error:#}");
+
+                let fixture = self.new_fixture(trial, format!("r{}", trial.number)).await?;
+                run_once(trial.case, fixture).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// The names of its queues start with `prefix`.
+    async fn new_fixture(&self, trial: &TrialSpec, prefix: String) -> Result<Fixture> {
+        let TrialSpec { target, dispatch, .. } = trial;
         let Some(connect) = &target.connect else { bail!("its broker is skipped") };
         let shared = self.shared.get_or_try_init(|| Shared::new(self.results.clone())).await?;
-        let fixture = Fixture::new(
-            shared.clone(),
-            connect().await?,
-            target.configuration,
-            *dispatch,
-            *number,
-        );
-
-        let outcome = timeout(TRIAL_TIMEOUT, (case.run)(fixture.clone()))
-            .await
-            .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()));
-        let outcome = outcome.map_err(|error| error.context(fixture.history()));
-        fixture.close().await;
-        outcome
+        Ok(Fixture::new(shared.clone(), connect().await?, target.configuration, *dispatch, prefix))
     }
+}
+
+async fn run_once(case: Case, fixture: Fixture) -> Result<Verdict> {
+    let outcome = timeout(TRIAL_TIMEOUT, (case.run)(fixture.clone()))
+        .await
+        .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()));
+    let outcome = outcome.map_err(|error| error.context(fixture.history()));
+    fixture.close().await;
+    outcome
 }

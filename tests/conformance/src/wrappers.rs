@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
@@ -17,6 +17,7 @@ use pumphouse_contract::{Delivery, Message, Outgoing, Receipt};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
+use crate::timeouts::ReceiveTimeouts;
 
 /// One settlement and the source's answer.
 #[derive(Debug, Clone)]
@@ -64,11 +65,16 @@ pub(crate) struct RecordingSource {
     inner: Arc<dyn Source>,
     records: Mutex<Records>,
     pub(crate) faults: Arc<SourceFaults>,
+    timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl RecordingSource {
-    pub(crate) fn new(inner: Arc<dyn Source>, faults: Arc<SourceFaults>) -> Arc<Self> {
-        Arc::new(Self { inner, records: Mutex::default(), faults })
+    pub(crate) fn new(
+        inner: Arc<dyn Source>,
+        faults: Arc<SourceFaults>,
+        timeouts: Arc<ReceiveTimeouts>,
+    ) -> Arc<Self> {
+        Arc::new(Self { inner, records: Mutex::default(), faults, timeouts })
     }
 
     pub(crate) fn requests(&self) -> Vec<ReceiveRequest> {
@@ -104,7 +110,13 @@ impl RecordingSource {
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         self.records.lock().requests.push(request);
-        let mut received = self.inner.receive(request).await?;
+        let started = Instant::now();
+        let received = self.inner.receive(request).await;
+        if received.as_ref().ok().is_none_or(Vec::is_empty) {
+            self.timeouts.record_empty(request.wait, started.elapsed());
+        }
+
+        let mut received = received?;
         if received.is_empty() || decrement(&self.faults.drop_responses) {
             return Ok(Vec::new());
         }
