@@ -41,7 +41,7 @@ const BEFORE_COMMIT: HostStatement = (
             THEN pg_catalog.set_config('synchronous_commit', 'on', true) END,
         CASE WHEN $1 THEN pg_catalog.set_config('role', NULL, true) END",
 );
-/// With `FINISH_RESET`, this is `DISCARD ALL` without the loss of prepared statements and plans.
+/// With `START_RESET`, this is `DISCARD ALL` without the loss of prepared statements and plans.
 const RESET: [HostStatement; 5] = [
     ("pumphouse_reset", "RESET ALL"),
     ("pumphouse_close", "CLOSE ALL"),
@@ -49,10 +49,14 @@ const RESET: [HostStatement; 5] = [
     ("pumphouse_discard_temp", "DISCARD TEMP"),
     ("pumphouse_discard_sequences", "DISCARD SEQUENCES"),
 ];
-/// Also counts the prepared statements, to find out whether the handler has removed or replaced
-/// one. This is the session's unnamed statement, the only one that SQL can't replace.
-const FINISH_RESET: &str = "
-    SELECT pg_catalog.count(*), pg_catalog.count(*) FILTER (WHERE NOT from_sql),
+/// The reset is committed, so it must not run a statement that the handler has replaced. This one
+/// comes first, and divides by zero if SQL has prepared anything. The server then skips the rest.
+/// It is the session's unnamed statement, the only one that SQL can't replace.
+///
+/// Returns the number of prepared statements, which shows whether the handler has removed one.
+const START_RESET: &str = "
+    SELECT pg_catalog.count(*),
+        pg_catalog.int4div(1, CASE WHEN pg_catalog.bool_or(from_sql) THEN 0 ELSE 1 END),
         pg_catalog.set_config('role', NULL, false), pg_catalog.pg_advisory_unlock_all(),
         pg_catalog.setseed($1)
     FROM pg_catalog.pg_prepared_statement()";
@@ -198,20 +202,18 @@ impl Connection {
 
         let for_marks = self.marks.as_ref().map_or(0, |marks| marks.all().len());
         let expected = host_statements().count() + for_marks + self.cache.count();
-        let expected = (expected as u64).to_be_bytes();
         reply.error.is_none()
             && self.backend.wire.status == TransactionStatus::Idle
-            && reply.value(0) == expected
-            && reply.value(1) == expected
+            && reply.value(0) == (expected as u64).to_be_bytes()
     }
 
     fn request_reset(&mut self) {
         let wire = self.wire();
         wire.deallocate(ONCE);
+        wire.execute("", &[&rand::random::<f64>().to_be_bytes()]);
         for (name, _) in RESET {
             wire.execute(name, &[]);
         }
-        wire.execute("", &[&rand::random::<f64>().to_be_bytes()]);
         wire.end_batch();
         self.is_reset_requested = true;
     }
@@ -246,7 +248,7 @@ async fn start(server: Arc<Server>) -> Result<Backend, String> {
         return Err("the database isn't read-only, as `target_session_attrs` requires".to_owned());
     }
 
-    for (name, text) in host_statements().chain([("", FINISH_RESET)]) {
+    for (name, text) in host_statements().chain([("", START_RESET)]) {
         backend.wire.prepare(name, text, &[]);
     }
     backend.wire.run().await.map_err(|error| error.to_string())?;

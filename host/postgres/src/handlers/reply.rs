@@ -128,6 +128,20 @@ impl ServerError {
         if is_fatal { Err(io::Error::other(error)) } else { Ok(Self { error, was_raised }) }
     }
 
+    /// Describes an error that the handler's SQL may have caused, for logs and dead letters.
+    ///
+    /// Many messages quote a value, and only the sandbox can tell whether that is a secret. So this
+    /// has the message only for constraints, transactions, conflicts and the server's resources.
+    pub(super) fn without_values(&self) -> String {
+        let code = &self.error.code;
+        let is_safe = ["23", "25", "40", "53"].iter().any(|class| code.starts_with(class));
+        if is_safe && !self.was_raised {
+            self.error.to_string()
+        } else {
+            format!("SQLSTATE {code}")
+        }
+    }
+
     /// A serialization failure or a deadlock.
     pub(super) fn is_conflict(&self) -> bool {
         matches!(self.error.code.as_str(), "40001" | "40P01")

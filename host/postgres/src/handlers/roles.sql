@@ -3,8 +3,6 @@
 WITH roles AS (
     -- With SET ROLE, a handler gets even the privileges that it doesn't inherit.
     SELECT * FROM pg_roles WHERE pg_has_role(session_user, oid, 'MEMBER')
-), store AS (
-    SELECT oid, nspowner FROM pg_namespace WHERE nspname = 'pumphouse'
 ), dangers (rank, rolname, danger) AS (
     SELECT 1, rolname, 'is a superuser' FROM roles WHERE rolsuper
     UNION ALL
@@ -35,22 +33,15 @@ WITH roles AS (
     SELECT 7, rolname, 'is the role of the host''s store' FROM roles WHERE rolname = $1::text
     UNION ALL
     SELECT 8, rolname, 'can reach the host''s store' FROM roles
-    WHERE rolname IN ('pg_read_all_data', 'pg_write_all_data', 'pg_maintain')
-        AND ($2::text <> '' OR EXISTS (SELECT FROM store))
+    WHERE rolname IN ('pg_read_all_data', 'pg_write_all_data', 'pg_maintain') AND $2::text <> ''
     UNION ALL
     SELECT 9, rolname, 'owns the database of the host''s store, or may create schemas in it'
     FROM roles, pg_database
-    WHERE (datname = $2::text OR datname = current_database() AND EXISTS (SELECT FROM store))
-        AND (datdba = roles.oid OR has_database_privilege(roles.oid, pg_database.oid, 'CREATE'))
+    WHERE datname = $2::text AND (datdba = roles.oid OR has_database_privilege(roles.oid, pg_database.oid, 'CREATE'))
     UNION ALL
-    SELECT 10, rolname, 'has privileges in the schema pumphouse, the host''s store' FROM roles, store
-    WHERE nspowner = roles.oid OR has_schema_privilege(roles.oid, store.oid, 'USAGE, CREATE') OR EXISTS (
-        SELECT FROM pg_class WHERE relnamespace = store.oid AND (relowner = roles.oid OR CASE
-            WHEN relkind = 'S' THEN has_sequence_privilege(roles.oid, pg_class.oid, 'USAGE, SELECT, UPDATE')
-            ELSE has_table_privilege(roles.oid, pg_class.oid, 'DELETE, TRUNCATE, TRIGGER')
-                OR has_any_column_privilege(roles.oid, pg_class.oid, 'SELECT, INSERT, UPDATE, REFERENCES')
-        END)
-    )
+    -- Even without a privilege, a session there can hold the store's advisory locks.
+    SELECT 10, session_user, 'connects to the database of a host''s store, which no handler may share'
+    WHERE current_database() = $2::text OR EXISTS (SELECT FROM pg_namespace WHERE nspname = 'pumphouse')
 )
 SELECT CASE WHEN rolname = session_user THEN danger ELSE format('is a member of %I, which %s', rolname, danger) END
 FROM dangers ORDER BY rank, rolname <> session_user LIMIT 1

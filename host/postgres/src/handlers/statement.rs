@@ -5,7 +5,7 @@
 
 use pumphouse_contract::ports::{SqlError, Statement};
 
-const MAX_STATEMENT_BYTES: usize = 64 << 20;
+const MAX_STATEMENT_BYTES: usize = 10 << 20;
 const MAX_PARAMETERS: usize = u16::MAX as usize;
 
 pub(super) const INVALID_TRANSACTION_TERMINATION: &str = "2D000";
@@ -35,7 +35,7 @@ pub(super) fn classify(statement: &Statement) -> Result<Kind, Box<SqlError>> {
     let values = statement.parameters.iter().filter_map(|parameter| parameter.value.as_ref());
     let size = statement.text.len() + values.map(String::len).sum::<usize>();
     if size > MAX_STATEMENT_BYTES || statement.parameters.len() > MAX_PARAMETERS {
-        let message = "the statement has more than 65,535 parameters or 64 MiB; split it";
+        let message = "the statement has more than 65,535 parameters or 10 MiB; split it";
         return refuse(PROGRAM_LIMIT_EXCEEDED, message);
     }
     if statement.text.contains('\0') {

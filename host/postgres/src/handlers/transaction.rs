@@ -98,12 +98,17 @@ impl PostgresTransaction {
         let result = match reply.error.take() {
             Some(error) => {
                 let is_stale = was_cached && !reply.was_bound && handle_stale(&mut lease, &error);
+                let failure = error.without_values();
                 let interruption = if is_stale {
-                    Some(Interruption::Conflict(format!("the schema changed: {}", error.error)))
+                    Some(Interruption::Conflict(format!("the schema changed: {failure}")))
                 } else {
                     to_interruption(&lease, &error)
                 };
-                Err(self.fail(*error.error, interruption))
+                // That code only repeats that an earlier statement failed.
+                if error.error.code != IN_FAILED_TRANSACTION {
+                    self.record_failure(failure, interruption);
+                }
+                Err(error.error)
             }
             None => to_result(&reply),
         };
@@ -137,7 +142,7 @@ impl PostgresTransaction {
             Ok(_) => Err(self.why_failed()),
             Err(WireError::Refused(error)) => Err(match to_interruption(&lease, &error) {
                 Some(interruption) => CommitError::Interrupted(interruption),
-                None => CommitError::Refused(error.error.to_string()),
+                None => CommitError::Refused(error.without_values()),
             }),
             Err(error) => Err(CommitError::Interrupted(outage(&lease, &error))),
         }
@@ -152,16 +157,18 @@ impl PostgresTransaction {
         self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(lease, error)))
     }
 
+    /// Fails the transaction with one of the host's own errors.
     fn fail(&self, error: SqlError, interruption: Option<Interruption>) -> Box<SqlError> {
+        self.record_failure(error.to_string(), interruption);
+        Box::new(error)
+    }
+
+    fn record_failure(&self, failure: String, interruption: Option<Interruption>) {
         let mut state = self.state.lock();
-        // That code only repeats that an earlier statement failed.
-        if error.code != IN_FAILED_TRANSACTION {
-            state.failure = Some(error.to_string());
-        }
+        state.failure = Some(failure);
         if interruption.is_some() {
             state.interruption = interruption;
         }
-        Box::new(error)
     }
 
     fn why_failed(&self) -> CommitError {
@@ -204,7 +211,7 @@ fn handle_stale(lease: &mut Lease, error: &ServerError) -> bool {
 /// `None` if the handler is to blame.
 fn to_interruption(lease: &Lease, error: &ServerError) -> Option<Interruption> {
     if error.is_conflict() {
-        return Some(Interruption::Conflict(error.error.to_string()));
+        return Some(Interruption::Conflict(error.without_values()));
     }
 
     let is_outage = match error.error.code.as_str() {
@@ -214,7 +221,7 @@ fn to_interruption(lease: &Lease, error: &ServerError) -> Option<Interruption> {
         "25006" => !lease.backend.is_read_only && !lease.is_modified,
         _ => false,
     };
-    (is_outage && !error.was_raised).then(|| outage(lease, &error.error))
+    (is_outage && !error.was_raised).then(|| outage(lease, &error.without_values()))
 }
 
 fn outage(lease: &Lease, error: &impl std::fmt::Display) -> Interruption {

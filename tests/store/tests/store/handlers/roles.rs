@@ -13,51 +13,59 @@ const DISGUISE: &str = "
 #[tokio::test]
 async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
     let store = Role::new().await;
-    store.admin("CREATE SCHEMA pumphouse; CREATE TABLE pumphouse.tokens (hash text)").await;
     let host = databases(Some(read_url(&store.url)));
-    let role = Role::in_database(&store.admin_url).await;
+    let role = Role::new().await;
     role.admin(DISGUISE).await;
     let check = async |url: &str| open(&*host, "acme/ledger", url, 1).check(false).await;
-    let elsewhere = |url: &str| format!("{}/postgres", url.rsplit_once('/').unwrap().0);
+    let in_database_of = |role: &Role, other: &Role| other.url.replace(&other.name, &role.name);
+    let admin =
+        async |sql: &str| role.admin(&sql.replace("@store", &store.expand("@database"))).await;
 
     let attribute =
         |name| (format!("ALTER ROLE @role {name}"), format!("ALTER ROLE @role NO{name}"));
     let grant = |what| (format!("GRANT {what} TO @role"), format!("REVOKE {what} FROM @role"));
     let owner =
         |of| (format!("ALTER {of} OWNER TO @role"), format!("ALTER {of} OWNER TO postgres"));
+    let create = |what| (format!("CREATE {what}"), format!("DROP {what}"));
 
-    // How to give and take a privilege, the reason, and whether it counts in other databases.
-    for ((give, take), reason, is_global) in [
-        (attribute("SUPERUSER"), "it is a superuser", true),
-        (attribute("CREATEROLE"), "CREATEROLE", true),
-        (attribute("REPLICATION"), "REPLICATION", true),
-        (grant("postgres"), "member of postgres, which is a superuser", true),
-        (grant("pg_read_server_files"), "pg_read_server_files", true),
-        (grant("pg_write_server_files"), "pg_write_server_files", true),
-        (grant("pg_execute_server_program"), "pg_execute_server_program", true),
-        (grant("pg_signal_backend"), "pg_signal_backend", true),
-        (grant("EXECUTE ON FUNCTION pg_read_file(text)"), "pg_read_file", false),
-        (grant("EXECUTE ON FUNCTION lo_export"), "lo_export", false),
-        (grant(store.name.as_str()), "the role of the host's store", true),
-        (grant("pg_read_all_data"), "pg_read_all_data", true),
-        (grant("pg_write_all_data"), "pg_write_all_data", true),
-        (grant("CREATE ON DATABASE @database"), "may create schemas", true),
-        (owner("DATABASE @database"), "owns the database", true),
-        (owner("SCHEMA pumphouse"), "schema pumphouse", false),
-        (grant("USAGE ON SCHEMA pumphouse"), "schema pumphouse", false),
-        (grant("SELECT (hash) ON pumphouse.tokens"), "schema pumphouse", false),
-        (grant("TRUNCATE ON pumphouse.tokens"), "schema pumphouse", false),
-    ] {
-        role.admin(&give).await;
-        let url = if is_global { elsewhere(&role.url) } else { role.url.clone() };
-        let error = check(&url).await.expect_err(&give).0;
+    // How to give and take a privilege, and the reason.
+    let mut dangers = vec![
+        (attribute("SUPERUSER"), "it is a superuser"),
+        (attribute("CREATEROLE"), "CREATEROLE"),
+        (attribute("REPLICATION"), "REPLICATION"),
+        (grant("postgres"), "member of postgres, which is a superuser"),
+        (grant("pg_read_server_files"), "pg_read_server_files"),
+        (grant("pg_write_server_files"), "pg_write_server_files"),
+        (grant("pg_execute_server_program"), "pg_execute_server_program"),
+        (grant("pg_signal_backend"), "pg_signal_backend"),
+        (grant("EXECUTE ON FUNCTION pg_read_file(text)"), "pg_read_file"),
+        (grant("EXECUTE ON FUNCTION lo_export"), "lo_export"),
+        (grant(store.name.as_str()), "the role of the host's store"),
+        (grant("pg_read_all_data"), "pg_read_all_data"),
+        (grant("pg_write_all_data"), "pg_write_all_data"),
+        (grant("CREATE ON DATABASE @store"), "may create schemas"),
+        (owner("DATABASE @store"), "owns the database"),
+        (create("SCHEMA pumphouse"), "the database of a host's store"),
+    ];
+    if role.count("pg_available_extensions WHERE name = 'dblink'").await > 0 {
+        dangers.push((create("EXTENSION dblink"), "the function dblink"));
+    }
+    if role.count("pg_class WHERE relname = 'pg_parameter_acl'").await > 0 {
+        dangers.push((grant("SET ON PARAMETER log_statement"), "reserved for superusers"));
+    }
+
+    for ((give, take), reason) in dangers {
+        admin(&give).await;
+        let error = check(&role.url).await.expect_err(&give).0;
         assert!(error.contains(reason) && !error.contains(PASSWORD), "{give}: {error}");
-        role.admin(&take).await;
+        admin(&take).await;
     }
 
     check(&role.url).await.unwrap();
-    let error = check(&elsewhere(&store.url)).await.unwrap_err().0;
+    let error = check(&in_database_of(&store, &role)).await.unwrap_err().0;
     assert!(error.contains("it is the role of the host's store"), "{error}");
+    let error = check(&in_database_of(&role, &store)).await.unwrap_err().0;
+    assert!(error.contains("the database of a host's store"), "{error}");
 }
 
 #[tokio::test]

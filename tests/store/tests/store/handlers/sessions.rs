@@ -73,6 +73,23 @@ async fn no_state_reaches_the_next_call() {
 }
 
 #[tokio::test]
+async fn the_reset_does_not_commit_a_statement_that_the_handler_has_replaced() {
+    let role = Role::new().await;
+    role.admin("CREATE TABLE @role.t (n int); GRANT ALL ON @role.t TO @role").await;
+    let pool = role.pool(1);
+    let names = Call::begin(&pool).await.run("SELECT name FROM pg_prepared_statements").await.rows;
+
+    for name in names.into_iter().flatten().flatten().filter(|name| name != "pumphouse_once") {
+        let call = Call::begin(&pool).await;
+        call.run(&format!("DEALLOCATE {name}")).await;
+        call.run(&role.expand(&format!("PREPARE {name} AS INSERT INTO @role.t VALUES (1)"))).await;
+        drop(call);
+
+        assert_eq!(Call::begin(&pool).await.value("SELECT count(*) FROM t").await, "0", "{name}");
+    }
+}
+
+#[tokio::test]
 async fn a_seed_does_not_reach_the_next_call() {
     let role = Role::new().await;
     let pool = role.pool(1);

@@ -64,6 +64,30 @@ async fn only_a_commit_keeps_changes_and_it_never_hides_a_failure() {
     assert_eq!(Call::begin(&pool).await.value("SELECT count(*) FROM t").await, "2");
 }
 
+/// These errors reach logs and dead letters, and don't pass the sandbox, which hides secrets.
+#[tokio::test]
+async fn the_reason_for_a_failed_commit_quotes_no_value() {
+    let role = Role::new().await;
+    role.admin(
+        "CREATE TABLE @role.t (value text); GRANT ALL ON @role.t TO @role;
+         CREATE FUNCTION @role.fail() RETURNS trigger LANGUAGE plpgsql AS
+            $$BEGIN RAISE '%', NEW.value USING ERRCODE = left(NEW.value, 5); END$$;
+         CREATE CONSTRAINT TRIGGER fail AFTER INSERT ON @role.t INITIALLY DEFERRED
+            FOR EACH ROW EXECUTE FUNCTION @role.fail()",
+    )
+    .await;
+    let pool = role.pool(1);
+
+    let insert = "INSERT INTO t VALUES ($1)";
+    for (statement, code) in [("SELECT $1::int", "22P02"), (insert, "23514"), (insert, "40001")] {
+        let call = Call::begin(&pool).await;
+        let _ = call.query(statement, &[&format!("{code} secret")]).await;
+
+        let error = format!("{:?}", call.commit().await);
+        assert!(error.contains(code) && !error.contains("secret"), "{error}");
+    }
+}
+
 #[tokio::test]
 async fn no_statement_ends_the_transaction() {
     let role = Role::new().await;
