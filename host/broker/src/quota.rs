@@ -18,6 +18,9 @@ use crate::limits::Limits;
 
 /// The bytes that each message counts in addition to its size, for the metadata of its rejection.
 const METADATA_BYTES: usize = 512;
+/// Even an empty header needs about this much memory. It counts if a message has very many.
+const HEADER_OVERHEAD: usize = 64;
+const UNCOUNTED_HEADERS: usize = 32;
 
 /// Why a message is added. This decides how much room it must leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,7 +101,8 @@ impl Quota {
     ) -> QuotaGuard {
         let metadata = headers.iter().filter(|(name, _)| names::RESERVED.contains(name));
         let metadata: usize = metadata.map(|(name, value)| name.len() + value.len()).sum();
-        let bytes = size + METADATA_BYTES.saturating_sub(metadata);
+        let overhead = headers.len().saturating_sub(UNCOUNTED_HEADERS) * HEADER_OVERHEAD;
+        let bytes = size + overhead + METADATA_BYTES.saturating_sub(metadata);
 
         self.total.add(bytes);
         queue.add(bytes);

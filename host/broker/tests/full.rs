@@ -56,6 +56,16 @@ async fn a_full_queue_leaves_room_for_the_others() {
 }
 
 #[tokio::test]
+async fn empty_headers_count_because_they_need_memory() {
+    let queue = in_memory(FEW_BYTES).await;
+    let message =
+        Outgoing { headers: [("", ""); 1_000].into_iter().collect(), ..Outgoing::default() };
+
+    let result = queue.sink.publish(message).await;
+    assert!(matches!(result, Err(PublishError::Full(..))), "{result:?}");
+}
+
+#[tokio::test]
 async fn a_full_broker_drains_if_its_messages_are_rejected() {
     for queue in small_queues().await {
         let messages = queue.fill(QUEUE, "a").await;

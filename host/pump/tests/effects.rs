@@ -390,6 +390,18 @@ async fn t_5_a_forged_mark_cannot_choose_metadata_or_an_identity() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stored_message_does_not_keep_its_mark_in_memory() {
+    let stored =
+        Bytes::from(stored(Outgoing { body: "small".into(), ..Outgoing::default() }).await);
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[]);
+    ledger.records().marks.insert("a".into(), stored.clone());
+
+    handle(&setup, "a").await;
+
+    assert!(!stored.as_ptr_range().contains(&ledger.records().sent[0].body.as_ptr()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn t_6_stored_messages_that_cannot_leave_make_a_dead_letter_without_a_call() {
     let stored = stored(Outgoing::default()).await;
     for (mark, why) in [

@@ -20,8 +20,14 @@ const OTHER_NAMES: [&str; 5] = [
 /// The transports' own attributes, and those with which Pub/Sub marks its dead letters.
 const PREFIXES: [&str; 2] = ["pumphouse-", "CloudPubSubDeadLetterSource"];
 
+/// Makes a copy, because removed headers would still occupy memory that no limit counts.
+pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
+    let kept = headers.iter().filter(|(name, _)| !is_host_metadata(name));
+    kept.map(|(name, value)| (name, value.clone())).collect()
+}
+
 /// Whether a reader could take a header with this name for the host's word (P-6).
-pub(super) fn is_host_metadata(name: &str) -> bool {
+fn is_host_metadata(name: &str) -> bool {
     let lists: [&[&str]; 4] = [&names::RESERVED, &names::HISTORY, &names::COUNTERS, &OTHER_NAMES];
     let has_prefix = |prefix: &str| {
         name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))

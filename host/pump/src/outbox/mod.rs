@@ -114,7 +114,7 @@ impl CallOutbox {
         let position = contents.counts.get(destination).copied().unwrap_or_default();
         let identity = self.identity(destination, position);
         message.rejection = None;
-        message.headers.retain(|name| !headers::is_host_metadata(name));
+        message.headers = headers::without_host_metadata(&message.headers);
         message.headers.set(names::IDEMPOTENCY_KEY, identity.as_str());
         message.deduplication_id = Some(identity);
 

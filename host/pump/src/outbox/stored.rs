@@ -108,9 +108,10 @@ fn put_bytes(stored: &mut Vec<u8>, bytes: &[u8]) {
     stored.put_slice(bytes);
 }
 
+/// Makes a copy, because a slice would keep the whole mark in memory as long as its message.
 fn take_bytes(stored: &mut Bytes) -> Option<Bytes> {
     let length = usize::try_from(stored.try_get_u64().ok()?).ok()?;
-    (length <= stored.len()).then(|| stored.split_to(length))
+    (length <= stored.len()).then(|| Bytes::copy_from_slice(&stored.split_to(length)))
 }
 
 fn take_text(stored: &mut Bytes) -> Option<String> {
