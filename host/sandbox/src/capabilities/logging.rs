@@ -3,8 +3,8 @@
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions};
-use crate::guest::Guest;
 use crate::guest::bindings::wasi::logging::logging::{self, Level};
+use crate::guest::{Guest, check_result_size};
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["wasi:logging/logging"],
@@ -21,6 +21,7 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl logging::Host for Guest {
     fn log(&mut self, level: Level, context: String, message: String) -> wasmtime::Result<()> {
+        check_result_size(context.len() + message.len())?;
         self.log.log(level, &context, &message);
         Ok(())
     }

@@ -12,4 +12,6 @@ pub(crate) use log::{GuestLog, Stream};
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
 pub use services::MIN_SECRET_BYTES;
 pub(crate) use services::{Redactor, Services};
-pub(crate) use state::{DeadlinePassed, Guest, MAX_RESULT_BYTES};
+pub(crate) use state::{
+    DeadlinePassed, Guest, MAX_RESULT_BYTES, ResultTooLarge, check_result_size,
+};

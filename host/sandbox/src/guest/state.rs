@@ -26,6 +26,18 @@ const MAX_ASYNC_ENTRIES: usize = 3 * MAX_HANDLES;
 /// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host
 /// in one call.
 pub(crate) const MAX_RESULT_BYTES: usize = 1024 * 1024;
+/// The same for a guest that may publish or run SQL: 10 MiB, and room for the list of parameters.
+/// The engine has one limit for all functions, so answers and log lines check their own size.
+const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
+
+/// An answer or a log line has more than [`MAX_RESULT_BYTES`].
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the result is too large")]
+pub(crate) struct ResultTooLarge;
+
+pub(crate) fn check_result_size(bytes: usize) -> Result<(), ResultTooLarge> {
+    if bytes > MAX_RESULT_BYTES { Err(ResultTooLarge) } else { Ok(()) }
+}
 
 /// The deadline passed while the guest was computing.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -128,6 +140,12 @@ impl Guest {
             bytes_out: self.log.usage().written_bytes + self.bytes_written as u64 + sent,
             ..CallUsage::default()
         }
+    }
+
+    /// How much data the guest may pass to the host in one host call.
+    pub(crate) fn max_passed_bytes(&self) -> usize {
+        let has_effects = self.effects.outbox.is_some() || self.effects.transaction.is_some();
+        if has_effects { MAX_EFFECT_BYTES } else { MAX_RESULT_BYTES }
     }
 
     /// Whether the guest seems to leak memory or files, and will soon reach a limit.

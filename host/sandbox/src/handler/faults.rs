@@ -11,7 +11,9 @@ use wasmtime_wasi_http::FieldMapError;
 
 use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
-use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor, RequestsTooLarge};
+use crate::guest::{
+    DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor, RequestsTooLarge, ResultTooLarge,
+};
 use crate::schedule::{LimitedBy, Meter};
 use crate::settings::Limits;
 use crate::util::{escape, format_size, truncate_to_millis};
@@ -171,12 +173,13 @@ impl FaultContext<'_> {
             Fault::new(FaultKind::Memory, detail)
         } else if let Some(error) = error.downcast_ref::<InputTooLarge>() {
             Fault::new(FaultKind::ResultSize, error.to_string())
-        } else if text.contains("fuel allocated for hostcalls") {
+        } else if error.is::<ResultTooLarge>() || text.contains("fuel allocated for hostcalls") {
             let limit = format_size(MAX_RESULT_BYTES as u64);
-            Fault::new(
-                FaultKind::ResultSize,
-                format!("the handler passed more than {limit} to the host"),
-            )
+            let detail = format!(
+                "the handler passed more than {limit} to the host, \
+                 or more than 10MiB in a message or a statement"
+            );
+            Fault::new(FaultKind::ResultSize, detail)
         } else if text.contains("requested len") {
             Fault::new(
                 FaultKind::ResultSize,

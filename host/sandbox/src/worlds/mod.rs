@@ -19,8 +19,8 @@ use wasmtime::{Engine, Store};
 use crate::capabilities;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
-use crate::guest::Guest;
 use crate::guest::bindings::{Handler, HandlerPre};
+use crate::guest::{Guest, check_result_size};
 use crate::settings::HandlerSpec;
 use compat::World;
 use messaging::{Messaging, MessagingPre};
@@ -133,11 +133,18 @@ impl Exports {
         store: &mut Store<Guest>,
         invocation: &Invocation,
     ) -> wasmtime::Result<Outcome> {
+        store.set_hostcall_fuel(store.data().max_passed_bytes());
         let answer = match self {
             Self::Handler(exports) => handler::call(exports, store, invocation).await?,
             Self::Messaging(exports) => messaging::call(exports, store, invocation).await?,
             Self::SpinSqs(exports) => spin_sqs::call(exports, store, invocation).await?,
         };
+
+        check_result_size(match &answer {
+            Ok(Outcome::Reject(rejection)) => rejection.description.len(),
+            Ok(Outcome::Ack | Outcome::Defer(_)) => 0,
+            Err(text) => text.len(),
+        })?;
         Ok(answer.map_err(HandlerError)?)
     }
 }

@@ -2,9 +2,11 @@
 //! which fault.
 
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_contract::ports::{Handler, Outbox};
+use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, Limits};
 
 use crate::common::{self, call, component, deadline_ms, description, fault, guest, handler_with};
@@ -110,6 +112,35 @@ async fn the_size_of_an_answer_is_limited() {
         assert!(fault.detail.contains("1MiB"));
     }
     assert_eq!(description(&call(&handler, "answer 1000000").await).len(), 1_000_000);
+}
+
+/// An outbox that records the sizes of the bodies.
+struct Sizes(Mutex<Vec<usize>>);
+
+impl Outbox for Sizes {
+    fn add(&self, _: &str, message: Outgoing) -> Result<(), String> {
+        self.0.lock().unwrap().push(message.body.len());
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_message_may_be_larger_than_an_answer() {
+    let sizes = Arc::new(Sizes(Mutex::default()));
+    let call_with_outbox = async |name, body| {
+        let handler = common::load(name, &guest(name), common::no_deadline()).await.unwrap();
+        let mut invocation = common::invocation("m-1", body);
+        invocation.effects.outbox = Some(sizes.clone());
+        handler.version().call(invocation).await.result.map_err(|fault| fault.kind)
+    };
+
+    let published = call_with_outbox("conformance", r#"{"do":"publish","bytes":10485760}"#).await;
+    assert_eq!(published, Ok(Outcome::Ack));
+    assert_eq!(*sizes.0.lock().unwrap(), [10 << 20]);
+
+    let too_large = call_with_outbox("conformance", r#"{"do":"publish","bytes":13000000}"#).await;
+    assert_eq!(too_large, Err(FaultKind::ResultSize));
+    assert_eq!(call_with_outbox("hostile", "answer 1048577").await, Err(FaultKind::ResultSize));
 }
 
 #[tokio::test]
