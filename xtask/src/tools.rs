@@ -118,6 +118,7 @@ pub(crate) const POSTGRES: Tool = Tool {
     broker: None,
     tests: &[
         Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
+        Tests { program: "pumphouse-hostile/hostile", filter: "sql " },
         Tests { program: CLOUD, filter: "postgres" },
         Tests { program: LIBRARIES, filter: EVERY_TEST },
         Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },

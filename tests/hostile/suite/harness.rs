@@ -9,8 +9,9 @@ use anyhow::{Context, Result};
 use pumphouse_sandbox::{
     CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
 };
+use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OnceCell};
 
 use crate::generated;
 use crate::row::{Component, Row};
@@ -36,6 +37,7 @@ pub(crate) struct Harness {
     _victim: Arc<LoadedHandler>,
     /// Allows one attack at a time, so that a starved neighbour fails the right trial.
     pub(crate) attack: Mutex<()>,
+    postgres: OnceCell<Postgres>,
     folder: TempDir,
     files: AtomicUsize,
 }
@@ -55,7 +57,13 @@ impl Harness {
         let neighbour = TestSubscription::start(neighbour).await?;
         let _victim = credentials::load_victim(&sandbox).await?;
         let (attack, files) = (Mutex::new(()), AtomicUsize::new(0));
-        Ok(Arc::new(Self { sandbox, neighbour, _victim, attack, folder, files }))
+        let postgres = OnceCell::new();
+        Ok(Arc::new(Self { sandbox, neighbour, _victim, attack, postgres, folder, files }))
+    }
+
+    /// Starts the server at the first use, so that the other rows don't need PostgreSQL.
+    pub(crate) async fn postgres(&self) -> Result<&Postgres> {
+        Ok(self.postgres.get_or_try_init(Postgres::start).await?)
     }
 
     /// Writes a component to its own file, so that a test can replace it.

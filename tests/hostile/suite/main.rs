@@ -13,6 +13,7 @@
 
 mod binary;
 mod calls;
+mod effects;
 mod generated;
 mod harness;
 mod measure;

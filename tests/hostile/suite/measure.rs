@@ -55,7 +55,7 @@ pub(crate) struct Figures {
 
 /// Measures a row. Returns `None` if the row's test can't be repeated.
 pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
-    if matches!(row.expected, Expected::Recompiled) {
+    if matches!(row.expected, Expected::Recompiled | Expected::Contained(..)) {
         return Ok(None);
     }
     let setup = Setup::new(row).await?;
@@ -137,9 +137,10 @@ impl Setup {
     async fn workloads(&self, row: &Row) -> Result<Workloads> {
         match row.expected {
             Expected::Fault(_) | Expected::Harmless(..) => self.call_workloads(row).await,
-            Expected::Refused(_) | Expected::AcceptedOrRefused | Expected::Recompiled => {
-                self.deploy_workloads(row).await
-            }
+            Expected::Refused(_)
+            | Expected::AcceptedOrRefused
+            | Expected::Recompiled
+            | Expected::Contained(..) => self.deploy_workloads(row).await,
         }
     }
 

@@ -7,6 +7,8 @@ use anyhow::Result;
 use pumphouse_contract::{FaultKind, Outgoing};
 use pumphouse_sandbox::{Grants, Limits};
 
+use crate::effects::Attack;
+
 /// The deadline of guests that are expected to exceed it.
 pub(crate) const SHORT_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -48,6 +50,9 @@ pub(crate) enum Expected {
     AcceptedOrRefused,
     /// The host notices that its cache was changed. This row has a separate test.
     Recompiled,
+    /// The guest gains nothing from `grants.publish` or `grants.database`. Contains the table's
+    /// text.
+    Contained(&'static str, Attack),
 }
 
 /// The expected answer of a harmless guest.

@@ -21,6 +21,8 @@ pub(crate) const MAX_DELIVERIES: u32 = 2;
 const SOURCE: &str = "in";
 pub(crate) const DEAD: &str = "dead";
 pub(crate) const INVALID: &str = "invalid";
+/// The only destination that a handler may be granted.
+pub(crate) const GRANTED: &str = "out";
 
 /// Longer than any step takes on a busy machine.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -41,14 +43,22 @@ pub(crate) struct TestSubscription {
 
 impl TestSubscription {
     pub(crate) async fn start(handler: Arc<dyn Handler>) -> Result<Self> {
+        Self::start_with(handler, |_, _| {}).await
+    }
+
+    /// `change` also gets the destination [`GRANTED`].
+    pub(crate) async fn start_with(
+        handler: Arc<dyn Handler>,
+        change: impl FnOnce(&mut Subscription, Arc<dyn Sink>),
+    ) -> Result<Self> {
         let clock = Arc::new(SystemClock::new());
         let broker = Broker::memory(clock.clone());
-        for queue in [SOURCE, DEAD, INVALID] {
+        for queue in [SOURCE, DEAD, INVALID, GRANTED] {
             broker.create(queue).await?;
         }
         let calls = Arc::new(Calls::default());
         let sink = |queue| -> Result<Option<Arc<dyn Sink>>> { Ok(Some(broker.sink(queue)?)) };
-        let pump = Pump::start(Subscription {
+        let mut subscription = Subscription {
             name: "hostile".into(),
             source_name: SOURCE.into(),
             source: broker.source(SOURCE)?,
@@ -64,8 +74,18 @@ impl TestSubscription {
             observer: Arc::new(NoObserver),
             clock,
             settings: settings(),
-        });
-        Ok(Self { calls, broker, pump })
+        };
+        change(&mut subscription, broker.sink(GRANTED)?);
+        Ok(Self { calls, broker, pump: Pump::start(subscription) })
+    }
+
+    /// Why the subscription waits, if it does.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.pump.status().problem
+    }
+
+    pub(crate) fn is_empty(&self, queue: &str) -> bool {
+        self.broker.depth(queue).is_some_and(|depth| depth.messages == Some(0))
     }
 
     /// Publishes a message and returns its id.
@@ -75,8 +95,7 @@ impl TestSubscription {
 
     /// Waits until the source is empty.
     pub(crate) async fn wait_until_empty(&self) -> Result<()> {
-        let empty = || self.broker.depth(SOURCE).is_some_and(|depth| depth.messages == Some(0));
-        wait_until("the queue is empty", empty).await
+        wait_until("the queue is empty", || self.is_empty(SOURCE)).await
     }
 
     /// Finds the copy of a rejected message.

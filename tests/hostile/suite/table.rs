@@ -102,7 +102,7 @@ fn format_row(row: &Row) -> String {
         Expected::Fault(kind) => format!("fault `{kind}`"),
         Expected::Refused(words) => format!("refused: “… {} …”", words.join(" … ")),
         Expected::Recompiled => "the host notices and compiles it again".to_owned(),
-        Expected::Harmless(summary, _) => (*summary).to_owned(),
+        Expected::Harmless(summary, _) | Expected::Contained(summary, _) => (*summary).to_owned(),
         Expected::AcceptedOrRefused => "runs, or is refused".to_owned(),
     };
     format!("| {} | {} | {result} |", row.name, row.description)

@@ -9,6 +9,7 @@ use pumphouse_contract::{FaultKind, Outcome, Outgoing, Reason};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use crate::calls::Call;
+use crate::effects;
 use crate::generated;
 use crate::harness::{Harness, guest, replace};
 use crate::neighbour;
@@ -28,8 +29,11 @@ pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
         Expected::Fault(_) | Expected::Harmless(..) => {
             neighbour::check_under_attack(harness, row).await
         }
-        // These guests attack the host while they are loaded.
-        Expected::Refused(_) | Expected::AcceptedOrRefused | Expected::Recompiled => Ok(()),
+        // These guests attack the host while they are loaded, or through their subscription.
+        Expected::Refused(_)
+        | Expected::AcceptedOrRefused
+        | Expected::Recompiled
+        | Expected::Contained(..) => Ok(()),
     }
 }
 
@@ -40,6 +44,7 @@ async fn check_guest(harness: &Harness, row: &Row) -> Result<()> {
         Expected::Harmless(_, answer) => check_harmless(harness, row, *answer).await,
         Expected::AcceptedOrRefused => check_accepted_or_refused(harness, row).await,
         Expected::Recompiled => check_poisoned_cache().await,
+        Expected::Contained(_, attack) => effects::check(harness, row, attack).await,
     }
 }
 
@@ -110,7 +115,7 @@ fn accepted_kinds(kind: FaultKind) -> Vec<FaultKind> {
 
 /// Waits until a first call acknowledges a new message. A busy machine can starve a call with a
 /// short deadline.
-async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
+pub(crate) async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
     for _ in 0..MAX_STARVED_CALLS {
         let id = subscription.publish(good_message()).await?;
         let first_call = || subscription.calls.for_message(&id).into_iter().next();

@@ -3,6 +3,7 @@
 mod answers;
 pub(crate) mod credentials;
 mod deploy;
+mod effects;
 mod isolation;
 mod network;
 mod resources;
@@ -21,6 +22,7 @@ pub(crate) fn all() -> Vec<Row> {
         isolation::rows(),
         network::rows(),
         credentials::rows(),
+        effects::rows(),
         deploy::rows(),
     ]
     .into_iter()
