@@ -18,8 +18,10 @@ use crate::run::{cargo, join, run, target};
 use host::Host;
 
 /// The components of the tour: package and file name.
-const COMPONENTS: [(&str, &str); 5] = [
+const COMPONENTS: [(&str, &str); 7] = [
     ("orders", "orders.wasm"),
+    ("checkout", "checkout.wasm"),
+    ("shipping", "shipping.wasm"),
     ("conformance", "conformance.wasm"),
     ("version-one", "version_one.wasm"),
     ("version-two", "version_two.wasm"),

@@ -4,7 +4,7 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Outcome;
-use pumphouse_contract::activity::DeliveryRecord;
+use pumphouse_contract::activity::{DeliveryRecord, PublishedMessage};
 use pumphouse_contract::tokens::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -79,6 +79,14 @@ pub fn outcome_json(outcome: &Outcome) -> Value {
     }
 }
 
+fn published_json(message: &PublishedMessage) -> Value {
+    json!({
+        "destination": *message.destination,
+        "idempotency_key": message.idempotency_key,
+        "body_bytes": message.body_bytes,
+    })
+}
+
 fn delivery_json(record: &DeliveryRecord) -> Value {
     let mut json = outcome_json(&record.outcome);
     let mut set = |name: &str, value: Value| json.as_object_mut()?.insert(name.to_owned(), value);
@@ -87,6 +95,7 @@ fn delivery_json(record: &DeliveryRecord) -> Value {
     set("message_id", record.message_id.as_str().into());
     set("version", record.version.as_str().into());
     set("delivery_count", record.count.0.into());
+    set("published", record.published.iter().map(published_json).collect());
     if let Some(call) = &record.call {
         set("duration_seconds", call.took.as_secs_f64().into());
         set("output", call.output.as_slice().into());

@@ -50,7 +50,7 @@ mod status;
 mod tail;
 
 pub use clock::SystemClock;
-pub use outbox::{AddressedMessage, CallOutbox};
+pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
 pub use redrive::RedriveError;

@@ -118,8 +118,13 @@ impl Host {
     }
 
     pub(crate) fn publish(&self, subscription: &str, body: &str) -> Result<()> {
-        println!("     $ pumphouse publish pumphouse.toml {subscription} --body '{body}'");
-        output(&mut self.command("publish", &[subscription, "--body", body])).map(drop)
+        self.publish_with(&[subscription], body)
+    }
+
+    /// `arguments` are the subscription and further options.
+    pub(crate) fn publish_with(&self, arguments: &[&str], body: &str) -> Result<()> {
+        println!("     $ pumphouse publish pumphouse.toml {} --body '{body}'", arguments.join(" "));
+        output(self.command("publish", arguments).args(["--body", body])).map(drop)
     }
 
     /// Publishes one message per line.

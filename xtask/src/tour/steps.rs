@@ -16,8 +16,9 @@ const KILLED: usize = 50;
 pub(crate) fn all(host: &mut Host) -> Result<()> {
     title("starting the host with its durable broker");
     host.start()?;
-    println!("     ready: 5 subscriptions, 5 handlers; its log goes to {}", host.log().display());
+    println!("     ready: 7 subscriptions, 7 handlers; its log goes to {}", host.log().display());
     ack(host)?;
+    pipeline(host)?;
     deferral(host)?;
     rejection(host)?;
     faults(host)?;
@@ -37,6 +38,22 @@ fn ack(host: &Host) -> Result<()> {
         ensure!(host.peek(queue)?.is_empty(), "the order came to {queue}");
     }
     println!("     handled and removed: the queue is empty, and so are its rejection destinations");
+    Ok(())
+}
+
+fn pipeline(host: &Host) -> Result<()> {
+    title("a pipeline: one handler publishes to the next, whose subscription skips repeats");
+    host.publish("checkout", "A-1")?;
+    host.wait_for("the parcel", |host| Ok(!host.guest_log("acme/shipping")?.is_empty()))?;
+    let line = host.guest_log("acme/shipping")?.concat();
+    println!("     acme/checkout published a message, and acme/shipping logged: {line}");
+
+    println!("     after a crash, that message could leave again with the same key, like this:");
+    let key = format!("idempotency-key={}", word(&line, "idempotency-key=").unwrap_or_default());
+    host.publish_with(&["shipping", "--header", &key], "parcel for A-1")?;
+    host.wait_for("the repeat to be removed", |host| Ok(host.peek("shipping")?.is_empty()))?;
+    ensure!(host.guest_log("acme/shipping")?.len() == 1, "the parcel was shipped twice");
+    println!("     the repeat was acknowledged without a call: the parcel was shipped once");
     Ok(())
 }
 

@@ -6,10 +6,12 @@ pub(crate) mod values;
 pub(crate) mod versions;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use pumphouse_config::{parse_duration, parse_size};
+use pumphouse_config::{Secret, parse_duration, parse_size};
+use pumphouse_contract::ports::ReadUrl;
 use ureq::http::Uri;
 
 /// Runs message handlers as sandboxed WebAssembly components
@@ -136,6 +138,12 @@ pub(crate) struct Invoke {
     /// message]
     #[arg(long, value_name = "TENANT/NAME", requires = "grants")]
     pub(crate) handler: Option<String>,
+    #[command(flatten)]
+    pub(crate) database: DatabaseOption,
+    /// If the handler acknowledges, commit its transaction, and publish its messages to the
+    /// destinations in --grants
+    #[arg(long)]
+    pub(crate) commit: bool,
     /// Give the handler a setting; can be repeated
     #[arg(long = "setting", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
@@ -170,6 +178,26 @@ pub(crate) struct Invoke {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+// How `invoke`, `test` and `dev` get a database.
+#[derive(Debug, Args)]
+pub(crate) struct DatabaseOption {
+    /// Give the handler a PostgreSQL database; to hide a password from other users, write
+    /// `env:VARIABLE` or `file:PATH`
+    #[arg(long, value_name = "URL")]
+    database: Option<String>,
+}
+
+impl DatabaseOption {
+    /// The URL is checked later, because clap's errors would print its password.
+    pub(crate) fn url_reader(&self) -> Option<ReadUrl> {
+        let text = self.database.clone()?;
+        Some(match parse_secret(&text) {
+            Some(secret) => pumphouse_runtime::url_reader(&secret),
+            None => Arc::new(move || Ok(text.clone())),
+        })
+    }
 }
 
 #[derive(Debug, Args)]
@@ -258,6 +286,13 @@ pub(crate) struct HostOptions {
     /// The host's address, instead of the one in the configuration file [env: `PUMPHOUSE_URL`]
     #[arg(long, global = true, value_name = "URL", value_parser = parse_url)]
     pub(crate) url: Option<String>,
+}
+
+impl HostOptions {
+    /// The host that runs this configuration file.
+    pub(crate) fn from_config(path: &Path) -> Self {
+        (&RemoteOptions { config: Some(path.to_owned()), url: None }).into()
+    }
 }
 
 // The same for commands that need their positional arguments for something else.
@@ -375,6 +410,8 @@ pub(crate) struct Dev {
     /// The port on 127.0.0.1 that takes messages over HTTP [default: 9190, or any free one]
     #[arg(long)]
     pub(crate) port: Option<u16>,
+    #[command(flatten)]
+    pub(crate) database: DatabaseOption,
 }
 
 #[derive(Debug, Args)]
@@ -401,7 +438,11 @@ Each .toml file in the project's folder `test-cases` is a case:
   [expect]
   outcome = \"ack\"    # or defer, reject, fault
 
-  [secrets]          # optional, like [settings] and [[http]]
+  [[expect.published]]    # optional, like all that follows
+  destination = \"shipping\"
+  body = '{\"parcels\": 1}'
+
+  [secrets]          # or [settings]
   token = \"test-token\"
 
   [[http]]
@@ -427,6 +468,8 @@ pub(crate) struct Test {
     /// with this component]
     #[arg(long, value_name = "TENANT/NAME")]
     pub(crate) handler: Option<String>,
+    #[command(flatten)]
+    pub(crate) database: DatabaseOption,
 }
 
 #[derive(Debug, Args)]
@@ -475,6 +518,15 @@ pub(crate) fn parse_url(text: &str) -> Result<String, &'static str> {
     match uri.host() {
         Some(host) if is_only_address => Ok(format!("{scheme}://{host}:{port}")),
         _ => Err(EXPECTED),
+    }
+}
+
+/// Parses `env:VARIABLE` and `file:PATH`.
+pub(crate) fn parse_secret(text: &str) -> Option<Secret> {
+    match text.split_once(':')? {
+        ("env", variable) => Some(Secret::Env(variable.to_owned())),
+        ("file", path) => Some(Secret::File(path.into())),
+        _ => None,
     }
 }
 

@@ -5,6 +5,7 @@ mod check;
 mod client;
 mod dead_letters;
 mod dev;
+mod effects;
 mod handler_name;
 mod hosts;
 mod invoke;

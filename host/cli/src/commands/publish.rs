@@ -174,7 +174,7 @@ impl Drop for Publisher {
 
 /// Checks the size first, because the host closes the connection during a request that is too
 /// large.
-fn to_request(message: &Message) -> Result<JsonMessage> {
+pub(super) fn to_request(message: &Message) -> Result<JsonMessage> {
     let size = message_size(message);
     let max = Limits::DURABLE.message_bytes;
     if size > max {

@@ -36,6 +36,17 @@ pub(super) fn indented(entry: &Value, field: &str) -> String {
     lines.flat_map(|line| ["\n    ".to_owned(), Escaped(line).to_string()]).collect()
 }
 
+/// One line for each of a call's first messages, and one for the number of the others.
+pub(super) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> Vec<String> {
+    const MAX_SHOWN: usize = 10;
+
+    let mut lines: Vec<_> = messages.iter().take(MAX_SHOWN).map(line).collect();
+    if messages.len() > MAX_SHOWN {
+        lines.push(format!("and {} more", messages.len() - MAX_SHOWN));
+    }
+    lines
+}
+
 /// The result of a call or a delivery, in one line.
 pub(super) fn result(entry: &Value) -> String {
     let field = |name| text(entry, name);

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::args::Tail;
 use crate::commands::check_name;
 use crate::commands::client::Client;
-use crate::commands::render::{indented, result, short_digest, text};
+use crate::commands::render::{count, first_messages, indented, list, result, short_digest, text};
 use crate::exit::{Exit, note, try_print};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,7 +59,15 @@ fn describe(delivery: &Value) -> String {
 
     let result = result(delivery);
     let output = indented(delivery, "output");
-    format!(
+    let mut lines = vec![format!(
         "{time}  {subscription}@{version}  {id}  attempt {attempt}  {took:>7}  {result}{output}"
-    )
+    )];
+    lines.extend(first_messages(list(delivery, "published"), describe_published));
+    lines.join("\n  → ")
+}
+
+fn describe_published(message: &Value) -> String {
+    let [destination, key] = ["destination", "idempotency_key"].map(|name| text(message, name));
+    let bytes = message.get("body_bytes").and_then(Value::as_u64).unwrap_or_default();
+    format!("{destination}  {}  idempotency-key {key}", count(bytes, "byte"))
 }

@@ -14,7 +14,7 @@ use pumphouse_contract::ports::{Event, PublishError};
 use tokio::time::{sleep, timeout};
 
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
-use crate::outbox::{AddressedMessage, CallOutbox, Destinations};
+use crate::outbox::{AddressedMessage, CallOutbox, NamedSinks};
 use crate::settings::Subscription;
 
 /// How many messages of one call are published at the same time. Sinks combine them into batches.
@@ -68,7 +68,7 @@ impl Batch {
 /// The destinations that the handler is granted. There may be none.
 pub(super) struct Publisher {
     subscription: Arc<Subscription>,
-    destinations: Arc<Destinations>,
+    destinations: Arc<NamedSinks>,
     /// Keeps the identities of different subscriptions and handlers apart.
     scope: String,
     health: Arc<Health>,

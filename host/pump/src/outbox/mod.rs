@@ -25,7 +25,7 @@ const HEADER_OVERHEAD: usize = 32;
 const MAX_NAME_BYTES: usize = 100;
 
 /// The destinations of `grants.publish`, by name.
-pub(crate) type Destinations = BTreeMap<Arc<str>, Arc<dyn Sink>>;
+pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 
 /// A handler's message, exactly as it will be published.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub struct CallOutbox {
     /// The start of each identity's hash: what all messages of the call have in common.
     origin: Sha256,
     /// `None` accepts any name.
-    destinations: Option<Arc<Destinations>>,
+    destinations: Option<Arc<NamedSinks>>,
     contents: Mutex<Contents>,
 }
 
@@ -83,13 +83,14 @@ impl CallOutbox {
         Self { incoming, origin, destinations: None, contents: Mutex::default() }
     }
 
-    /// `scope` names the subscription and its handler. `identity` is what the incoming message
-    /// shares with its repeats.
-    pub(crate) fn new(
+    /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
+    /// is what the incoming message shares with its repeats.
+    #[must_use]
+    pub fn new(
         incoming: Arc<Message>,
         scope: &str,
         identity: &str,
-        destinations: Arc<Destinations>,
+        destinations: Arc<NamedSinks>,
     ) -> Self {
         let origin = hash_of(&[scope, identity]);
         Self { incoming, origin, destinations: Some(destinations), contents: Mutex::default() }

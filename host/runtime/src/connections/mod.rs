@@ -240,7 +240,12 @@ impl Connections {
         opened.map_err(|error| error.with_connection(&source.endpoint.connection))
     }
 
-    async fn open_sink(&self, sink: &Endpoint) -> Result<Arc<dyn Sink>, OpenError> {
+    /// Opens a destination.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the destination or its connection can't be used.
+    pub async fn open_sink(&self, sink: &Endpoint) -> Result<Arc<dyn Sink>, OpenError> {
         let opened = self.connect(sink).await?.open_sink(sink).await;
         opened.map_err(|error| error.with_connection(&sink.connection))
     }

@@ -13,6 +13,7 @@ pumphouse_e2e::tests! {
     saving_replaces_the_handler_and_sends_the_last_message_again,
     messages_come_from_lines_files_and_http_and_never_reach_a_running_host,
     dev_and_invoke_compile_a_component_once,
+    a_handler_publishes_without_a_grant_and_gets_hints,
 }
 
 /// The first build may download the compiler, and compile its library.
@@ -123,6 +124,19 @@ fn dev_and_invoke_compile_a_component_once() {
     assert_eq!(compiled(), first);
     run(&["dev", "orders"]);
     assert_eq!(compiled(), first);
+}
+
+fn a_handler_publishes_without_a_grant_and_gets_hints() {
+    let env = project();
+    save(&env, "handler.c", PUBLISHING_HANDLER);
+    let mut dev = Dev::start(&env);
+
+    dev.type_line("a");
+    dev.expect("#1 a\n  → next parcel\n    hint: a host needs `grants.publish.next`");
+    dev.type_line("later");
+    dev.expect("#2 later\n  → 1 message dropped");
+    dev.type_line("sql");
+    dev.expect("start it with --database URL");
 }
 
 /// A project in the folder `orders`, whose configuration is also that of the test's host.

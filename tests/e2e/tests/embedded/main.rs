@@ -18,6 +18,9 @@ mod dead_letters;
 mod deploy;
 mod dev;
 mod disk;
+mod effects;
+#[cfg(feature = "cloud")]
+mod effects_sql;
 mod kill;
 mod logs;
 mod new_project;
@@ -63,6 +66,9 @@ fn main() -> std::process::ExitCode {
             dead_letters::TESTS,
             deploy::TESTS,
             disk::TESTS,
+            effects::TESTS,
+            #[cfg(feature = "cloud")]
+            effects_sql::TESTS,
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,

@@ -11,11 +11,13 @@ use pumphouse_e2e::{Output, TIMEOUT, TestEnv, guest, run};
 use serde_json::{Value, json};
 
 use crate::common::work;
+use crate::effects::publishing;
 
 pumphouse_e2e::tests! {
     prepared_responses_replace_the_network_and_the_rules_still_apply,
     a_case_never_gets_the_real_secrets,
     outcomes_are_compared_and_reported_with_the_code_that_invoke_compiled,
+    published_messages_are_compared,
     all_mistakes_are_reported_before_the_build,
     a_dead_letter_becomes_a_case_with_the_same_message,
 }
@@ -217,6 +219,33 @@ fn outcomes_are_compared_and_reported_with_the_code_that_invoke_compiled() {
     assert!(filtered.stdout.ends_with("\n3 passed, 0 failed\n"), "{filtered:#?}");
     let none = test(&env, "conformance", &["unknown"]);
     assert!(none.code == 1 && none.stderr.contains("no case in test-cases has"), "{none:#?}");
+}
+
+fn published_messages_are_compared() {
+    let env = TestEnv::new(&publishing());
+    let case = |to: &str, rest: &str| {
+        let script = json!({
+            "do": "publish", "to": to, "body": { "a": 1, "b": 2 }, "headers": { "type": "parcel" },
+            "key": "k", "delay_ms": 5000, "then": { "do": "ack" },
+        });
+        format!("message.body = '{script}'\nexpect.outcome = 'ack'\n{rest}")
+    };
+    let expect =
+        |keys: &str| case("next", &format!("[[expect.published]]\ndestination = 'next'\n{keys}"));
+    let all = "body = '{\"b\":2, \"a\":1}'\nheaders.type = 'parcel'\nordering_key = 'k'\ndelay = '5s'";
+    let sql = "message.body = '{\"do\":\"sql\",\"statement\":\"SELECT\",\"then\":{\"do\":\"ack\"}}'";
+
+    check_cases(&env, "conformance", &[
+        ("all", expect(all), "ok  "),
+        ("any", case("next", ""), "ok  "),
+        ("none", case("next", "expect.published = []"), "expected: none\n      actual:   to next"),
+        ("body", expect("body = '{\"a\":1,\"b\":3}'"), "-  \"b\": 3\n      +  \"b\": 2"),
+        ("header", expect("headers.type = 'x'"), "1 (to next) has a wrong or missing header"),
+        ("key", expect("ordering_key = 'x'"), "expected: \"x\"\n      actual:   \"k\""),
+        ("delay", expect("delay = '0s'"), "actual:   \"5s\""),
+        ("grant", case("other", ""), "`other` isn't granted"),
+        ("sql", format!("{sql}\nexpect.outcome = 'ack'"), "add --database URL"),
+    ]);
 }
 
 fn all_mistakes_are_reported_before_the_build() {

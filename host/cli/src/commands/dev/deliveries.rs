@@ -13,17 +13,21 @@ use pumphouse_admin::outcome_json;
 use pumphouse_contract::ports::{
     BoxFuture, Call, Event, Handler, Invocation, Observer, Queues, Version,
 };
-use pumphouse_contract::{CallReport, Decision, Fault, Outcome, Outgoing, Rejection};
+use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection};
 use serde_json::Value;
 
 use super::local_host::QUEUE;
 use super::{Reply, screen};
+use crate::commands::effects::LocalEffects;
 use crate::commands::render;
 
 /// Shows the deliveries of one version. It's the handler and the observer of the subscription.
 #[derive(Clone)]
 pub(super) struct Deliveries {
     version: Arc<dyn Version>,
+    effects: LocalEffects,
+    /// The names in `grants.publish`, if the project has a configuration. Others only cause a hint.
+    granted: Option<Vec<String>>,
     state: Arc<Mutex<State>>,
     /// Makes a call wait until its message is in `State::open`. It can start before the
     /// publication returns the id.
@@ -46,8 +50,8 @@ struct OpenMessage {
 }
 
 impl Deliveries {
-    pub(super) fn new(version: Arc<dyn Version>) -> Self {
-        Self { version, state: Arc::default(), publishing: Arc::default() }
+    pub(super) fn new(version: Arc<dyn Version>, effects: LocalEffects, granted: Option<Vec<String>>) -> Self {
+        Self { version, effects, granted, state: Arc::default(), publishing: Arc::default() }
     }
 
     pub(super) async fn publish(
@@ -69,7 +73,13 @@ impl Deliveries {
         let number = self.state.lock().open.get(&id).map_or(0, |message| message.number);
         screen::message(number, invocation.count, &invocation.message.body);
 
-        let report = self.version.call(invocation).await;
+        let report = match self.effects.call(self.version.as_ref(), invocation).await {
+            Ok(call) => {
+                screen::published(&call, self.granted.as_deref());
+                call.report
+            }
+            Err(error) => CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))),
+        };
         self.state.lock().finished = Some((id, report.clone()));
         report
     }

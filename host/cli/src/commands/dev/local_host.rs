@@ -22,6 +22,7 @@ use tokio::time::timeout;
 use super::deliveries::Deliveries;
 use super::{Reply, screen};
 use crate::args::Dev;
+use crate::commands::effects::{LocalEffects, open_database};
 use crate::commands::invoke::{self, HANDLER};
 use crate::host;
 
@@ -54,12 +55,20 @@ impl LocalHost {
         });
         let config = local_config(folder.path(), &spec, subscription)?;
 
+        // Never the one in `grants.database`, which may be the real one.
+        let database = match arguments.database.url_reader() {
+            Some(url) => Some(open_database(url, spec.limits.deadline).await?),
+            None => None,
+        };
+        let effects = LocalEffects { destinations: None, database, commits: true };
+        let granted = handler.map(|handler| handler.grants.publish.keys().cloned().collect());
+
         build_component(arguments, &component).await?;
         let settings = project.as_ref().map(|config| &config.host);
         let loading = invoke::load_component(&component, spec, settings);
         let (sandbox, loaded) = explain_if_slow(loading).await?;
 
-        let deliveries = Deliveries::new(loaded.version());
+        let deliveries = Deliveries::new(loaded.version(), effects, granted);
         let shown = Arc::new(deliveries.clone());
         let source: Arc<str> = subscription.map_or(QUEUE, |it| &it.source.endpoint.name).into();
         let builder = Host::builder(config).sandbox(sandbox).handler(loaded);

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{Count, Decision};
+use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use tracing::Level;
 
-use crate::commands::render::{before_value_advice, count};
+use crate::commands::effects::show::address;
+use crate::commands::effects::{LocalCall, is_missing_database};
+use crate::commands::render::{before_value_advice, count, first_messages};
 use crate::exit::print;
 use crate::host::is_terminal;
 
@@ -70,15 +73,40 @@ pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
 
 /// The first line of a delivery.
 pub(super) fn message(number: u64, count: Count, body: &[u8]) {
-    let about = match (count.deliveries(), str::from_utf8(body)) {
-        (1, Ok(text)) => {
-            let words: Vec<_> = text.split_whitespace().take(MAX_BODY_BYTES).collect();
-            Escaped(&shorten(&words.join(" "), MAX_BODY_BYTES)).to_string()
-        }
-        (1, Err(_)) => paint(Style::Dim, &format!("{} bytes", body.len())),
-        (attempt, _) => paint(Style::Dim, &format!("attempt {attempt}")),
+    let about = match count.deliveries() {
+        1 => start_of(body),
+        attempt => paint(Style::Dim, &format!("attempt {attempt}")),
     };
     print(format!("\n{} {about}", paint(Style::Bold, &format!("#{number}"))));
+}
+
+fn start_of(body: &[u8]) -> String {
+    let Ok(text) = str::from_utf8(body) else {
+        return paint(Style::Dim, &format!("{} bytes", body.len()));
+    };
+    let words: Vec<_> = text.split_whitespace().take(MAX_BODY_BYTES).collect();
+    Escaped(&shorten(&words.join(" "), MAX_BODY_BYTES)).to_string()
+}
+
+/// The messages of a call. `granted` has the destinations that a real host would accept.
+pub(super) fn published(call: &LocalCall, granted: Option<&[String]>) {
+    let line = |addressed: &AddressedMessage| {
+        format!("{} {}", paint(Style::Cyan, &address(addressed)), start_of(&addressed.message.body))
+    };
+    for line in first_messages(&call.published, line) {
+        print(format!("  → {line}"));
+    }
+    if !call.dropped.is_empty() {
+        let messages = count(call.dropped.len() as u64, "message");
+        print(paint(Style::Dim, &format!("  → {messages} dropped, because the answer isn't ack")));
+    }
+
+    let mut names = call.published.iter().map(|message| &*message.destination);
+    if let Some(granted) = granted
+        && let Some(name) = names.find(|name| !granted.iter().any(|other| other == name))
+    {
+        print(format!("    hint: a host needs `grants.publish.{}` in pumphouse.toml", Escaped(name)));
+    }
 }
 
 pub(super) fn log(level: Level, text: &str) {
@@ -105,6 +133,8 @@ pub(super) fn outcome(decision: &Decision, is_fault: bool, text: &str, took: Dur
         print(
             "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
         );
+    } else if is_missing_database(text) {
+        print("    hint: `dev` never uses `grants.database`; start it with --database URL");
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, Uri};
 use ignore::WalkBuilder;
 use pumphouse_contract::{Count, Message, Reason, Timestamp};
-use pumphouse_reader::parser::{integer, one_of, string};
+use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
 use crate::commands::messages::SavedMessage;
@@ -34,6 +35,19 @@ pub(super) struct Expected {
     pub(super) outcome: &'static str,
     pub(super) reason: Option<Reason>,
     pub(super) error_contains: Option<String>,
+    /// `None` accepts any messages.
+    pub(super) published: Option<Vec<ExpectedMessage>>,
+}
+
+/// `[[expect.published]]`. A field that is `None` accepts any value.
+pub(super) struct ExpectedMessage {
+    pub(super) destination: String,
+    /// The message may have other headers too.
+    pub(super) headers: Vec<(String, String)>,
+    pub(super) body: Option<Bytes>,
+    pub(super) content_type: Option<String>,
+    pub(super) ordering_key: Option<String>,
+    pub(super) delay: Option<Duration>,
 }
 
 /// `[[http]]`: a request that the handler must send, and its response.
@@ -136,6 +150,8 @@ fn read_expected(table: &Table<'_>) -> Option<Expected> {
     let outcome = table.required("outcome", one_of(outcomes));
     let reason = table.optional("reason", one_of(Reason::ALL.map(|it| (it.label(), it))));
     let error_contains = table.optional("error_contains", string("text", |text| Ok(text.into())));
+    let mut published = Vec::new();
+    table.table_list("published", |table| published.extend(read_published(table)));
     table.require(None);
     let outcome = outcome?;
 
@@ -150,7 +166,23 @@ fn read_expected(table: &Table<'_>) -> Option<Expected> {
     if error_contains.is_some() && !matches!(outcome, "reject" | "fault") {
         contradict("error_contains", "\"reject\" or \"fault\"");
     }
-    Some(Expected { outcome, reason, error_contains })
+    if !published.is_empty() && outcome != "ack" {
+        contradict("published", "\"ack\"");
+    }
+
+    let published = table.has("published").then_some(published);
+    Some(Expected { outcome, reason, error_contains, published })
+}
+
+fn read_published(table: &Table<'_>) -> Option<ExpectedMessage> {
+    let destination = table.required("destination", any_text());
+    let (headers, body) = (read_headers(table), read_body(table));
+    let content_type = table.optional("content_type", any_text());
+    let ordering_key = table.optional("ordering_key", any_text());
+    let delay = table.optional("delay", duration(Duration::ZERO..=Duration::from_hours(365 * 24)));
+
+    let destination = destination?;
+    Some(ExpectedMessage { destination, headers, body, content_type, ordering_key, delay })
 }
 
 fn read_exchange(table: &Table<'_>) -> Option<Exchange> {

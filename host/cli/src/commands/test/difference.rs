@@ -2,18 +2,21 @@
 
 use bytes::Bytes;
 use http::{HeaderValue, Request};
-use pumphouse_contract::{CallReport, Outcome};
+use pumphouse_config::format_duration;
+use pumphouse_contract::{CallReport, Outcome, Outgoing};
+use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 use similar::TextDiff;
 
-use super::case::{Exchange, Expected};
-use crate::commands::{invoke, render};
+use super::case::{Exchange, Expected, ExpectedMessage};
+use crate::commands::{effects, invoke, render};
 
 /// Maximum number of lines that show the difference between two bodies.
 const MAX_DIFF_LINES: usize = 60;
 
 const VALUES_HINT: &str = "\nhint: tests read no variables or files; add the value to [secrets] or [settings] in the case";
+const DATABASE_HINT: &str = "\nhint: tests never use `grants.database`; add --database URL";
 
 pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<String> {
     let (outcome, reason, error) = match &call.result {
@@ -38,6 +41,7 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     // The sandbox's advice is for a real host.
     let (actual, hint) = match render::before_value_advice(&actual) {
         Some(problem) => (problem, VALUES_HINT),
+        None if effects::is_missing_database(&actual) => (actual.as_str(), DATABASE_HINT),
         None => (actual.as_str(), ""),
     };
     Some(format!(
@@ -46,6 +50,62 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
         part.unwrap_or_default(),
         render::indented(&answer, "backtrace"),
     ))
+}
+
+/// Compares the messages in the order in which the handler published them.
+pub(super) fn of_published(expected: &Expected, actual: &[AddressedMessage]) -> Vec<String> {
+    let Some(expected) = &expected.published else { return Vec::new() };
+
+    let wanted: Vec<_> = expected.iter().map(|message| &*message.destination).collect();
+    let used: Vec<_> = actual.iter().map(|message| &*message.destination).collect();
+    if wanted != used {
+        let (wanted, used) = (list_destinations(&wanted), list_destinations(&used));
+        return vec![format!("published other messages\nexpected: {wanted}\nactual:   {used}")];
+    }
+
+    let mut differences = Vec::new();
+    for (number, (expected, actual)) in (1..).zip(expected.iter().zip(actual)) {
+        let name = format!("published message {number} (to {})", Escaped(&actual.destination));
+        let found = of_message(expected, &actual.message);
+        differences.extend(found.iter().map(|difference| format!("{name} {difference}")));
+    }
+    differences
+}
+
+fn list_destinations(names: &[&str]) -> String {
+    if names.is_empty() {
+        return "none".to_owned();
+    }
+    render::first_messages(names, |name| format!("to {}", Escaped(name))).join(", ")
+}
+
+fn of_message(expected: &ExpectedMessage, actual: &Outgoing) -> Vec<String> {
+    let mut differences = Vec::new();
+    let mut compare = |what: &str, expected: Option<&str>, actual: Vec<&str>| {
+        let Some(expected) = expected.filter(|value| !actual.contains(value)) else { return };
+        let actual: Vec<_> = actual.iter().map(|value| format!("{value:?}")).collect();
+        let actual = if actual.is_empty() { "none".to_owned() } else { actual.join(", ") };
+        differences.push(format!(
+            "has a wrong or missing {what}\nexpected: {expected:?}\nactual:   {actual}"
+        ));
+    };
+
+    for (name, value) in &expected.headers {
+        let headers = actual.headers.iter().filter(|(other, _)| other == name);
+        let values = headers.filter_map(|(_, value)| value.as_str()).collect();
+        compare(&format!("header `{name}`"), Some(value), values);
+    }
+    for (what, expected, actual) in [
+        ("content type", &expected.content_type, &actual.content_type),
+        ("ordering key", &expected.ordering_key, &actual.ordering_key),
+    ] {
+        compare(what, expected.as_deref(), actual.as_deref().into_iter().collect());
+    }
+    let delay = format_duration(actual.delay.unwrap_or_default());
+    compare("delay", expected.delay.map(format_duration).as_deref(), vec![&delay]);
+
+    differences.extend(expected.body.as_ref().and_then(|body| of_body(body, &actual.body)));
+    differences
 }
 
 /// The differences in the headers and the body.

@@ -59,12 +59,12 @@ fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
     pumphouse_sandbox::raise_open_files();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let runner = Runner::new(component, config, arguments.handler.as_deref())?;
+        let runner = Runner::new(component, config, arguments).await?;
         let mut results = Vec::new();
         for case in cases {
             let handler = runner.load(&case).await?;
             let started = Instant::now();
-            let (problems, call) = runner.call(&handler, &case).await;
+            let (problems, call) = runner.call(&handler, &case).await?;
 
             let result = CaseResult::new(case, problems, call, started.elapsed());
             print(&result);

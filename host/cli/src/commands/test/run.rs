@@ -1,4 +1,4 @@
-//! Calls a component as `invoke` does, but without the network and the user's secrets.
+//! Calls a component as `invoke` does, but without HTTP, brokers and the user's secrets.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,6 +13,8 @@ use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, Se
 use super::case::Case;
 use super::difference;
 use super::mock::{ExampleKeys, PreparedResponses};
+use crate::args::Test;
+use crate::commands::effects::{self, LocalEffects};
 use crate::commands::invoke;
 use crate::exit::note;
 use crate::host;
@@ -26,23 +28,31 @@ pub(super) struct Runner {
     /// The limits and grants that all cases share.
     spec: HandlerSpec,
     responses: Arc<PreparedResponses>,
+    effects: LocalEffects,
 }
 
 impl Runner {
-    /// `handler` names a handler in the configuration.
-    pub(super) fn new(
+    pub(super) async fn new(
         component: PathBuf,
         config: Option<&Path>,
-        handler: Option<&str>,
+        arguments: &Test,
     ) -> Result<Self> {
         let config = config.map(host::load).transpose()?.map(|loaded| loaded.config);
-        let spec = match &config {
-            Some(config) => {
-                let handler = invoke::find_handler(config, handler, &component, &[])?;
-                host::to_spec(&without_references(handler))?
-            }
+        let name = arguments.handler.as_deref();
+        let handler = config.as_ref().map(|it| invoke::find_handler(it, name, &component, &[]));
+        let handler = handler.transpose()?;
+        let spec = match handler {
+            Some(handler) => host::to_spec(&without_references(handler))?,
             None => HandlerSpec::new(invoke::HANDLER, &component),
         };
+
+        // Never the one in `grants.database`, which may be the real one.
+        let database = match arguments.database.url_reader() {
+            Some(url) => Some(effects::open_database(url, spec.limits.deadline).await?),
+            None => None,
+        };
+        let destinations = handler.map(effects::unconnected);
+        let effects = LocalEffects { destinations, database, commits: false };
 
         let responses = Arc::new(PreparedResponses::default());
         let host = config.as_ref().map(|config| &config.host);
@@ -51,7 +61,7 @@ impl Runner {
             sts: Some(Arc::new(ExampleKeys)),
             ..invoke::sandbox_settings(spec.limits.memory, host)
         })?;
-        Ok(Self { sandbox, component, spec, responses })
+        Ok(Self { sandbox, component, spec, responses, effects })
     }
 
     /// Each case gets a new handler, so that it doesn't depend on the cases before it.
@@ -81,14 +91,18 @@ impl Runner {
         &self,
         handler: &LoadedHandler,
         case: &Case,
-    ) -> (Vec<String>, CallReport) {
+    ) -> Result<(Vec<String>, CallReport)> {
         self.responses.start_case(case.exchanges.clone());
-        let call = handler.version().call(invoke::invocation(case.message.clone(), true)).await;
+        let invocation = invoke::invocation(case.message.clone(), true);
+        let call = self.effects.call(handler.version().as_ref(), invocation).await?;
 
         // A wrong request often causes a wrong outcome, so it comes first.
         let mut problems = self.responses.finish_case();
-        problems.extend(difference::of_outcome(&case.expected, &call));
-        (problems, call)
+        match difference::of_outcome(&case.expected, &call.report) {
+            Some(difference) => problems.push(difference),
+            None => problems.extend(difference::of_published(&case.expected, &call.published)),
+        }
+        Ok((problems, call.report))
     }
 }
 

@@ -1,66 +1,123 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
+mod output;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
-use pumphouse_admin::outcome_json;
-use pumphouse_config::{Config, HandlerConfig, Host, Secret};
-use pumphouse_contract::CallReport;
+use anyhow::{Context, Result, bail, ensure};
+use pumphouse_config::{Config, HandlerConfig, Host};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
-use pumphouse_contract::ports::{Effects, Handler, Invocation, Version};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
+use pumphouse_runtime::{Connections, url_reader};
 use pumphouse_sandbox::{
     CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler,
     Sandbox, SandboxError, SandboxSettings, SecretText,
 };
 use pumphouse_telemetry::Escaped;
-use serde_json::{Value, json};
 
-use crate::args::Invoke;
+pub(super) use self::output::describe;
+use crate::args::{Invoke, parse_secret};
+use crate::commands::effects::{self, LocalEffects};
 use crate::commands::messages::{self, SavedMessage};
-use crate::commands::render::{indented, result};
 use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
 use crate::{host, transports};
 
 /// The cache keeps tenants apart, so all local commands use this name.
 pub(super) const HANDLER: &str = "invoke/handler";
-const GRANTS_HINT: &str =
-    "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
 
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
     pumphouse_telemetry::init_command_logs()?;
     pumphouse_sandbox::raise_open_files();
+
+    let config = arguments.grants.as_deref().map(host::load).transpose()?;
+    let config = config.map(|loaded| loaded.config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 
     runtime.block_on(async {
-        let (_sandbox, version) = load(arguments, &messages).await?;
-        let mut exit = Exit::Done;
-        let has_several = messages.len() > 1;
-        for saved in messages {
-            let invocation = invocation(saved, arguments.keep_rejection);
-            if has_several && !arguments.json {
-                print(format!("message {}", Escaped(&invocation.message.id)));
-            }
-            let report = version.call(invocation).await;
-            let answer = describe(&report, version.digest());
-            if arguments.json {
-                print(&answer);
-            } else {
-                print(result(&answer) + &indented(&answer, "backtrace"));
-            }
-            if let Err(fault) = &report.result {
-                if arguments.grants.is_none() && fault.detail.contains("grants.") {
-                    tracing::warn!("{GRANTS_HINT}");
-                }
-                exit = Exit::Failed;
-            }
+        let connections = config.as_ref().filter(|_| arguments.commit).map(Connections::new);
+        let exit = call_each(arguments, config.as_ref(), connections.as_ref(), messages).await;
+
+        // Also after an error, because some clients have threads.
+        if let Some(connections) = connections {
+            connections.close().await;
         }
-        Ok(exit)
+        exit
     })
+}
+
+/// Publishes only if there are `connections`.
+async fn call_each(
+    arguments: &Invoke,
+    config: Option<&Config>,
+    connections: Option<&Connections>,
+    messages: Vec<SavedMessage>,
+) -> Result<Exit> {
+    let name = arguments.handler.as_deref();
+    let handler = config.map(|config| find_handler(config, name, &arguments.component, &messages));
+    let handler = handler.transpose()?;
+    let spec = match handler {
+        Some(handler) => host::to_spec(handler)?,
+        None => spec_from_options(arguments)?,
+    };
+
+    let effects = open_effects(arguments, handler, connections, spec.limits.deadline).await?;
+    let host = config.map(|config| &config.host);
+    let (_sandbox, loaded) = load_component(&arguments.component, spec, host).await?;
+    let version = loaded.version();
+    let sinks = effects.destinations.as_deref().filter(|_| connections.is_some());
+
+    let mut exit = Exit::Done;
+    let has_several = messages.len() > 1;
+    for saved in messages {
+        let invocation = invocation(saved, arguments.keep_rejection);
+        if has_several && !arguments.json {
+            print(format!("message {}", Escaped(&invocation.message.id)));
+        }
+
+        let call = effects.call(version.as_ref(), invocation).await?;
+        let sent = match sinks {
+            Some(sinks) => Some(effects::publish(sinks, &call.published).await),
+            None => None,
+        };
+        output::show(arguments, &call, version.digest(), sent.as_ref().map(Result::is_ok));
+
+        sent.transpose()?;
+        if call.report.result.is_err() {
+            exit = Exit::Failed;
+        }
+    }
+    Ok(exit)
+}
+
+async fn open_effects(
+    arguments: &Invoke,
+    handler: Option<&HandlerConfig>,
+    connections: Option<&Connections>,
+    deadline: Duration,
+) -> Result<LocalEffects> {
+    let granted = handler.and_then(|handler| handler.grants.database.as_ref());
+    let url = arguments.database.url_reader().or_else(|| Some(url_reader(&granted?.url)));
+    ensure!(
+        !arguments.commit || url.is_some() || handler.is_some(),
+        "--commit needs a database or destinations; add --database URL or --grants pumphouse.toml"
+    );
+
+    let database = match url {
+        Some(url) => Some(effects::open_database(url, deadline).await?),
+        None => None,
+    };
+    let destinations = match (handler, connections, &arguments.grants) {
+        (Some(handler), Some(connections), Some(config)) => {
+            Some(effects::connect(handler, connections, config).await?)
+        }
+        _ => handler.map(effects::unconnected),
+    };
+    Ok(LocalEffects { destinations, database, commits: arguments.commit })
 }
 
 fn input(arguments: &Invoke) -> Result<Vec<SavedMessage>> {
@@ -91,25 +148,6 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         receipt_handle: None,
         effects: Effects::default(),
     }
-}
-
-async fn load(
-    arguments: &Invoke,
-    messages: &[SavedMessage],
-) -> Result<(Sandbox, Arc<dyn Version>)> {
-    let config = arguments.grants.as_deref().map(host::load).transpose()?;
-    let config = config.map(|loaded| loaded.config);
-    let spec = match &config {
-        Some(config) => {
-            let name = arguments.handler.as_deref();
-            host::to_spec(find_handler(config, name, &arguments.component, messages)?)?
-        }
-        None => spec_from_options(arguments)?,
-    };
-
-    let host = config.as_ref().map(|config| &config.host);
-    let (sandbox, handler) = load_component(&arguments.component, spec, host).await?;
-    Ok((sandbox, handler.version()))
 }
 
 /// Loads a component into a new sandbox, with the user's cache of compiled components.
@@ -234,14 +272,10 @@ pub(super) fn create_sandbox(settings: SandboxSettings) -> Result<Sandbox, Sandb
 fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
     let references = arguments.iter().map(|text| {
         let (name, from) = split_pair(text)?;
-        let secret = match from.split_once(':') {
-            Some(("env", variable)) => Secret::Env(variable.to_owned()),
-            Some(("file", path)) => Secret::File(path.into()),
-            // Don't print the value, because it may be the secret itself.
-            _ => bail!(
-                "--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH"
-            ),
-        };
+        // Don't print the value, because it may be the secret itself.
+        let secret = parse_secret(&from).with_context(|| {
+            format!("--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH")
+        })?;
         Ok((name, secret))
     });
     Ok(host::grants::resolve_secrets(&references.collect::<Result<_>>()?)?)
@@ -261,30 +295,4 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
     };
     let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
     Ok(host::grants::allow_http(&grants))
-}
-
-pub(super) fn describe(report: &CallReport, digest: &str) -> Value {
-    let mut answer = match &report.result {
-        Ok(outcome) => outcome_json(outcome),
-        Err(fault) => json!({
-            "fault": fault.kind.label(),
-            "detail": fault.detail,
-            "backtrace": fault.backtrace,
-            "last_logs": fault.last_logs,
-        }),
-    };
-
-    if let Some(object) = answer.as_object_mut() {
-        if let Some(hold) = report.hold {
-            object.insert("hold_ms".to_owned(), (hold.as_millis() as u64).into());
-        }
-        object.insert("version".to_owned(), digest.into());
-        object.insert("cpu_us".to_owned(), (report.usage.cpu.as_micros() as u64).into());
-        object.insert("memory_peak".to_owned(), report.usage.memory_peak.into());
-        object.insert("host_calls".to_owned(), report.usage.host_calls.into());
-        object.insert("bytes_in".to_owned(), report.usage.bytes_in.into());
-        object.insert("bytes_out".to_owned(), report.usage.bytes_out.into());
-    }
-
-    answer
 }

@@ -1,0 +1,84 @@
+//! The database of `--database` or `grants.database`, and its transactions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use bytes::Bytes;
+use pumphouse_contract::ports::{
+    Begun, CommitError, Database, DatabaseGrant, DatabaseUnavailable, ReadUrl, Statement,
+    Transaction,
+};
+
+use crate::commands::invoke::HANDLER;
+use crate::store;
+
+const IN_FAILED_TRANSACTION: &str = "25P02";
+
+/// A developer's database usually has only a superuser.
+const CREATE_ROLE: &str = "
+For a database on your own machine, run these statements, and put `handler:secret@` into the URL:
+  CREATE ROLE handler LOGIN PASSWORD 'secret';
+  GRANT pg_read_all_data, pg_write_all_data TO handler;";
+
+/// Connects, so that a wrong URL or role shows before the first call.
+pub(crate) async fn open_database(
+    read_url: ReadUrl,
+    deadline: Duration,
+) -> Result<Arc<dyn Database>> {
+    let databases =
+        store::databases(None).context("this program was built without the feature `postgres`")?;
+
+    // With one connection, a call waits until the previous transaction has ended.
+    let grant = DatabaseGrant { handler: HANDLER.into(), read_url, max_connections: 1, deadline };
+    let database = databases.open(grant);
+    database.check(false).await.map_err(explain)?;
+    Ok(database)
+}
+
+/// Whether a handler's error says that it has no database.
+pub(crate) fn is_missing_database(error: &str) -> bool {
+    error.contains("add `grants.database`")
+}
+
+fn explain(DatabaseUnavailable(why): DatabaseUnavailable) -> anyhow::Error {
+    let advice = if why.contains("is a superuser") { CREATE_ROLE } else { "" };
+    anyhow!("can't use the database: {why}{advice}")
+}
+
+/// Dropping it rolls back, even if the sandbox still has its reference.
+pub(super) struct OpenTransaction(Arc<dyn Transaction>);
+
+impl OpenTransaction {
+    pub(super) async fn begin(database: &dyn Database) -> Result<Self> {
+        match database.begin(None).await.map_err(explain)? {
+            Begun::Open(transaction) => Ok(Self(transaction)),
+            Begun::Handled(_) => Err(anyhow!("the database found a mark, but was given none")),
+        }
+    }
+
+    pub(super) fn lend(&self) -> Arc<dyn Transaction> {
+        self.0.clone()
+    }
+
+    pub(super) async fn commit(self) -> Result<(), CommitError> {
+        self.0.commit(Bytes::new()).await
+    }
+
+    /// Fails as a commit would.
+    pub(super) async fn check_and_roll_back(self) -> Result<(), CommitError> {
+        let check = Statement { text: "SET CONSTRAINTS ALL IMMEDIATE".into(), parameters: vec![] };
+        match self.0.query(check).await {
+            Ok(_) => Ok(()),
+            // A failed transaction can't be committed, and the refusal names the original error.
+            Err(error) if error.code == IN_FAILED_TRANSACTION => self.commit().await,
+            Err(error) => Err(CommitError::Refused(error.to_string())),
+        }
+    }
+}
+
+impl Drop for OpenTransaction {
+    fn drop(&mut self) {
+        self.0.roll_back();
+    }
+}

@@ -1,0 +1,123 @@
+//! The destinations in `grants.publish`. Only `invoke --commit` connects to them.
+
+use std::future::ready;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use pumphouse_config::{Endpoint, HandlerConfig};
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_pump::{AddressedMessage, NamedSinks};
+use pumphouse_runtime::Connections;
+use serde_json::Value;
+
+use super::show::to_message;
+use crate::args::HostOptions;
+use crate::commands::client::Client;
+use crate::commands::publish::to_request;
+
+/// The handler's destinations, without their brokers. They know none of a broker's limits.
+pub(crate) fn unconnected(handler: &HandlerConfig) -> Arc<NamedSinks> {
+    let sink = |name: &String| -> (Arc<str>, Arc<dyn Sink>) {
+        (name.as_str().into(), Arc::new(Unconnected(name.clone())))
+    };
+    Arc::new(handler.grants.publish.keys().map(sink).collect())
+}
+
+/// Opens all of the handler's destinations, so that a missing one shows before anything is
+/// committed. `config` is the file that has the handler.
+pub(crate) async fn connect(
+    handler: &HandlerConfig,
+    connections: &Connections,
+    config: &Path,
+) -> Result<Arc<NamedSinks>> {
+    let mut sinks = NamedSinks::new();
+    for (name, endpoint) in &handler.grants.publish {
+        let sink = if endpoint.connection.is_embedded() {
+            EmbeddedQueue::open(endpoint, config)
+        } else {
+            connections.open_sink(endpoint).await.map_err(Into::into)
+        };
+        sinks.insert(name.as_str().into(), sink.with_context(|| format!("grants.publish.{name}"))?);
+    }
+    Ok(Arc::new(sinks))
+}
+
+/// Publishes the messages in order, and stops at the first error.
+pub(crate) async fn publish(sinks: &NamedSinks, messages: &[AddressedMessage]) -> Result<()> {
+    for (sent, AddressedMessage { destination, message }) in messages.iter().enumerate() {
+        let sink = sinks.get(destination).context("the destination isn't granted")?;
+        let result = sink.publish(message.clone()).await;
+        result.with_context(|| format!("published only {sent} of {} messages", messages.len()))?;
+    }
+    Ok(())
+}
+
+struct Unconnected(String);
+
+impl Sink for Unconnected {
+    fn name(&self) -> &str {
+        &self.0
+    }
+
+    fn publish(&self, _: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(ready(Err(PublishError::Unavailable(self.0.clone(), "not connected".into()))))
+    }
+
+    fn check(&self, _: &Outgoing) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(ready(Ok(Depth::default())))
+    }
+}
+
+/// Publishes through the running host, because only it can open its store.
+struct EmbeddedQueue {
+    client: Client,
+    name: String,
+}
+
+impl EmbeddedQueue {
+    fn open(endpoint: &Endpoint, config: &Path) -> Result<Arc<dyn Sink>> {
+        let client = Client::find(&HostOptions::from_config(config))?;
+        let queue = Self { client, name: endpoint.name.clone() };
+
+        queue.client.get::<Value>(&format!("{}?max=0", queue.path()))?;
+        Ok(Arc::new(queue))
+    }
+
+    fn path(&self) -> String {
+        format!("/v1/queues/{}/messages", self.name)
+    }
+
+    fn post(&self, message: &Outgoing) -> Result<String> {
+        let response = self.client.post(&self.path(), &to_request(&to_message(message))?)?;
+        Ok(response.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
+    }
+}
+
+impl Sink for EmbeddedQueue {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Blocks, because the command has nothing else to do meanwhile.
+    fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        let unavailable = |error| PublishError::Unavailable(self.name.clone(), format!("{error:#}"));
+        Box::pin(ready(self.post(&message).map_err(unavailable)))
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        if message.delay.is_some() {
+            return Err("`invoke --commit` can't delay a message in an embedded queue".to_owned());
+        }
+        to_request(&to_message(message)).map(drop).map_err(|error| error.to_string())
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(ready(Ok(Depth::default())))
+    }
+}

@@ -1,0 +1,93 @@
+//! Shows a handler's answer, its messages, and what became of them and of its transaction.
+
+use pumphouse_admin::outcome_json;
+use pumphouse_contract::CallReport;
+use serde_json::{Value, json};
+
+use crate::args::Invoke;
+use crate::commands::effects::show::{as_json, in_full};
+use crate::commands::effects::{LocalCall, TransactionEnd, is_missing_database};
+use crate::commands::render::{count, indented, result};
+use crate::exit::print;
+
+const GRANTS_HINT: &str =
+    "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
+const DATABASE_HINT: &str = "to give the handler a database here, add `--database URL`";
+
+/// `is_sent` says whether all messages were published. It's `None` if that wasn't tried.
+pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: Option<bool>) {
+    let mut answer = describe(&call.report, digest);
+
+    if arguments.json {
+        let mut set = |name: &str, value| answer.as_object_mut()?.insert(name.to_owned(), value);
+        set("published", call.published.iter().map(as_json).collect());
+        set("dropped", call.dropped.iter().map(as_json).collect());
+        set("sent", (is_sent == Some(true)).into());
+        set("transaction", json!(call.transaction));
+        print(&answer);
+    } else {
+        print(result(&answer) + &indented(&answer, "backtrace"));
+        call.published.iter().chain(&call.dropped).map(in_full).for_each(print);
+        describe_messages(call, is_sent).into_iter().for_each(print);
+        describe_transaction(call).into_iter().for_each(print);
+    }
+
+    if let Err(fault) = &call.report.result {
+        if is_missing_database(&fault.detail) {
+            tracing::warn!("{DATABASE_HINT}");
+        } else if arguments.grants.is_none() && fault.detail.contains("grants.") {
+            tracing::warn!("{GRANTS_HINT}");
+        }
+    }
+}
+
+fn describe_messages(call: &LocalCall, is_sent: Option<bool>) -> Option<String> {
+    let fate = match is_sent {
+        _ if !call.dropped.is_empty() => "dropped, because the answer isn't ack",
+        _ if call.published.is_empty() => return None,
+        Some(true) => "published",
+        // The command's error says how many were.
+        Some(false) => return None,
+        None => "not published; that needs --commit and --grants",
+    };
+
+    let messages = call.published.len() + call.dropped.len();
+    Some(format!("{} {fate}", count(messages as u64, "message")))
+}
+
+fn describe_transaction(call: &LocalCall) -> Option<&'static str> {
+    Some(match call.transaction? {
+        TransactionEnd::Committed => "transaction committed",
+        TransactionEnd::RolledBack if call.is_ack() => {
+            "transaction rolled back; add --commit to keep its changes"
+        }
+        TransactionEnd::RolledBack => "transaction rolled back",
+        TransactionEnd::Unknown => "the transaction may have been committed; check the database",
+    })
+}
+
+pub(crate) fn describe(report: &CallReport, digest: &str) -> Value {
+    let mut answer = match &report.result {
+        Ok(outcome) => outcome_json(outcome),
+        Err(fault) => json!({
+            "fault": fault.kind.label(),
+            "detail": fault.detail,
+            "backtrace": fault.backtrace,
+            "last_logs": fault.last_logs,
+        }),
+    };
+
+    if let Some(object) = answer.as_object_mut() {
+        if let Some(hold) = report.hold {
+            object.insert("hold_ms".to_owned(), (hold.as_millis() as u64).into());
+        }
+        object.insert("version".to_owned(), digest.into());
+        object.insert("cpu_us".to_owned(), (report.usage.cpu.as_micros() as u64).into());
+        object.insert("memory_peak".to_owned(), report.usage.memory_peak.into());
+        object.insert("host_calls".to_owned(), report.usage.host_calls.into());
+        object.insert("bytes_in".to_owned(), report.usage.bytes_in.into());
+        object.insert("bytes_out".to_owned(), report.usage.bytes_out.into());
+    }
+
+    answer
+}
