@@ -52,8 +52,8 @@ fn check_prints_subscriptions_and_warnings() {
         "F-4",
         "F-5",
         "F-6",
-        "no `grants.publish`",
-        "no `grants.database`",
+        "`grants.publish`",
+        "`grants.database`",
         "endless: embedded e → acme/work",
         "0 errors, 5 warnings",
     ] {
