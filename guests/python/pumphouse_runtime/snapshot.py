@@ -9,19 +9,28 @@ import tempfile
 import time
 import traceback
 
+import pumphouse
+
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
 from . import sockets, threads, tls
+from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
 #: Modules that the standard library imports only when it first needs them.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
 #: The same for libraries, by the library that needs them.
-LATE_LIBRARY_IMPORTS = {"httpx": ["import certifi", "import httpcore"]}
+LATE_LIBRARY_IMPORTS = {
+    "httpx": ["import certifi", "import httpcore"],
+    "sqlalchemy": ["import pumphouse.sql", "import sqlalchemy.dialects.postgresql"],
+}
 
 
 def prepare():
     with open(f"{BUILD}/request.json") as file:
         request = json.load(file)
+
+    # An instance doesn't have the runtime's files. If the handler needs `pumphouse.sql`, it is among the libraries.
+    pumphouse.__path__ = [f"{LIBRARIES}/pumphouse"]
 
     install_stand_ins(request["native_modules"])
     if request["needs_standard_library"]:
@@ -77,8 +86,12 @@ def try_import(statement: str) -> dict | None:
         # Some libraries replace the error with their own.
         if is_final and not text and imports.missed_modules and not isinstance(error, ModuleNotFoundError):
             text = imports.native_modules[imports.missed_modules[-1]]
+
+        package = statement.split()[1].partition(".")[0]
+        if not text and package in POSTGRESQL_DRIVERS:
+            text, is_final = f"{package} can't work in a handler; {USE_SQL}", True
         if not is_final:
-            imports.packages[statement.split()[1].partition(".")[0]].depends_on_instance = True
+            imports.packages[package].depends_on_instance = True
         return {"text": text or describe(error), "is_final": is_final}
 
 

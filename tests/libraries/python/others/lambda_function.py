@@ -4,6 +4,8 @@ import json
 import os
 
 import requests
+from sqlalchemy import create_engine, select
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 HTTPBIN = os.environ["HTTPBIN_URL"]
 AWS = os.environ["AWS_ENDPOINT_URL"]
@@ -18,8 +20,9 @@ def lambda_handler(event, context):
 
 
 def use_sqlalchemy():
-    from sqlalchemy import create_engine, select
-    from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+    from pumphouse_runtime.imports import packages
+
+    assert packages["sqlalchemy"].modules["sqlalchemy.orm"].Session is Session, "not from the snapshot"
 
     class Base(DeclarativeBase):
         pass
@@ -29,12 +32,12 @@ def use_sqlalchemy():
         id: Mapped[int] = mapped_column(primary_key=True)
         quantity: Mapped[int]
 
-    engine = create_engine("sqlite://")
-    Base.metadata.create_all(engine)
-    with Session(engine) as session:
-        session.add_all([Order(quantity=2), Order(quantity=7)])
-        session.commit()
-        assert session.scalars(select(Order.id).where(Order.quantity > 5)).all() == [2]
+    for engine in map(create_engine, ["postgresql+pumphouse://", "sqlite://"]):
+        Base.metadata.create_all(engine)
+        with Session(engine) as session:
+            session.add_all([Order(quantity=2), Order(quantity=7)])
+            session.commit()
+            assert session.scalars(select(Order.id).where(Order.quantity > 5)).all() == [2]
 
 
 def check_signatures(sign):

@@ -1,0 +1,56 @@
+// The calls of tests/e2e/tests/libraries/sql_js.rs, which sees what remains of them.
+import assert from "node:assert/strict";
+
+import { Pool } from "pg";
+import { DeliveryError, publish, sql } from "pumphouse";
+
+const pool = new Pool();
+pool.on("connect", (client) => client.query("SET application_name = 'prepared'"));
+
+/** Shows that the instance was reused. */
+let previous;
+
+async function note(name) {
+  await pool.query("INSERT INTO calls VALUES ($1, current_setting('application_name'), $2)", [name, previous]);
+  previous = name;
+}
+
+export const callJobs = {
+  async first() {
+    await sql.query("CREATE TABLE calls (name text, application text, previous text)");
+    await note("first");
+  },
+
+  async unfinished() {
+    await note("unfinished");
+    publish("published", "unfinished");
+    await sql.query("BEGIN");
+  },
+
+  async mixed() {
+    await note("mixed");
+    const transact = () => sql.query("BEGIN").then(() => sql.query("COMMIT"), () => sql.query("ROLLBACK"));
+    await Promise.all([transact(), transact()]);
+  },
+
+  async rejected() {
+    await note("rejected");
+    await sql.query("BEGIN");
+    pool.query("INSERT INTO calls VALUES ('waiting')");
+    throw new DeliveryError("on purpose");
+  },
+
+  async last() {
+    await sql.query("BEGIN");
+    await sql.query("COMMIT");
+    await note("last");
+
+    publish("published", (await sql.query({ text: "SELECT * FROM calls ORDER BY name", rowMode: "array" })).rows);
+    publish("published", Buffer.from("-bytes").subarray(1), { headers: new Map([["color", "blue"]]) });
+    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 900_000 });
+
+    assert.throws(() => publish("other", ""), /other/);
+    assert.throws(() => publish("published", Promise.resolve()), /not Promise/);
+    assert.throws(() => publish("published", "", { ordering_key: "A" }), /no option "ordering_key"/);
+  },
+};
