@@ -1,8 +1,11 @@
 //! Opens what needs PostgreSQL: the store that several hosts share, and the handlers' databases.
 
+use std::sync::Arc;
+
 use anyhow::Result;
 use pumphouse_config::{CheckDatabaseUrl, Secret};
-use pumphouse_runtime::{Builder, Store};
+use pumphouse_contract::ports::Databases;
+use pumphouse_runtime::Store;
 
 /// Checks a URL in `host.store` or `grants.database`.
 #[cfg(feature = "postgres")]
@@ -26,13 +29,13 @@ pub(crate) async fn open(_url: &Secret) -> Result<Store> {
     Err(pumphouse_runtime::Error::NoSharedStore.into())
 }
 
-/// Lets the host open the databases of its handlers. It refuses roles that can reach its store.
+/// Opens the databases of handlers. It refuses roles that can reach the store.
 #[cfg(feature = "postgres")]
-pub(crate) fn with_databases(builder: Builder, store_url: Option<&Secret>) -> Builder {
-    builder.databases(pumphouse_postgres::databases(store_url.map(pumphouse_runtime::url_reader)))
+pub(crate) fn databases(store_url: Option<&Secret>) -> Option<Arc<dyn Databases>> {
+    Some(pumphouse_postgres::databases(store_url.map(pumphouse_runtime::url_reader)))
 }
 
 #[cfg(not(feature = "postgres"))]
-pub(crate) fn with_databases(builder: Builder, _store_url: Option<&Secret>) -> Builder {
-    builder
+pub(crate) fn databases(_store_url: Option<&Secret>) -> Option<Arc<dyn Databases>> {
+    None
 }

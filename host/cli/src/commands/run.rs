@@ -66,7 +66,9 @@ async fn start(arguments: &Run, config: Config) -> Result<Host> {
         .sts(transports::sts())
         .paused(arguments.paused);
 
-    builder = store::with_databases(builder, store_url.as_ref());
+    if let Some(databases) = store::databases(store_url.as_ref()) {
+        builder = builder.databases(databases);
+    }
     if let Some(url) = store_url {
         builder = builder.store(store::open(&url).await?);
     }

@@ -31,6 +31,18 @@ ph_outcome handle(const ph_message *message) {
 }
 "#;
 
+const PUBLISHING_HANDLER: &str = r#"
+#include <string.h>
+#include "pumphouse.h"
+
+ph_outcome handle(const ph_message *message) {
+    if (message->body_len == strlen("sql")) return ph_reject(PH_NONE, ph_query("SELECT $1", "a").error);
+    const char *error = ph_publish("next", (ph_outgoing_message){.body = ph_text_of("parcel")});
+    if (error != NULL) return ph_reject(PH_NONE, error);
+    return message->body_len == strlen("later") ? ph_defer() : ph_ack();
+}
+"#;
+
 const CONFIG: &str = r#"
 [tenants.acme.handlers.orders]
 component = "{guests}/greeter.wasm"

@@ -49,7 +49,9 @@ fn invoke_shows_messages_and_whether_they_would_leave() {
     let text = invoke(&env, &script("defer"), &[]).ok().stdout;
     assert!(text.contains("1 message dropped"), "{text}");
 
-    for (answer, full, empty) in [("ack", "published", "dropped"), ("defer", "dropped", "published")] {
+    for (answer, full, empty) in
+        [("ack", "published", "dropped"), ("defer", "dropped", "published")]
+    {
         let output = invoke(&env, &script(answer), &["--json"]).ok();
         let json: Value = serde_json::from_str(&output.stdout).unwrap();
         let key = header(&json[full][0], "idempotency-key");
@@ -90,6 +92,10 @@ fn invoke_publishes_only_with_commit_and_tail_shows_no_bodies() {
     let key = header(&env.peek("next")[2], "idempotency-key").to_owned();
     assert_eq!(host.stop(), 0);
     tail.wait().unwrap();
-    assert!(shown().contains(&format!("\n  → next  7 bytes  idempotency-key {key}\n")), "{}", shown());
+    assert!(
+        shown().contains(&format!("\n  → next  7 bytes  idempotency-key {key}\n")),
+        "{}",
+        shown()
+    );
     assert!(!shown().contains("private"), "{}", shown());
 }

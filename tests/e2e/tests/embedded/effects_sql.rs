@@ -13,7 +13,8 @@ pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
 }
 
-const SCHEMA: &str = "CREATE TABLE notes (id serial, note text UNIQUE DEFERRABLE INITIALLY DEFERRED)";
+const SCHEMA: &str =
+    "CREATE TABLE notes (id serial, note text UNIQUE DEFERRABLE INITIALLY DEFERRED)";
 
 fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -48,7 +49,11 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     // The second case would violate the constraint if the first one had committed.
     fs::create_dir(env.path("test-cases")).unwrap();
     for name in ["test-cases/a.toml", "test-cases/b.toml"] {
-        fs::write(env.path(name), format!("message.body = {:?}\nexpect.outcome = 'ack'", insert.to_string())).unwrap();
+        fs::write(
+            env.path(name),
+            format!("message.body = {:?}\nexpect.outcome = 'ack'", insert.to_string()),
+        )
+        .unwrap();
     }
     let component = guest("conformance");
     let test = ["test", "--component", component.to_str().unwrap(), "--database", "env:URL"];

@@ -232,20 +232,30 @@ fn published_messages_are_compared() {
     };
     let expect =
         |keys: &str| case("next", &format!("[[expect.published]]\ndestination = 'next'\n{keys}"));
-    let all = "body = '{\"b\":2, \"a\":1}'\nheaders.type = 'parcel'\nordering_key = 'k'\ndelay = '5s'";
-    let sql = "message.body = '{\"do\":\"sql\",\"statement\":\"SELECT\",\"then\":{\"do\":\"ack\"}}'";
+    let all =
+        "body = '{\"b\":2, \"a\":1}'\nheaders.type = 'parcel'\nordering_key = 'k'\ndelay = '5s'";
+    let sql =
+        "message.body = '{\"do\":\"sql\",\"statement\":\"SELECT\",\"then\":{\"do\":\"ack\"}}'";
 
-    check_cases(&env, "conformance", &[
-        ("all", expect(all), "ok  "),
-        ("any", case("next", ""), "ok  "),
-        ("none", case("next", "expect.published = []"), "expected: none\n      actual:   to next"),
-        ("body", expect("body = '{\"a\":1,\"b\":3}'"), "-  \"b\": 3\n      +  \"b\": 2"),
-        ("header", expect("headers.type = 'x'"), "1 (to next) has a wrong or missing header"),
-        ("key", expect("ordering_key = 'x'"), "expected: \"x\"\n      actual:   \"k\""),
-        ("delay", expect("delay = '0s'"), "actual:   \"5s\""),
-        ("grant", case("other", ""), "`other` isn't granted"),
-        ("sql", format!("{sql}\nexpect.outcome = 'ack'"), "add --database URL"),
-    ]);
+    check_cases(
+        &env,
+        "conformance",
+        &[
+            ("all", expect(all), "ok  "),
+            ("any", case("next", ""), "ok  "),
+            (
+                "none",
+                case("next", "expect.published = []"),
+                "expected: none\n      actual:   to next",
+            ),
+            ("body", expect("body = '{\"a\":1,\"b\":3}'"), "-  \"b\": 3\n      +  \"b\": 2"),
+            ("header", expect("headers.type = 'x'"), "1 (to next) has a wrong or missing header"),
+            ("key", expect("ordering_key = 'x'"), "expected: \"x\"\n      actual:   \"k\""),
+            ("delay", expect("delay = '0s'"), "actual:   \"5s\""),
+            ("grant", case("other", ""), "`other` isn't granted"),
+            ("sql", format!("{sql}\nexpect.outcome = 'ack'"), "add --database URL"),
+        ],
+    );
 }
 
 fn all_mistakes_are_reported_before_the_build() {

@@ -50,7 +50,11 @@ struct OpenMessage {
 }
 
 impl Deliveries {
-    pub(super) fn new(version: Arc<dyn Version>, effects: LocalEffects, granted: Option<Vec<String>>) -> Self {
+    pub(super) fn new(
+        version: Arc<dyn Version>,
+        effects: LocalEffects,
+        granted: Option<Vec<String>>,
+    ) -> Self {
         Self { version, effects, granted, state: Arc::default(), publishing: Arc::default() }
     }
 

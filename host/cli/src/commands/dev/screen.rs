@@ -105,7 +105,10 @@ pub(super) fn published(call: &LocalCall, granted: Option<&[String]>) {
     if let Some(granted) = granted
         && let Some(name) = names.find(|name| !granted.iter().any(|other| other == name))
     {
-        print(format!("    hint: a host needs `grants.publish.{}` in pumphouse.toml", Escaped(name)));
+        print(format!(
+            "    hint: a host needs `grants.publish.{}` in pumphouse.toml",
+            Escaped(name)
+        ));
     }
 }
 

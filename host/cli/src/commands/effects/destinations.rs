@@ -106,7 +106,8 @@ impl Sink for EmbeddedQueue {
 
     /// Blocks, because the command has nothing else to do meanwhile.
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
-        let unavailable = |error| PublishError::Unavailable(self.name.clone(), format!("{error:#}"));
+        let unavailable =
+            |error| PublishError::Unavailable(self.name.clone(), format!("{error:#}"));
         Box::pin(ready(self.post(&message).map_err(unavailable)))
     }
 

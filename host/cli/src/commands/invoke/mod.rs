@@ -274,7 +274,9 @@ fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
         let (name, from) = split_pair(text)?;
         // Don't print the value, because it may be the secret itself.
         let secret = parse_secret(&from).with_context(|| {
-            format!("--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH")
+            format!(
+                "--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH"
+            )
         })?;
         Ok((name, secret))
     });
