@@ -17,7 +17,7 @@ pumphouse_e2e::tests! {
 }
 
 /// The first build may download the compiler, and compile its library.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 
 const HANDLER: &str = r#"
 #include <string.h>
@@ -31,13 +31,14 @@ ph_outcome handle(const ph_message *message) {
 }
 "#;
 
-const PUBLISHING_HANDLER: &str = r#"
+pub(crate) const EFFECTS_HANDLER: &str = r#"
 #include <string.h>
 #include "pumphouse.h"
 
 ph_outcome handle(const ph_message *message) {
-    if (message->body_len == strlen("sql")) return ph_reject(PH_NONE, ph_query("SELECT $1", "a").error);
-    const char *error = ph_publish("next", (ph_outgoing_message){.body = ph_text_of("parcel")});
+    const char *error;
+    if (message->body_len == strlen("sql")) error = ph_query("INSERT INTO notes (note) VALUES ($1)", "a").error;
+    else error = ph_publish("next", (ph_outgoing_message){.body = ph_text_of("parcel")});
     if (error != NULL) return ph_reject(PH_NONE, error);
     return message->body_len == strlen("later") ? ph_defer() : ph_ack();
 }
@@ -140,7 +141,7 @@ fn dev_and_invoke_compile_a_component_once() {
 
 fn a_handler_publishes_without_a_grant_and_gets_hints() {
     let env = project();
-    save(&env, "handler.c", PUBLISHING_HANDLER);
+    save(&env, "handler.c", EFFECTS_HANDLER);
     let mut dev = Dev::start(&env);
 
     dev.type_line("a");
@@ -152,7 +153,7 @@ fn a_handler_publishes_without_a_grant_and_gets_hints() {
 }
 
 /// A project in the folder `orders`, whose configuration is also that of the test's host.
-fn project() -> TestEnv {
+pub(crate) fn project() -> TestEnv {
     let mut env = TestEnv::new(CONFIG);
     env.set_var("ORDERS_KEY", "open sesame");
     let _ = run_within(TIMEOUT, &mut env.pumphouse(&["new", "orders", "--lang", "c"]), "").ok();
@@ -172,7 +173,7 @@ fn project() -> TestEnv {
 }
 
 /// Replaces a file of the project in one step.
-fn save(env: &TestEnv, name: &str, text: &str) {
+pub(crate) fn save(env: &TestEnv, name: &str, text: &str) {
     fs::write(env.path("draft"), text).unwrap();
     fs::rename(env.path("draft"), env.path("orders").join(name)).unwrap();
 }

@@ -1,16 +1,18 @@
-//! `invoke` and `test` with a database.
+//! `invoke`, `test` and `dev` with a database.
 
 use std::fs;
 
 use pumphouse_e2e::script::{publish, sql};
-use pumphouse_e2e::{TestEnv, guest, run};
+use pumphouse_e2e::{TestEnv, guest, run, run_within};
 use pumphouse_test_brokers::Postgres;
 use serde_json::json;
 
+use crate::dev::{BUILD_TIMEOUT, EFFECTS_HANDLER, project, save};
 use crate::effects::{invoke, publishing};
 
 pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
+    dev_commits_and_shows_why_a_commit_fails,
 }
 
 const SCHEMA: &str =
@@ -72,4 +74,22 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
         assert!(output.stdout.contains("the transaction can't be committed"), "{output:?}");
         assert!(output.stdout.contains(error), "{output:?}");
     }
+}
+
+fn dev_commits_and_shows_why_a_commit_fails() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let role = "CREATE ROLE dev LOGIN PASSWORD 'dev' IN ROLE pg_write_all_data";
+    runtime.block_on(database.batch_execute(&format!("{SCHEMA}; {role}"))).unwrap();
+
+    let env = project();
+    save(&env, "handler.c", EFFECTS_HANDLER);
+    let url = url.replace("postgres@", "dev:dev@");
+    let mut dev = env.pumphouse(&["dev", "orders", "--database", &url]);
+    let text = run_within(BUILD_TIMEOUT, &mut dev, "sql\nsql\n").ok().stdout;
+
+    assert!(text.contains("#1 sql\n  ✓ ack"), "{text}");
+    assert!(text.contains("the transaction can't be committed: duplicate key"), "{text}");
 }
