@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import hmac
+import importlib
 import io
 import json
 import os
@@ -24,6 +25,7 @@ import jmespath
 import jwt
 import requests
 import urllib3
+import with_db_api
 import yaml
 from aws_lambda_powertools import Logger
 from aws_lambda_powertools.utilities import batch, parameters
@@ -33,9 +35,12 @@ BUCKET = f"bucket-{uuid.uuid4()}"
 
 s3 = boto3.client("s3")
 
+# The build doesn't see this import. With SQLAlchemy in the snapshot too, the component would be too large.
+with_sqlalchemy = importlib.import_module("with_sqlalchemy")
+
 
 def lambda_handler(event, context):
-    name = event["Records"][0]["body"].lower().replace("-", "_")
+    name = event["Records"][0]["body"].lower().replace("-", "_").replace(".", "_")
     return globals()[f"use_{name}"](event, context)
 
 
@@ -101,6 +106,14 @@ def use_botocore(event, context):
     with raises(botocore.exceptions.ClientError, "SignatureDoesNotMatch"):
         key_id = os.environ["AWS_ACCESS_KEY_ID"]
         session.create_client("sts", aws_access_key_id=key_id, aws_secret_access_key="wrong").get_caller_identity()
+
+
+def use_pumphouse_sql_dialect(event, context):
+    with_sqlalchemy.run()
+
+
+def use_pumphouse_sql(event, context):
+    with_db_api.run()
 
 
 def use_requests(event, context):
