@@ -10,21 +10,23 @@ pumphouse_e2e::tests! {
     handlers_in_rust_go_and_c_use_sql,
 }
 
-const SCHEMA: &str = "
-    CREATE ROLE probe LOGIN PASSWORD 'probe-password';
-    CREATE TABLE notes (note text PRIMARY KEY);
-    GRANT ALL ON notes TO probe;
-";
+const LANGUAGES: [&str; 3] = ["rust", "go", "c"];
+const TABLE: &str = "CREATE TABLE notes (note text PRIMARY KEY); GRANT ALL ON notes TO PUBLIC";
 
 fn handlers_in_rust_go_and_c_use_sql() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let postgres = runtime.block_on(Postgres::start()).unwrap();
     let url = runtime.block_on(postgres.create_database()).unwrap();
     let database = runtime.block_on(Postgres::connect(&url)).unwrap();
-    runtime.block_on(database.batch_execute(SCHEMA)).unwrap();
+    runtime.block_on(database.batch_execute(TABLE)).unwrap();
 
-    let mut env = TestEnv::new(&["rust", "go", "c"].map(configuration).concat());
-    env.set_var("PROBE_URL", &url.replace("postgres@", "probe:probe-password@"));
+    let mut env = TestEnv::new(&LANGUAGES.map(configuration).concat());
+    for language in LANGUAGES {
+        let role = format!("CREATE ROLE {language} LOGIN PASSWORD 'probe-password'");
+        runtime.block_on(database.batch_execute(&role)).unwrap();
+        let url = url.replace("postgres@", &format!("{language}:probe-password@"));
+        env.set_var(&format!("URL_{language}"), &url);
+    }
     let host = env.start();
 
     let both: &[&str] = &["kept", "kept too"];
@@ -62,7 +64,7 @@ limits.deadline = "60s"
 
 [tenants.{language}.handlers.probe]
 component = "{component}"
-grants.database.url = {{ env = "PROBE_URL" }}
+grants.database.url = {{ env = "URL_{language}" }}
 grants.publish.results = {{ embedded.queue = "results" }}
 
 [subscriptions.{language}]
