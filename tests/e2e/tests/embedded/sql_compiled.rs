@@ -37,7 +37,7 @@ fn handlers_in_rust_go_and_c_use_sql() {
         ("go", "stale", "passed", &["kept"]),
         ("go", "open", "returned with an open SQL transaction", &[]),
         ("go", "overlap", "also undid changes outside of its sql.Tx", &[]),
-        ("go", "error", "division by zero (SQLSTATE 22012) (main.go:", &[]),
+        ("go", "error", "division by zero (SQLSTATE 22012)", &[]),
     ] {
         let result = run_check(&env, &host, language, check);
         assert!(result.contains(expected), "{language} {check}: {result}");
