@@ -13,6 +13,8 @@ pub struct Configuration {
     pub queue_suffix: &'static str,
     /// Whether a queue drops a second message with the same deduplication id.
     pub deduplicates: bool,
+    /// Whether a queue can delay a message that is published to it.
+    pub delays_messages: bool,
     /// Whether there is no body encoding that could be invalid.
     pub decodes_everything: bool,
     /// Whether a host can't publish to the source, because its messages need an envelope.
@@ -33,6 +35,9 @@ pub struct Configuration {
     pub reports_first_receive_late: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
+    /// How long after the end of its wait a receive is abandoned, if a busy machine can stall for
+    /// that long. Its messages are then lost on their way, so a trial that fails runs once more.
+    pub receive_margin: Option<Duration>,
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.
     pub withholds_expired: bool,
@@ -50,6 +55,7 @@ impl Configuration {
             name,
             queue_suffix: "",
             deduplicates: false,
+            delays_messages: false,
             decodes_everything: true,
             needs_envelope: false,
             has_typed_headers: false,
@@ -60,6 +66,7 @@ impl Configuration {
             has_optional_counter: false,
             reports_first_receive_late: false,
             min_lease: Duration::from_secs(2),
+            receive_margin: None,
             withholds_expired: false,
             reports_depth: false,
             reports_age: false,

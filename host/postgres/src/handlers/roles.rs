@@ -1,0 +1,114 @@
+//! Decides whether a handler may use a role.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::ReadUrl;
+use tokio::time::{Instant, timeout};
+
+use super::address::ANSWER_TIMEOUT;
+use super::backend::{Backend, Identity};
+use super::login::Server;
+use super::wire::WireError;
+use crate::connect::{MAX_CONNECTION_AGE, read_settings};
+
+const FIND_DANGER: &str = include_str!("roles.sql");
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// What all pools of a host know about roles.
+pub(super) struct Roles {
+    store_url: Option<ReadUrl>,
+    /// Locked while the store is asked, so that many new connections cause only one to it.
+    store: tokio::sync::Mutex<KnownStore>,
+    in_use: Mutex<Vec<Weak<RoleGuard>>>,
+}
+
+#[derive(Default)]
+struct KnownStore {
+    identity: Option<Identity>,
+    valid_until: Option<Instant>,
+}
+
+/// While it exists, no other handler can use the role.
+pub(super) struct RoleGuard {
+    handler: String,
+    identity: Identity,
+}
+
+impl Roles {
+    pub(super) fn new(store_url: Option<ReadUrl>) -> Self {
+        Self { store_url, store: tokio::sync::Mutex::default(), in_use: Mutex::default() }
+    }
+
+    /// Checks the role of a new connection.
+    pub(super) async fn admit(
+        &self,
+        handler: &str,
+        backend: &mut Backend,
+    ) -> Result<Arc<RoleGuard>, String> {
+        let store = self.store().await?.filter(|store| store.system == backend.identity.system);
+        let (role, database) = store.map(|it| (it.role, it.database)).unwrap_or_default();
+
+        backend.wire.execute_in_catalog(FIND_DANGER, &[role.as_bytes(), database.as_bytes()]);
+        let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
+        let reply = reply.unwrap_or(Err(WireError::Silent)).map_err(|error| error.to_string())?;
+
+        let admitted = if reply.rows.is_empty() {
+            self.reserve(handler, &backend.identity)
+        } else {
+            Err(reply.text(0))
+        };
+        admitted.map_err(|reason| {
+            format!(
+                "refused the role \"{}\", because it {reason}; give the handler its own role with \
+                 only the privileges that it needs, as docs/sql.md shows",
+                backend.identity.role
+            )
+        })
+    }
+
+    fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, String> {
+        let mut in_use = self.in_use.lock();
+        in_use.retain(|guard| guard.strong_count() > 0);
+
+        let existing = in_use.iter().filter_map(Weak::upgrade).find(|guard| {
+            guard.identity.system == identity.system && guard.identity.role == identity.role
+        });
+        match existing {
+            Some(guard) if guard.handler == handler => Ok(guard),
+            Some(_) => Err("is used by another handler".to_owned()),
+            None => {
+                let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };
+                let guard = Arc::new(guard);
+                in_use.push(Arc::downgrade(&guard));
+                Ok(guard)
+            }
+        }
+    }
+
+    /// While the store is away, its last answer counts.
+    async fn store(&self) -> Result<Option<Identity>, String> {
+        let Some(read_url) = &self.store_url else { return Ok(None) };
+        let mut store = self.store.lock().await;
+
+        if store.valid_until.is_none_or(|time| time <= Instant::now()) {
+            if let Some(identity) = identify(read_url.clone()).await {
+                store.identity = Some(identity);
+            }
+            let delay = if store.identity.is_some() { MAX_CONNECTION_AGE } else { RETRY_DELAY };
+            store.valid_until = Some(Instant::now() + delay);
+        }
+
+        // The reason is left out, because tenants can read this error.
+        let unknown = || "can't check the role while `host.store` is unavailable".to_owned();
+        store.identity.clone().map(Some).ok_or_else(unknown)
+    }
+}
+
+async fn identify(read_url: ReadUrl) -> Option<Identity> {
+    let (url, tls) = read_settings(read_url).await.ok()?;
+    let mut backend = Server::try_each(&url.config, &tls, Backend::start).await.ok()?;
+    backend.wire.request_close().await;
+    Some(backend.identity)
+}
