@@ -8,6 +8,9 @@ import { text } from "node:stream/consumers";
  *
  * Returns the answer: `outcome`, and `after_ms` or `reason` and `description`. It has `hold_ms` if the
  * handler called `hold`. Throws if the handler fails.
+ *
+ * `published` lists the messages that would leave, each with `destination`, `body` and `headers`. Nothing is sent.
+ * A handler with SQL needs the options `["--database", URL]`, and its changes are rolled back.
  */
 export async function invoke(component, message, options = []) {
   const child = spawn("pumphouse", ["invoke", component, "-", "--json", ...options], {
