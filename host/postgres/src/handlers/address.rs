@@ -1,4 +1,4 @@
-//! Opens sockets to a server, and notices when it falls silent.
+//! Opens sockets to a server, and detects when it stops responding.
 
 use std::io;
 use std::net::SocketAddr;
@@ -66,8 +66,8 @@ impl Address {
         Ok(Box::new(socket))
     }
 
-    /// Returns when the server ignores a new connection, or after about `max_wait`. A connection
-    /// alone can't tell a silent server from a statement that waits for a lock.
+    /// Returns when the server ignores a new connection, or after about `max_wait`. On the existing
+    /// connection, an unresponsive server looks the same as a statement that waits for a lock.
     pub(super) async fn wait_for_silence(&self, max_wait: Duration) {
         let start = Instant::now();
         while start.elapsed() < max_wait {

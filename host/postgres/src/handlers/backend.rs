@@ -1,4 +1,4 @@
-//! The server's process for one connection: who it is, and how to end it.
+//! The server's process for one connection: identifies it, and terminates it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::wire::Wire;
 
 const TERMINATE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The server reuses process ids, so a backend's id includes its start.
+/// The server reuses process ids, so a backend's id includes its start time.
 const IDENTIFY: &str = "
     SELECT concat(pid, '/', extract(epoch FROM backend_start)), system_identifier::text,
         session_user::text, current_database()::text, current_setting('transaction_read_only')
@@ -22,10 +22,11 @@ const TERMINATE: &str = "
     SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)
     WHERE concat(pid, '/', extract(epoch FROM backend_start)) = $1::text";
 
-/// What a URL leads to.
+/// The server, role and database that a URL connects to.
 #[derive(Clone)]
 pub(super) struct Identity {
-    /// The same under all of the server's addresses, and on its standbys.
+    /// The `system_identifier`. It is the same at all of the server's addresses, and on its
+    /// standbys.
     pub(super) system: String,
     pub(super) role: String,
     pub(super) database: String,
@@ -53,8 +54,8 @@ impl Backend {
 
     /// Returns when the process is gone, or the server is unreachable.
     ///
-    /// A statement can catch a cancellation, so it may take a second connection to end it. The
-    /// lock `terminating` limits their number.
+    /// A statement can catch a cancellation, so it may take a second connection to end it. The lock
+    /// `terminating` allows only one such connection at a time.
     pub(super) async fn stop(mut self, terminating: &Mutex<()>) {
         self.wire.request_close().await;
         if self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await {

@@ -6,7 +6,7 @@ use pumphouse_contract::ports::Statement;
 
 use super::wire::Wire;
 
-/// A full cache stays as it is, until its connection is replaced.
+/// There is no eviction: a full cache accepts no more statements.
 const MAX_STATEMENTS: usize = 100;
 const MAX_TEXT_BYTES: usize = 8 << 10;
 const MAX_PARAMETERS: usize = 100;

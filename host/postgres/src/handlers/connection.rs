@@ -1,4 +1,4 @@
-//! One session of a handler's role, and what makes it as good as new after each call.
+//! One session of a handler's role, and its reset after each call.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,8 +32,8 @@ const MAX_IDLE_TIME: Duration = Duration::from_hours(20 * 24);
 pub(super) type HostStatement<'a> = (&'a str, &'a str);
 
 const BEGIN: HostStatement = ("pumphouse_begin", "BEGIN");
-/// The message is acknowledged next, so the commit must be durable. If `$1` is set, the host also
-/// needs its role back, to write the mark.
+/// The message is acknowledged next, so the commit must be durable. If `$1` is true, this also
+/// undoes the handler's `SET ROLE`, so that the host can write the mark.
 const BEFORE_COMMIT: HostStatement = (
     "pumphouse_before_commit",
     "SELECT
@@ -41,7 +41,7 @@ const BEFORE_COMMIT: HostStatement = (
             THEN pg_catalog.set_config('synchronous_commit', 'on', true) END,
         CASE WHEN $1 THEN pg_catalog.set_config('role', NULL, true) END",
 );
-/// With `FINISH_RESET`, this is `DISCARD ALL` without the loss of prepared statements and plans.
+/// With `FINISH_RESET`, this does what `DISCARD ALL` does, but keeps prepared statements and plans.
 const RESET: [HostStatement; 5] = [
     ("pumphouse_reset", "RESET ALL"),
     ("pumphouse_close", "CLOSE ALL"),

@@ -71,7 +71,8 @@ impl PostgresDatabase {
                     self.0.expire_connections();
                     return Err(self.0.report_outage(text));
                 }
-                // The server may have restarted while the connection was idle, or lost the table.
+                // The server may have restarted while the connection was idle, or the marks table
+                // may be gone.
                 _ if has_time && !lease.is_new => lease.discard(),
                 _ => {
                     lease.discard();
@@ -93,7 +94,7 @@ async fn begin(lease: &mut Lease, mark: Option<&MarkRow>) -> Result<Option<Bytes
     lease.begin(cache_generation);
     let messages = statements.insert(lease, mark).await?;
     if messages.is_some() {
-        // Keeps the new expiry.
+        // Commits the mark's extended expiry.
         lease.commit(None).await?;
     }
     Ok(messages)

@@ -1,7 +1,7 @@
 //! The table `pumphouse_marks` in the handler's database.
 //!
-//! The prepared statements name the schema of everything, because the server resolves their names
-//! again when the handler changes its `search_path`.
+//! The prepared statements schema-qualify every name, because the server resolves their names again
+//! when the handler changes its `search_path`.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -52,7 +52,7 @@ pub(super) struct MarkRow {
 
 impl MarkRow {
     pub(super) fn new(Mark { scope, key, ttl }: Mark) -> Self {
-        // An index takes no long keys, and a text no zero bytes.
+        // Index keys have a size limit, and `text` can't contain zero bytes.
         let is_plain = key.len() <= MAX_PLAIN_KEY_BYTES
             && key.bytes().all(|byte| byte.is_ascii_graphic())
             && !key.starts_with(HASH_PREFIX);
@@ -144,7 +144,7 @@ impl MarkStatements {
     }
 }
 
-/// Adds the SQL that helps to an error with this code.
+/// If the error has this code, appends the SQL that fixes the problem.
 fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> String) -> WireError {
     if let WireError::Refused(refusal) = &mut error
         && refusal.error.code == code
@@ -204,7 +204,7 @@ async fn find(connection: &mut Connection, path: &[u8]) -> Result<Option<String>
     Ok((!reply.rows.is_empty()).then(|| reply.text(0)))
 }
 
-/// Called after a commit. A while later, removes the marks that had expired by now.
+/// Called after a commit. A while later, removes the marks that had expired before that commit.
 ///
 /// Nothing is committed during an outage, so no mark is removed. Afterwards, the delay lets the
 /// broker deliver the messages whose marks still have something to publish.

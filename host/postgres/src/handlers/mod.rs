@@ -1,9 +1,10 @@
 //! The databases of handlers. The SQL is hostile, and so is everything that it can make the server
 //! send. ADR 52 has the reasons for this design.
 //!
-//! From the bottom up: `address` opens sockets, `login` adds TLS and the password, and `wire` speaks
-//! the protocol. `connection` is one session, which `pool` lends to a `transaction`. `database`
-//! begins these, with `marks`. `roles` and `statement` decide what is refused.
+//! From the bottom up: `address` opens sockets, `login` adds TLS and the password, and `wire`
+//! speaks the protocol. `connection` is one session, which `pool` lends to a `transaction`.
+//! `database` begins transactions, and uses `marks` to detect duplicates. `roles` and `statement`
+//! decide what is refused.
 
 mod address;
 mod backend;

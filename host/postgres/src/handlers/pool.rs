@@ -23,13 +23,14 @@ pub(super) struct Pool {
     pub(super) cache_generation: AtomicU64,
     pub(super) is_purge_scheduled: AtomicBool,
     roles: Arc<Roles>,
-    /// Keeps the role from other handlers while no connection is open.
+    /// Reserves the role for this handler, even while no connection is open.
     role: Mutex<Option<Arc<RoleGuard>>>,
     permits: Arc<Semaphore>,
     idle: Mutex<Vec<Connection>>,
     /// Connections from before this time aren't used again.
     last_outage: Mutex<Option<Instant>>,
-    /// Tells the waiting calls that the server is away, so that each needn't wait for a timeout.
+    /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
+    /// timeout.
     failures: watch::Sender<String>,
     terminating: tokio::sync::Mutex<()>,
 }

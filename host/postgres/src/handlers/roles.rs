@@ -19,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// What all pools of a host know about roles.
 pub(super) struct Roles {
     store_url: Option<ReadUrl>,
-    /// Locked while the store is asked, so that many new connections cause only one to it.
+    /// Locked while the store is queried, so that concurrent role checks share one query.
     store: tokio::sync::Mutex<KnownStore>,
     in_use: Mutex<Vec<Weak<RoleGuard>>>,
 }
@@ -87,7 +87,8 @@ impl Roles {
         }
     }
 
-    /// While the store is away, its last answer counts.
+    /// The identity of the host's store. While the store is unavailable, returns the last known
+    /// one.
     async fn store(&self) -> Result<Option<Identity>, String> {
         let Some(read_url) = &self.store_url else { return Ok(None) };
         let mut store = self.store.lock().await;

@@ -74,7 +74,7 @@ impl Words<'_> {
         }
     }
 
-    /// In lowercase. Empty if something else follows.
+    /// Returns the next word in lowercase, or an empty string if the next token isn't a word.
     fn next_word(&mut self) -> String {
         self.skip_separators();
 

@@ -31,7 +31,8 @@ pub(super) struct PostgresTransaction {
 
 #[derive(Default)]
 struct State {
-    /// A running statement takes it. If its future is dropped, so is the lease.
+    /// `None` while a statement runs. The statement's future owns the lease, and drops it if it is
+    /// cancelled.
     lease: Option<Lease>,
     interruption: Option<Interruption>,
     /// The error that has failed the transaction.

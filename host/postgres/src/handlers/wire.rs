@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::address::Stream;
 use super::reply::{Reply, ServerError};
 
-/// The size of a reply, with its notices and errors.
+/// The maximum size of a reply, including its notices and errors.
 pub(super) const MAX_REPLY_BYTES: usize = 10 << 20;
 const MAX_ROWS: usize = 100_000;
 /// The name of each statement that runs only once.
@@ -28,7 +28,7 @@ const MAX_DISCARDED_BYTES: u64 = 4 << 20;
 const TEXT: i16 = 0;
 const BINARY: i16 = 1;
 
-/// Why a batch failed. After all but `Refused`, the connection is useless.
+/// Why a batch failed. The connection remains usable only after `Refused`.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum WireError {
     #[error("connection lost: {0}")]

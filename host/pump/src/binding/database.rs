@@ -1,5 +1,5 @@
-//! Begins and ends the transactions of a subscription. While its database is away, the subscription
-//! receives nothing (T-4).
+//! Begins and ends the transactions of a subscription. While its database is unavailable, the
+//! subscription receives nothing (T-4).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(super) struct HandlerDatabase {
     database: Arc<dyn Database>,
     subscription: Arc<Subscription>,
     health: Arc<Health>,
-    /// Whether a check has ever passed. Locked by the receive that checks.
+    /// Whether a check has ever passed. Locked during a check, so only one runs at a time.
     has_passed_check: Mutex<bool>,
 }
 
@@ -91,7 +91,7 @@ impl HandlerDatabase {
 pub(super) struct OpenTransaction {
     transaction: Arc<dyn Transaction>,
     observer: Arc<dyn Observer>,
-    /// What the metrics say if it ends now.
+    /// The label that `drop` records in the metrics.
     result: &'static str,
 }
 
@@ -100,7 +100,7 @@ impl OpenTransaction {
         self.transaction.clone()
     }
 
-    /// Returns the event that may have made the handler fail, if there was one.
+    /// Rolls back. Returns the conflict or outage that may have made the handler fail, if any.
     pub(super) fn roll_back(mut self) -> Option<Interruption> {
         let interruption = self.transaction.interruption();
         self.result = interruption.as_ref().map_or("rolled-back", label);
@@ -116,7 +116,7 @@ impl OpenTransaction {
             Err(CommitError::Interrupted(Interruption::Outage(why)))
         });
 
-        // A handler that has ignored a deadlock isn't to blame for it.
+        // If the handler ignored a conflict or an outage, retry instead of failing the call.
         let answer = answer.map_err(|error| match (error, self.transaction.interruption()) {
             (CommitError::Refused(_), Some(interruption)) => CommitError::Interrupted(interruption),
             (error, _) => error,

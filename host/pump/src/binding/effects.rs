@@ -1,8 +1,9 @@
-//! Makes a call count: commits its transaction, and then publishes its messages. `docs/delivery.md`
-//! says what a crash leaves behind at each step.
+//! Commits a call's transaction, and then publishes its messages. `docs/delivery.md` says what a
+//! crash leaves behind at each step.
 //!
-//! A message takes what it needs in this order: slot, rate limits, connection, mark, instance. It
-//! gives up its transaction before it waits for an earlier one again, so none of them deadlock.
+//! To avoid deadlocks, a message acquires resources in this order: slot, rate limits, connection,
+//! mark, instance. It ends its transaction before it waits again for a resource earlier in that
+//! list.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -24,8 +25,8 @@ use crate::outbox::{self, CallOutbox};
 
 /// How often one delivery is tried again after a conflict.
 const MAX_CONFLICTS: u8 = 10;
-/// How often one delivery is tried again after its transaction was cut off. This needs a limit,
-/// because a handler can end its own connection.
+/// How often one delivery is tried again after an outage interrupted its transaction. This needs a
+/// limit, because a handler can end its own connection.
 const MAX_OUTAGES: u8 = 3;
 
 const CONFLICT_BACKOFF: Backoff =
@@ -36,17 +37,17 @@ const PUBLISH_BACKOFF: Backoff = Backoff {
     jitter: Jitter::Equal,
 };
 
-/// How long committing and publishing may each go on when the message must be released.
+/// Extra time for the commit, and again for publishing, once the message must be released.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// What one call may change. Dropping it undoes everything.
+/// The transaction and the outbox of one call. Dropping it rolls back and publishes nothing.
 pub(super) struct CallEffects {
     transaction: Option<OpenTransaction>,
     outbox: Option<Arc<CallOutbox>>,
 }
 
 impl CallEffects {
-    /// The handler's access to them.
+    /// The references that the sandbox uses during the call.
     pub(super) fn lend(&self) -> Effects {
         Effects {
             outbox: self.outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
@@ -69,7 +70,8 @@ pub(super) enum DatabaseDetour {
 
 impl Binding {
     /// Returns the future that prepares the effects of a call, or `None` if the handler is granted
-    /// none. The future doesn't borrow the input, so the input can wait for it. Cancel-safe.
+    /// none. The future doesn't borrow `input`, so it can be passed to `input`'s `wait_` methods.
+    /// Cancel-safe.
     pub(super) fn begin_effects<I: Input>(
         &self,
         input: &I,
@@ -90,7 +92,8 @@ impl Binding {
     }
 
     /// Commits and publishes if the handler has acknowledged, and rolls back if not (P-1, T-1). If
-    /// the database or a destination refuses the handler's work, its answer becomes a fault.
+    /// the database or a destination refuses the handler's work, the `ack` becomes a fault, or a
+    /// detour if the transaction is already committed.
     pub(super) async fn end_effects(
         &self,
         CallEffects { transaction, outbox }: CallEffects,
@@ -132,7 +135,8 @@ impl Binding {
         Ok(report)
     }
 
-    /// Takes a detour if the message has a mark. For a message that won't get a call.
+    /// Fails with [`DatabaseDetour::Marked`] if the message has a mark. Used before a message is
+    /// rejected without a call.
     pub(super) async fn look_for_mark(
         &self,
         input: &mut impl Input,
@@ -202,8 +206,8 @@ impl Binding {
         Ok(Decision::Ack)
     }
 
-    /// Publishes until every message is confirmed (P-2), however long a destination is away (P-7).
-    /// The inner error says why a destination refuses a message.
+    /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
+    /// (P-7). The inner error says why a destination refuses a message.
     async fn publish(
         &self,
         batch: Batch,
@@ -279,7 +283,8 @@ fn count_interruption(
             let detail = format!("the transaction keeps conflicting with others: {why}");
             Err(Fault::new(FaultKind::Error, detail))
         }
-        // The host's faults never reject. That matters, because the last commit may have succeeded.
+        // A host fault never rejects the message. That matters, because the last commit may have
+        // succeeded.
         Interruption::Outage(why) => {
             let detail = format!("the database keeps failing during the transaction: {why}");
             Err(Fault::new(FaultKind::Host, detail))
@@ -287,8 +292,8 @@ fn count_interruption(
     }
 }
 
-/// Waits for a step that follows an acknowledgement. If the message must be released, the step
-/// still gets a moment, because giving up would repeat work that is nearly done.
+/// Waits for a step that follows the handler's `ack`. If the message must be released, the step
+/// still gets [`GRACE`] to finish, because giving up would repeat work that is nearly done.
 async fn finish<F: Future>(input: &mut impl Input, step: F) -> Result<F::Output, MustRelease> {
     let mut step = pin!(step);
     match input.wait_during_call(&mut step).await {

@@ -64,7 +64,7 @@ type TimedReport = (CallReport, Duration);
 
 type TryResult = Result<Decision, Detour>;
 
-/// Why a try ended without a decision.
+/// Why one pass through [`Binding::handle`]'s loop ended without a decision.
 enum Detour {
     /// See [`MustRelease`].
     Release,
@@ -85,8 +85,8 @@ impl From<DatabaseDetour> for Detour {
     }
 }
 
-/// After a longer wait for its call, a message checks that it still has its key. Another host may
-/// have handled a duplicate while this one couldn't reach the store.
+/// If a message waits longer than this for its call, it checks that it still holds its key's lease.
+/// Another host may have handled a duplicate while this one couldn't reach the store.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
 /// Calls a subscription's handler and decides.
@@ -334,7 +334,8 @@ impl Binding {
         Ok(decision)
     }
 
-    /// Runs one call. If it ends with an acknowledgement, its effects have taken place.
+    /// Runs one call. If the report says `ack`, the transaction is committed and the messages are
+    /// published.
     async fn run(
         &self,
         instance: Instance,

@@ -1,4 +1,4 @@
-//! Publishes the messages of a subscription's handler. While a destination is away, the
+//! Publishes the messages of a subscription's handler. While a destination is unavailable, the
 //! subscription receives nothing (P-7).
 
 use std::collections::BTreeMap;
@@ -65,14 +65,14 @@ impl Batch {
     }
 }
 
-/// The destinations that the handler is granted. There may be none.
+/// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
 pub(super) struct Publisher {
     subscription: Arc<Subscription>,
     destinations: Arc<Destinations>,
     /// Keeps the identities of different subscriptions and handlers apart. Set on first use.
     scope: OnceLock<String>,
     health: Arc<Health>,
-    /// For each destination that is away, the message that failed last.
+    /// For each unavailable destination, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
 }
 
@@ -98,7 +98,8 @@ impl Publisher {
         CallOutbox::new(incoming, scope, identity, self.destinations.clone())
     }
 
-    /// Tries each unconfirmed message once. Reports a refusal only if nothing else is left to try.
+    /// Tries each unconfirmed message once. If there is both an outage and a refusal, returns the
+    /// outage, so that the caller retries.
     pub(super) async fn publish_unconfirmed(&self, batch: &Batch) -> Result<(), PublishFailure> {
         let sequences = batch.sequences().into_iter();
         let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it)).collect();
@@ -113,10 +114,10 @@ impl Publisher {
         overall
     }
 
-    /// Waits until no destination is away. Cancel-safe.
+    /// Waits until all destinations are available. Cancel-safe.
     ///
-    /// Only a publish shows that a destination works again. If the call that a failed message
-    /// belongs to has been released, this sends the message in its place. That is safe, because the
+    /// Only a publish shows that a destination works again. If the delivery that published a failed
+    /// message has been released, this function resends the message. That is safe, because the
     /// handler has acknowledged, and a repeat has the same identity.
     pub(super) async fn wait_until_working(&self) {
         while !self.failed.lock().is_empty() {
@@ -129,7 +130,7 @@ impl Publisher {
         }
     }
 
-    /// The failed messages that nobody else has, and so nobody else tries again.
+    /// The failed messages that no [`Batch`] refers to any more, so no delivery retries them.
     fn abandoned_messages(&self) -> Vec<Arc<AddressedMessage>> {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }

@@ -20,7 +20,7 @@ const OTHER_NAMES: [&str; 5] = [
 /// The transports' own attributes, and those with which Pub/Sub marks its dead letters.
 const PREFIXES: [&str; 2] = ["pumphouse-", "CloudPubSubDeadLetterSource"];
 
-/// Whether a reader could take a header with this name for the host's word (P-6).
+/// Whether a reader could mistake a header with this name for the host's metadata (P-6).
 pub(super) fn is_host_metadata(name: &str) -> bool {
     let lists: [&[&str]; 4] = [&names::RESERVED, &names::HISTORY, &names::COUNTERS, &OTHER_NAMES];
     let has_prefix = |prefix: &str| {

@@ -21,7 +21,7 @@ const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 10 << 20;
 /// Counted for each header, because empty ones need memory too.
 const HEADER_OVERHEAD: usize = 32;
-/// For a name that the handler chose, in an error.
+/// Errors shorten an unknown destination's name to this length.
 const MAX_NAME_BYTES: usize = 100;
 
 /// The destinations of `grants.publish`, by name.
@@ -49,7 +49,7 @@ impl From<&AddressedMessage> for PublishedMessage {
 /// The outbox of one call. It checks and completes each message, but publishes nothing.
 pub struct CallOutbox {
     incoming: Arc<Message>,
-    /// The start of each identity's hash: what all messages of the call have in common.
+    /// The hash state after the input that all identities of this call share.
     origin: Sha256,
     /// `None` accepts any name.
     destinations: Option<Arc<Destinations>>,
@@ -83,8 +83,8 @@ impl CallOutbox {
         Self { incoming, origin, destinations: None, contents: Mutex::default() }
     }
 
-    /// `scope` names the subscription and its handler. `identity` is what the incoming message
-    /// shares with its repeats.
+    /// `scope` names the subscription and its handler. `identity` is the incoming message's
+    /// deduplication key or id, which is the same on each redelivery.
     pub(crate) fn new(
         incoming: Arc<Message>,
         scope: &str,

@@ -1,14 +1,15 @@
 //! The format in which a mark stores the messages of its call.
 //!
-//! No messages are no bytes. Otherwise, the first byte is the version, and the messages follow:
+//! An empty list is stored as zero bytes. Otherwise, the first byte is the version, and the
+//! messages follow:
 //!
 //! ```text
 //! message = destination, content type, ordering key, delay in ms, body, header count, headers
 //! header  = name, kind (one byte), value
 //! ```
 //!
-//! Numbers have 8 bytes, most significant first. Texts and bytes follow their length. An empty
-//! text or a delay of 0 stands for none.
+//! Numbers are big-endian `u64`. Strings and byte arrays are length-prefixed. An empty string or a
+//! delay of 0 means `None`.
 
 use std::time::Duration;
 

@@ -43,7 +43,7 @@ pub trait BatchSender: Send + Sync + 'static {
     /// The limits of its requests.
     const LIMITS: BatchLimits;
 
-    /// What a message counts towards [`BatchLimits::max_bytes`].
+    /// The size of a message, as counted for [`BatchLimits::max_bytes`].
     fn size(message: &Self::Message) -> usize;
 
     /// Only messages with the same batch key share a request. By default, all do.
@@ -51,7 +51,8 @@ pub trait BatchSender: Send + Sync + 'static {
         ""
     }
 
-    /// Sends at least one message, and returns the results in the same order. Needs no timeout.
+    /// Sends at least one message, and returns the results in the same order. The [`Batcher`]
+    /// applies the timeout.
     ///
     /// # Errors
     /// The whole request failed. [`ErrorKind::Refused`] means that nothing was published.
@@ -228,7 +229,7 @@ impl<S: BatchSender> Shared<S> {
         lane.unfinished -= 1;
         match lane.unfinished {
             0 => drop(lanes.remove(key)),
-            // The last batch has no request left to wait for.
+            // No earlier request is in progress, so the remaining batch stops waiting.
             1 => lane.open = None,
             _ => {}
         }
