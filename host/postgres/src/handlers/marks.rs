@@ -3,7 +3,6 @@
 //! The prepared statements schema-qualify every name, because the server resolves their names again
 //! when the handler changes its `search_path`.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -136,7 +135,7 @@ impl MarkStatements {
              messages bytea NOT NULL DEFAULT '', PRIMARY KEY (scope, key))",
             self.table
         );
-        [table, format!("CREATE INDEX ON {} (expires_at)", self.table)]
+        [table, format!("CREATE INDEX ON {} (scope, expires_at)", self.table)]
     }
 
     fn grant(&self) -> String {
@@ -204,41 +203,47 @@ async fn find(connection: &mut Connection, path: &[u8]) -> Result<Option<String>
     Ok((!reply.rows.is_empty()).then(|| reply.text(0)))
 }
 
-/// Called after a commit. A while later, removes the marks that had expired before that commit.
+/// Called after a commit. A while later, removes the marks of the same subscription that had expired
+/// before that commit.
 ///
-/// Nothing is committed during an outage, so no mark is removed. Afterwards, the delay lets the
-/// broker deliver the messages whose marks still have something to publish.
+/// A subscription commits nothing while it is paused or waits for an outage, so its marks stay.
+/// Afterwards, the delay lets the broker deliver the messages whose marks still have something to
+/// publish.
 pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
-    if pool.is_purge_scheduled.swap(true, Ordering::Relaxed) {
+    if !pool.scheduled_purges.lock().insert(mark.scope.clone()) {
         return;
     }
 
-    let (pool, committed_at) = (Arc::downgrade(pool), Instant::now());
+    let (pool, scope, committed_at) = (Arc::downgrade(pool), mark.scope.clone(), Instant::now());
     let delay = mark.ttl.clamp(MIN_PURGE_DELAY, MAX_PURGE_DELAY);
     tokio::spawn(async move {
         sleep(delay).await;
-        while purge(&pool, committed_at).await == Some(MAX_PURGED_ROWS) {}
+        while purge(&pool, &scope, committed_at).await == Some(MAX_PURGED_ROWS) {}
         if let Some(pool) = pool.upgrade() {
-            pool.is_purge_scheduled.store(false, Ordering::Relaxed);
+            pool.scheduled_purges.lock().remove(&scope);
         }
     });
 }
 
 /// Removes some marks, and returns their number. Each step queues for a connection like a call.
-async fn purge(pool: &Weak<Pool>, expired_before: Instant) -> Option<u64> {
+async fn purge(pool: &Weak<Pool>, scope: &str, expired_before: Instant) -> Option<u64> {
     let mut lease = pool.upgrade()?.acquire().await.ok()?;
-    let deleted = delete(&mut lease, expired_before).await;
+    let deleted = delete(&mut lease, scope, expired_before).await;
 
     let handler = &lease.pool.grant.handler;
     deleted.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
 }
 
-async fn delete(connection: &mut Connection, expired_before: Instant) -> Result<u64, WireError> {
+async fn delete(
+    connection: &mut Connection,
+    scope: &str,
+    expired_before: Instant,
+) -> Result<u64, WireError> {
     let statements = prepare(connection).await?;
     let text = format!(
         "DELETE FROM {table} WHERE (scope, key) IN (
             SELECT scope, key FROM {table}
-            WHERE expires_at OPERATOR(pg_catalog.<)
+            WHERE scope OPERATOR(pg_catalog.=) $2::pg_catalog.text AND expires_at OPERATOR(pg_catalog.<)
                 (pg_catalog.now() OPERATOR(pg_catalog.-) $1::pg_catalog.interval)
             ORDER BY expires_at LIMIT {MAX_PURGED_ROWS} FOR UPDATE SKIP LOCKED
         )",
@@ -246,7 +251,8 @@ async fn delete(connection: &mut Connection, expired_before: Instant) -> Result<
     );
 
     connection.wire().execute_once("BEGIN ISOLATION LEVEL READ COMMITTED", &[]);
-    connection.wire().execute_once(&text, &[&to_interval(expired_before.elapsed())]);
+    let age = to_interval(expired_before.elapsed());
+    connection.wire().execute_once(&text, &[&age, scope.as_bytes()]);
     let deleted = connection.run(MAX_REPLY_BYTES).await?.row_count();
     connection.commit(None).await?;
     Ok(deleted)

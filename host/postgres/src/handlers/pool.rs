@@ -3,9 +3,10 @@
 //! Each connection that isn't idle has a permit, also while it is being closed. A new one is opened
 //! only if none is idle. So the server never has more than `max_connections` of them.
 
+use std::collections::HashSet;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable};
@@ -21,7 +22,8 @@ pub(super) struct Pool {
     pub(super) grant: DatabaseGrant,
     /// Increases when prepared statements may no longer fit the schema.
     pub(super) cache_generation: AtomicU64,
-    pub(super) is_purge_scheduled: AtomicBool,
+    /// The scopes whose old marks will be removed soon.
+    pub(super) scheduled_purges: Mutex<HashSet<Arc<str>>>,
     roles: Arc<Roles>,
     /// Reserves the role for this handler, even while no connection is open.
     role: Mutex<Option<Arc<RoleGuard>>>,
@@ -41,7 +43,7 @@ impl Pool {
             permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
             grant,
             cache_generation: AtomicU64::new(0),
-            is_purge_scheduled: AtomicBool::new(false),
+            scheduled_purges: Mutex::default(),
             roles,
             role: Mutex::default(),
             idle: Mutex::default(),

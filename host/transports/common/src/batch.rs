@@ -123,15 +123,18 @@ impl<S: BatchSender> Batcher<S> {
         let result = async {
             match response.await {
                 Ok(Reply::Done(result)) => result,
-                Ok(Reply::SendAlone(message)) => {
-                    // Rare paths are boxed so they don't enlarge every message's future.
-                    let mut results = Box::pin(self.sender().send(&[message])).await?;
-                    results.pop().unwrap_or_else(|| Err(unconfirmed()))
-                }
+                // Rare paths are boxed so they don't enlarge every message's future.
+                Ok(Reply::SendAlone(message)) => Box::pin(self.send_alone(message)).await,
                 Err(_) => Err(unconfirmed()),
             }
         };
         with_timeout(self.timeout, result).await
+    }
+
+    async fn send_alone(&self, message: S::Message) -> SendResult<S::Status> {
+        let _permit = self.shared.requests.acquire().await;
+        let mut results = self.sender().send(&[message]).await?;
+        results.pop().unwrap_or_else(|| Err(unconfirmed()))
     }
 
     fn enqueue(&self, entry: Entry<S>) {

@@ -71,7 +71,9 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     pool.check(true).await.unwrap();
     role.admin(
         "INSERT INTO @role.pumphouse_marks (scope, key, expires_at)
-         SELECT 'acme/transfers/ledger', n, now() - interval '1 day' FROM generate_series(1, 2500) n",
+         SELECT 'acme/transfers/ledger', n, now() - interval '1 day' FROM generate_series(1, 2500) n;
+         INSERT INTO @role.pumphouse_marks (scope, key, expires_at)
+         VALUES ('acme/paused/ledger', 'paused', now() - interval '2 days')",
     )
     .await;
     assert_eq!(messages(&pool, mark("7")).await, Some(Bytes::new()));
@@ -79,8 +81,11 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     // A short life shortens the delay before the removal.
     let short = Mark { ttl: Duration::ZERO, ..mark("short") };
     Call::with_mark(&pool, short).await.commit().await.unwrap();
-    let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short')";
+    let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short', 'paused')";
     eventually("removal", async || (role.count(others).await == 0).then_some(())).await;
+
+    // Another subscription may still need its marks, because it hasn't committed anything.
+    assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'paused'").await, 1);
 
     let extended = format!("expires_at > now() + interval '{} s'", (HOUR / 2).as_secs());
     assert_eq!(role.count(&format!("@role.pumphouse_marks WHERE {extended}")).await, 1);
