@@ -120,6 +120,7 @@ pub(crate) const POSTGRES: Tool = Tool {
         Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "postgres" },
         Tests { program: EMBEDDED, filter: "effects_sql::" },
+        Tests { program: EMBEDDED, filter: "sql_compiled::" },
         Tests { program: LIBRARIES, filter: EVERY_TEST },
         Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
     ],

@@ -64,6 +64,10 @@ pub mod names {
     /// The identity of a message that a handler has published. A repeat has the same one.
     pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
+    /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them
+    /// is a counter.
+    pub const MOVED_PREFIX: &str = "CloudPubSubDeadLetterSource";
+
     /// The names that brokers and their clients use for delivery counters. A header with such a
     /// name is an old copy of a counter. It is never read, shown to a handler or published (C-6).
     pub const COUNTERS: [&str; 3] =

@@ -15,9 +15,6 @@ use crate::{HeaderValue, Message, Reason, Timestamp};
 const MAX_TEXT: usize = 2_048;
 /// The maximum length of a header that a redrive adds, in bytes. Pub/Sub allows 1,024.
 const MAX_HEADER: usize = 512;
-/// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them is a
-/// counter.
-const PUBSUB_PREFIX: &str = "CloudPubSubDeadLetterSource";
 const NO_METADATA: &str =
     "the broker or another program put it there; redrive it with --to SUBSCRIPTION";
 
@@ -180,7 +177,7 @@ impl DeadLetter {
     /// proves nothing else.
     #[must_use]
     pub fn claims_to_be_moved(&self) -> bool {
-        self.message.headers.iter().any(|(name, _)| name.starts_with(PUBSUB_PREFIX))
+        self.message.headers.iter().any(|(name, _)| name.starts_with(names::MOVED_PREFIX))
     }
 
     /// The id and the time that the message had before any redrive.
@@ -216,7 +213,7 @@ impl DeadLetter {
         headers.retain(|name| {
             !names::RESERVED.contains(&name)
                 && !names::COUNTERS.contains(&name)
-                && !name.starts_with(PUBSUB_PREFIX)
+                && !name.starts_with(names::MOVED_PREFIX)
         });
         headers.set(names::REDRIVEN_FROM, shorten(&clean(&entry.message_id), MAX_HEADER));
         headers.set(names::FIRST_MESSAGE_ID, shorten(&clean(&first_id), MAX_HEADER));

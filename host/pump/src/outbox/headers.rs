@@ -18,7 +18,7 @@ const OTHER_NAMES: [&str; 5] = [
     "pumphouse",
 ];
 /// The transports' own attributes, and those with which Pub/Sub marks its dead letters.
-const PREFIXES: [&str; 2] = ["pumphouse-", "CloudPubSubDeadLetterSource"];
+const PREFIXES: [&str; 2] = ["pumphouse-", names::MOVED_PREFIX];
 
 /// Whether a reader could mistake a header with this name for the host's metadata (P-6).
 pub(super) fn is_host_metadata(name: &str) -> bool {
