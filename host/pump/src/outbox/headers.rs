@@ -18,7 +18,7 @@ const OTHER_NAMES: [&str; 5] = [
     "pumphouse",
 ];
 /// The transports' own attributes, and those with which Pub/Sub marks its dead letters.
-const PREFIXES: [&str; 2] = ["pumphouse-", "CloudPubSubDeadLetterSource"];
+const PREFIXES: [&str; 2] = ["pumphouse-", names::MOVED_PREFIX];
 
 /// Makes a copy, because removed headers would still occupy memory that no limit counts.
 pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
@@ -26,7 +26,7 @@ pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
     kept.map(|(name, value)| (name, value.clone())).collect()
 }
 
-/// Whether a reader could take a header with this name for the host's word (P-6).
+/// Whether a reader could mistake a header with this name for the host's metadata (P-6).
 fn is_host_metadata(name: &str) -> bool {
     let lists: [&[&str]; 4] = [&names::RESERVED, &names::HISTORY, &names::COUNTERS, &OTHER_NAMES];
     let has_prefix = |prefix: &str| {
