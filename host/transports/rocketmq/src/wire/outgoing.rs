@@ -114,14 +114,9 @@ pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMess
     Ok(WireMessage { body, properties, group })
 }
 
-/// Checks a handler's message. It has stricter rules than a dead letter or a redriven message,
-/// which must keep what its sender chose.
+/// Checks a handler's message. Its body must fit the broker's default limit, because a refusal
+/// would come after the commit.
 pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), String> {
-    for name in [names::TAGS, names::KEYS] {
-        if message.headers.get(name).is_some() {
-            return Err(format!("header {name:?}: the name is reserved for RocketMQ"));
-        }
-    }
     check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
 }
 

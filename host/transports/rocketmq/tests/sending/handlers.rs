@@ -71,12 +71,14 @@ async fn check_finds_what_the_topic_would_refuse() {
 
     assert_eq!(normal.check(&sized(4 << 20)), Ok(()));
     normal.publish(sized(4 << 20)).await.expect("the largest body");
+    for name in ["TAGS", "KEYS"] {
+        assert_eq!(normal.check(&header(name)), Ok(()));
+    }
     for (sink, message, expected) in [
         (&normal, sized((4 << 20) + 1), "limit 4194304"),
         (&normal, delayed(Duration::from_secs(4 * 24 * 60 * 60)), "limit 3 days"),
         (&fifo, delayed(Duration::from_secs(1)), "use a normal topic"),
         (&normal, header("TIMER_DELAY_MS"), "reserved"),
-        (&normal, header("TAGS"), "reserved"),
         (&normal, header("pumphouse"), "reserved"),
     ] {
         let error = sink.check(&message).expect_err("refused");
