@@ -73,6 +73,8 @@ pub struct EffectGrants {
     pub destinations: BTreeMap<Arc<str>, Arc<dyn Sink>>,
     /// `grants.database`. If the subscription deduplicates, its marks are here, not in the store.
     pub database: Option<Arc<dyn Database>>,
+    /// `grants.database.max_connections`. Each call needs a connection.
+    pub max_connections: Option<usize>,
 }
 
 /// The settings for deduplication (S-5).

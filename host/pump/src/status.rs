@@ -35,6 +35,9 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
 
 /// The condition and the problem of a pump whose broker answers.
 fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
+    if let Some(problem) = context.binding.transaction_problem() {
+        return (Condition::Waiting, Some(problem));
+    }
     if context.binding.breaker().is_open() {
         let problem = "the handler fails for nearly every message";
         return (Condition::Probing, Some(problem.to_owned()));

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use common::ledger::{Ending, Has, Ledger, Publish, STEP, redriven};
+use common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redriven};
 use common::{CAPABILITIES, FakeSource, Setup, eventually, stop};
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
 use pumphouse_contract::settings::CircuitBreaker;
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
-use pumphouse_pump::{CallOutbox, Pump, RedriveError};
+use pumphouse_pump::{CallOutbox, Pump, RedriveError, SharedLimit};
 use tokio::time::{Instant, sleep};
 
 const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -335,17 +335,94 @@ async fn t_4_a_subscription_waits_for_its_database_at_the_start_and_later() {
 
 #[tokio::test(start_paused = true)]
 async fn t_4_lost_connections_release_a_message_but_neither_reject_it_nor_open_the_breaker() {
-    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 4]);
+    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 7]);
     let breaker = CircuitBreaker { failures: 1, probe_interval: OUTAGE };
     setup.subscription.settings.circuit_breaker = Some(breaker);
     setup.source.publish("a", None);
 
     let pump = setup.start();
     eventually("released", || !setup.source.settled.lock().unwrap().is_empty()).await;
-    assert_eq!((ledger.records().calls.len(), pump.status().condition), (4, Condition::Running));
+    assert_eq!((ledger.records().calls.len(), pump.status().condition), (7, Condition::Running));
 
     wait_until_empty(&setup).await;
     assert_eq!((ledger.records().rows.len(), rejections(&setup).len()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_4_if_every_transaction_fails_the_status_says_why_and_few_messages_are_received() {
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 1_000]);
+    (0..20).for_each(|n| setup.source.publish(&n.to_string(), None));
+
+    let pump = setup.start();
+    sleep(Duration::from_secs(40)).await;
+    assert_waits(&pump, "the handler's database fails in transactions: cut off");
+    assert!(setup.source.settled.lock().unwrap().is_empty());
+
+    ledger.records().endings.clear();
+    wait_until_empty(&setup).await;
+    assert_eq!((ledger.records().rows.len(), pump.status().problem), (20, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_4_a_missed_deadline_counts_only_if_the_database_answers() {
+    let (ledger, setup) = strict(Has::Database, &[Ending::Deadline, Ending::Silence]);
+    let pump = handle(&setup, "a").await;
+    assert_rejected(&setup, "too late");
+
+    setup.source.publish("b", None);
+    sleep(OUTAGE).await;
+    assert_waits(&pump, "the handler's database is unavailable: connection refused");
+
+    ledger.records().is_database_away = false;
+    wait_until_empty(&setup).await;
+    assert_eq!((ledger.records().rows_of("b"), rejections(&setup).len()), (1, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn duplicates_wait_without_a_connection() {
+    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::Slow]);
+    setup.subscription.grants.max_connections = Some(2);
+    ["a", "a", "a", "b"].into_iter().for_each(|id| setup.source.publish(id, None));
+
+    let _pump = setup.start();
+    sleep(SLOW_CALL / 2).await;
+    assert_eq!(ledger.records().rows_of("b"), 1);
+
+    wait_until_empty(&setup).await;
+    let records = ledger.records();
+    assert_eq!((records.rows_of("a"), records.lock_waits), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_that_wait_for_a_connection_leave_the_tenants_slots_to_others() {
+    let (ledger, mut setup) = strict(Has::Database, &[Ending::Slow; 4]);
+    let (_, mut other) = strict(Has::Nothing, &[]);
+    let tenant = Arc::new(SharedLimit::new(4));
+    setup.subscription.limits = vec![tenant.clone()];
+    other.subscription.limits = vec![tenant];
+    setup.subscription.grants.max_connections = Some(1);
+    (0..4).for_each(|n| setup.source.publish(&n.to_string(), None));
+
+    let _pump = setup.start();
+    eventually("called", || !ledger.records().calls.is_empty()).await;
+    handle(&other, "a").await;
+
+    let records = ledger.records();
+    assert_eq!((records.rows.len(), records.open_transactions), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_that_publishes_leaves_its_connection_to_the_next() {
+    let (ledger, mut setup) = strict(Has::Database, &[]);
+    setup.subscription.grants.max_connections = Some(1);
+    let in_order = Outgoing { ordering_key: Some("k".into()), ..Outgoing::default() };
+    ledger.records().messages = Some(vec![("events", in_order); 100]);
+    (0..4).for_each(|n| setup.source.publish(&n.to_string(), None));
+
+    let _pump = setup.start();
+    eventually("committed", || ledger.records().rows.len() == 4).await;
+
+    assert!(ledger.records().sent.len() < 100);
 }
 
 #[tokio::test(start_paused = true)]

@@ -222,6 +222,8 @@ impl Starter {
         let rate_owners =
             [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
         let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
+        let grants = &active.config.handlers.get(handler)?.grants;
+        let max_connections = grants.database.as_ref().map(|database| database.max_connections);
         Some(Subscription {
             name: name.as_str().into(),
             source_name: source.into(),
@@ -230,7 +232,11 @@ impl Starter {
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
             sinks: self.with_index(endpoints.sinks),
             deduplicate: self.deduplicate(&scope),
-            grants: EffectGrants { destinations: endpoints.publishes_to, database },
+            grants: EffectGrants {
+                destinations: endpoints.publishes_to,
+                database,
+                max_connections,
+            },
             crash_guard: Some(CrashGuard {
                 state: services.store.state.clone(),
                 scope,

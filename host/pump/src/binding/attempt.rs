@@ -7,6 +7,7 @@ use pumphouse_contract::ports::Version;
 use pumphouse_contract::store::KeyLease;
 use tokio::sync::OwnedMutexGuard;
 
+use super::busy_keys::KeyGuard;
 use super::canary::Trial;
 use super::limits::Slot;
 
@@ -14,6 +15,8 @@ use super::limits::Slot;
 pub(crate) struct Attempt {
     /// Makes duplicates wait.
     pub(super) key_lease: Option<KeyLease>,
+    /// The same if the marks are in the handler's database.
+    pub(super) key_guard: Option<KeyGuard>,
     pub(crate) slot: Slot,
     /// The version whose answer counts, from when the limits allow a call.
     pub(super) version: Option<Arc<dyn Version>>,
@@ -28,6 +31,8 @@ pub(crate) struct Attempt {
     pub(super) conflicts: u8,
     /// How many of its transactions an outage has cut off.
     pub(super) outages: u8,
+    /// Why the last one was cut off. The status shows it until it is dropped.
+    pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
 }
 
@@ -35,6 +40,7 @@ impl Attempt {
     pub(crate) fn new(slot: Slot) -> Self {
         Self {
             key_lease: None,
+            key_guard: None,
             slot,
             version: None,
             trial: None,
@@ -43,8 +49,14 @@ impl Attempt {
             suspect_lock: None,
             conflicts: 0,
             outages: 0,
+            transaction_problem: None,
             retries_after_hold: false,
         }
+    }
+
+    /// Called when the message will begin no further transaction.
+    pub(super) fn forget_transaction(&mut self) {
+        (self.key_guard, self.transaction_problem) = (None, None);
     }
 
     /// The handler's call, if it has ended.

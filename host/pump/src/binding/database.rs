@@ -1,10 +1,11 @@
 //! Begins and ends the transactions of a subscription. While its database is away, the subscription
 //! receives nothing (T-4).
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     Begun, CommitError, Database, DatabaseUnavailable, Event, Interruption, Mark, Observer,
     Transaction,
@@ -12,8 +13,10 @@ use pumphouse_contract::ports::{
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
+use super::busy_keys::{BusyKeys, KeyGuard};
 use super::effects::DatabaseDetour;
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
+use crate::log::MAX_TEXT_BYTES;
 use crate::settings::Subscription;
 
 /// Without an answer after this time, the result of a commit is unknown.
@@ -26,6 +29,10 @@ pub(super) struct HandlerDatabase {
     health: Arc<Health>,
     /// Whether a check has ever passed. Locked by the receive that checks.
     has_passed_check: Mutex<bool>,
+    busy_keys: Arc<BusyKeys>,
+    /// Why transactions fail although they can begin, for example on a full disk. The messages that
+    /// wait own the text, so it disappears with the last of them.
+    transaction_problem: parking_lot::Mutex<Weak<String>>,
 }
 
 impl HandlerDatabase {
@@ -36,7 +43,14 @@ impl HandlerDatabase {
             subscription: subscription.clone(),
             health: health.clone(),
             has_passed_check: Mutex::new(false),
+            busy_keys: Arc::default(),
+            transaction_problem: parking_lot::Mutex::default(),
         })
+    }
+
+    /// Waits until no other message of this subscription has the key. Cancel-safe.
+    pub(super) async fn lock_key(&self, key: String) -> KeyGuard {
+        self.busy_keys.lock(key).await
     }
 
     /// Waits for a connection, and for other transactions with the same mark. Cancel-safe.
@@ -73,6 +87,36 @@ impl HandlerDatabase {
             self.report(checked.as_ref().err());
             *has_passed_check |= checked.is_ok();
         }
+    }
+
+    /// Returns the outage, if the database is away now. Cancel-safe.
+    pub(super) async fn find_outage(&self) -> Option<Interruption> {
+        let error = self.database.check(false).await.err()?;
+        self.report(Some(&error));
+        Some(Interruption::Outage(error.0))
+    }
+
+    /// Shows in the status why a transaction was cut off, until the returned text is dropped or
+    /// another transaction commits.
+    pub(super) fn record_cut_off(&self, why: &str) -> Arc<String> {
+        let mut shown = self.transaction_problem.lock();
+        shown.upgrade().unwrap_or_else(|| {
+            let why = shorten(why, MAX_TEXT_BYTES);
+            let subscription = &*self.subscription.name;
+            tracing::warn!(subscription, problem = why, "transaction cut off; trying again");
+
+            let problem = Arc::new(format!("the handler's database fails in transactions: {why}"));
+            *shown = Arc::downgrade(&problem);
+            problem
+        })
+    }
+
+    pub(super) fn record_commit(&self) {
+        *self.transaction_problem.lock() = Weak::new();
+    }
+
+    pub(super) fn transaction_problem(&self) -> Option<String> {
+        self.transaction_problem.lock().upgrade().map(|problem| problem.to_string())
     }
 
     fn report(&self, error: Option<&DatabaseUnavailable>) {

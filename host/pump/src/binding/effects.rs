@@ -1,8 +1,8 @@
 //! Makes a call count: commits its transaction, and then publishes its messages. `docs/delivery.md`
 //! says what a crash leaves behind at each step.
 //!
-//! A message takes what it needs in this order: slot, rate limits, connection, mark, instance. It
-//! gives up its transaction before it waits for an earlier one again, so none of them deadlock.
+//! A message takes what it needs in this order: key, slot, rate limits, connection, mark, instance.
+//! It gives up its transaction before it waits for an earlier one again, so none of them deadlock.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -18,7 +18,9 @@ use tokio::time::{sleep, timeout};
 
 use super::database::OpenTransaction;
 use super::publisher::{Batch, PublishFailure};
-use super::{Attempt, Binding, Detour, Input, MustRelease, deduplicate, random_jitter};
+use super::{
+    Attempt, Binding, Detour, Input, MustRelease, deduplicate, random_jitter, wait_for_others,
+};
 use crate::health::OUTAGE_RETRY_DELAY;
 use crate::outbox::{self, CallOutbox};
 
@@ -26,10 +28,14 @@ use crate::outbox::{self, CallOutbox};
 const MAX_CONFLICTS: u8 = 10;
 /// How often one delivery is tried again after its transaction was cut off. This needs a limit,
 /// because a handler can end its own connection.
-const MAX_OUTAGES: u8 = 3;
+const MAX_OUTAGES: u8 = 6;
 
 const CONFLICT_BACKOFF: Backoff =
     Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
+/// A waiting message keeps its place in the subscription. So few are received, and few deliveries
+/// are used up, if every transaction fails.
+const OUTAGE_BACKOFF: Backoff =
+    Backoff { base: OUTAGE_RETRY_DELAY, max: Duration::from_secs(15), jitter: Jitter::None };
 const PUBLISH_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(5),
@@ -68,6 +74,20 @@ pub(super) enum DatabaseDetour {
 }
 
 impl Binding {
+    /// Waits until the duplicates that came earlier have ended their transactions.
+    pub(super) async fn wait_for_duplicates(
+        &self,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<(), MustRelease> {
+        if let Some(database) = &self.database {
+            let key = deduplicate::identity(&self.subscription, input).to_owned();
+            let guard = wait_for_others(input, &mut attempt.slot, database.lock_key(key)).await?;
+            attempt.key_guard = Some(guard);
+        }
+        Ok(())
+    }
+
     /// Returns the future that prepares the effects of a call, or `None` if the handler is granted
     /// none. The future doesn't borrow the input, so the input can wait for it. Cancel-safe.
     pub(super) fn begin_effects<I: Input>(
@@ -99,18 +119,22 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<CallReport, Detour> {
         if !matches!(report.result, Ok(Outcome::Ack)) {
-            return match transaction.and_then(OpenTransaction::roll_back) {
+            let interruption = match transaction.and_then(OpenTransaction::roll_back) {
+                Some(interruption) => Some(interruption),
+                None => self.outage_behind_deadline(&report, input).await?,
+            };
+            return match interruption {
                 Some(interruption) => Err(DatabaseDetour::Interrupted(interruption).into()),
                 None => Ok(report),
             };
         }
 
         let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
-        if let Some(transaction) = transaction {
+        if let (Some(database), Some(transaction)) = (&self.database, transaction) {
             let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
 
             match finish(input, transaction.commit(stored)).await? {
-                Ok(()) => {}
+                Ok(()) => database.record_commit(),
                 Err(CommitError::Interrupted(interruption)) => {
                     return Err(DatabaseDetour::Interrupted(interruption).into());
                 }
@@ -130,6 +154,21 @@ impl Binding {
             Err(why) => report.result = Err(Fault::new(FaultKind::Error, why)),
         }
         Ok(report)
+    }
+
+    /// Checks the database if the call has missed its deadline. Noticing that a server is silent
+    /// takes a while, so the deadline may have come first (T-4).
+    async fn outage_behind_deadline(
+        &self,
+        report: &CallReport,
+        input: &mut impl Input,
+    ) -> Result<Option<Interruption>, MustRelease> {
+        match (&self.database, &report.result) {
+            (Some(database), Err(fault)) if fault.kind == FaultKind::Deadline => {
+                finish(input, database.find_outage()).await
+            }
+            _ => Ok(None),
+        }
     }
 
     /// Takes a detour if the message has a mark. For a message that won't get a call.
@@ -162,6 +201,11 @@ impl Binding {
             }
             DatabaseDetour::Unavailable => OUTAGE_RETRY_DELAY,
             DatabaseDetour::Interrupted(interruption) => {
+                if let (Some(database), Interruption::Outage(why)) = (&self.database, &interruption)
+                {
+                    attempt.transaction_problem = Some(database.record_cut_off(why));
+                }
+
                 match count_interruption(interruption, attempt) {
                     Ok(delay) => {
                         self.limits.add_received(1);
@@ -210,6 +254,12 @@ impl Binding {
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<Result<(), String>, MustRelease> {
+        if self.database.is_some() {
+            // The transaction has ended, so the next message can have its key and its connection.
+            attempt.forget_transaction();
+            attempt.slot.end_call();
+        }
+
         let mut failures = Count(0);
         loop {
             let result = finish(input, self.publisher.publish_unconfirmed(&batch)).await;
@@ -272,8 +322,9 @@ fn count_interruption(
             Ok(CONFLICT_BACKOFF.after(Count(attempt.conflicts.into()), random_jitter()))
         }
         Interruption::Outage(_) if attempt.outages < MAX_OUTAGES => {
+            let delay = OUTAGE_BACKOFF.after(Count(attempt.outages.into()), random_jitter());
             attempt.outages += 1;
-            Ok(OUTAGE_RETRY_DELAY)
+            Ok(delay)
         }
         Interruption::Conflict(why) => {
             let detail = format!("the transaction keeps conflicting with others: {why}");
@@ -287,7 +338,7 @@ fn count_interruption(
     }
 }
 
-/// Waits for a step that follows an acknowledgement. If the message must be released, the step
+/// Waits for a step that follows a call. If the message must be released, the step
 /// still gets a moment, because giving up would repeat work that is nearly done.
 async fn finish<F: Future>(input: &mut impl Input, step: F) -> Result<F::Output, MustRelease> {
     let mut step = pin!(step);

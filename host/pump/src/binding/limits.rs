@@ -35,6 +35,11 @@ impl Slot {
         (self.shared, self.call) = (None, None);
     }
 
+    /// Lets another message start its call. This one makes no further call.
+    pub(super) fn end_call(&mut self) {
+        self.call = None;
+    }
+
     /// Lets the pump receive another message. `permit` limits the number of such messages.
     pub(super) fn exchange_for(&mut self, permit: OwnedSemaphorePermit) {
         self.own = Some(permit);
@@ -45,8 +50,9 @@ impl Slot {
 pub(crate) struct Limits {
     /// The subscription's `concurrency`, or the handler's if that is lower.
     concurrency: usize,
-    /// Applies `concurrency` to the calls of received and redriven messages together. A redrive
-    /// can't use the pump's slots, because receives that wait for messages hold them all.
+    /// Applies `concurrency` and `max_connections` to the calls of received and redriven messages
+    /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
+    /// them all.
     calls: Arc<SharedLimit>,
     /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to
     /// avoid deadlocks.
@@ -58,7 +64,7 @@ impl Limits {
     pub(super) fn new(subscription: &Subscription, calls: Arc<SharedLimit>) -> Self {
         let concurrency = subscription.settings.concurrency;
         let concurrency = subscription.handler.max_calls().unwrap_or(concurrency).min(concurrency);
-        calls.set_max(concurrency);
+        calls.set_max(subscription.grants.max_connections.unwrap_or(concurrency).min(concurrency));
 
         Self {
             concurrency: concurrency.max(1),
@@ -128,14 +134,15 @@ impl Limits {
     /// Acquires the permits that a slot still needs for a call. Cancel-safe.
     pub(crate) async fn prepare_call(&self, slot: &mut Slot) {
         // The waits are boxed, because they are large and few messages need them.
-        if slot.shared.is_none() {
-            slot.shared = Some(Box::pin(self.acquire_shared()).await);
-        }
         if slot.call.is_none() {
             slot.call = self.calls.try_acquire();
         }
         if slot.call.is_none() {
+            slot.lend(); // other subscriptions must not wait for this one's connections
             slot.call = Some(Box::pin(self.calls.acquire()).await);
+        }
+        if slot.shared.is_none() {
+            slot.shared = Some(Box::pin(self.acquire_shared()).await);
         }
     }
 

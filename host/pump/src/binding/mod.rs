@@ -6,6 +6,7 @@
 
 mod attempt;
 mod breaker;
+mod busy_keys;
 mod canary;
 mod database;
 mod deduplicate;
@@ -103,7 +104,7 @@ pub(crate) struct Binding {
 
 /// The state that outlasts a reload. The old and the new binding share it while they overlap.
 pub(crate) struct Carryover {
-    /// The subscription's `concurrency`.
+    /// The subscription's `concurrency`, or `max_connections` if that is lower.
     calls: Arc<SharedLimit>,
     hold: Hold,
     activity: ActivityRecorder,
@@ -118,6 +119,10 @@ impl Binding {
         input: &mut I,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
+        if self.subscription.has_marks_in_database() {
+            Box::pin(self.wait_for_duplicates(input, attempt)).await?;
+        }
+
         let mut decision = loop {
             let tried = match self.subscription.deduplication_in_store() {
                 Some(settings) if input.is_decodable() => {
@@ -138,6 +143,7 @@ impl Binding {
                 break decision;
             }
         };
+        attempt.forget_transaction();
 
         if !I::IS_REDRIVEN
             && let Some(call) = &attempt.call
@@ -466,6 +472,11 @@ impl Binding {
     /// Why suspect messages wait for the state store, if they do.
     pub(crate) fn suspect_problem(&self) -> Option<String> {
         self.store.suspect_problem()
+    }
+
+    /// Why messages wait to repeat their transactions, if they do.
+    pub(crate) fn transaction_problem(&self) -> Option<String> {
+        self.database.as_ref()?.transaction_problem()
     }
 
     /// Waits until the store, the database and the destinations work, as far as messages need them.

@@ -21,6 +21,7 @@ use super::{Setup, always, setup};
 
 /// The duration of each step, so that a host can die between any two.
 pub const STEP: Duration = Duration::from_millis(10);
+pub const SLOW_CALL: Duration = Duration::from_secs(10);
 pub const MESSAGES_PER_CALL: usize = 3;
 
 /// How a call ends.
@@ -30,6 +31,12 @@ pub enum Ending {
     Defer,
     Reject,
     Trap,
+    /// The call misses its deadline.
+    Deadline,
+    /// The database falls silent, and the call misses its deadline before anybody notices.
+    Silence,
+    /// The handler acknowledges after [`SLOW_CALL`].
+    Slow,
     /// A statement finds a deadlock, and the handler fails.
     Deadlock,
     /// The handler acknowledges, and the database refuses the commit.
@@ -70,6 +77,8 @@ pub struct Records {
     /// The marks of open transactions.
     locked: BTreeSet<String>,
     pub open_transactions: usize,
+    /// How many connections have had to wait for a locked mark.
+    pub lock_waits: usize,
     /// What has arrived at the destination. A body is `CALL POSITION`.
     pub sent: Vec<Outgoing>,
 }
@@ -148,9 +157,13 @@ impl Ledger {
             let error = effects.outbox.as_ref().unwrap().add(to, message).err();
             self.records().errors.extend(error);
         }
-        sleep(STEP).await;
+        sleep(if ending == Ending::Slow { SLOW_CALL } else { STEP }).await;
 
         match ending {
+            Ending::Deadline | Ending::Silence => {
+                self.records().is_database_away |= ending == Ending::Silence;
+                CallReport::fault(Fault::new(FaultKind::Deadline, "too late"))
+            }
             Ending::Defer => CallReport::outcome(Outcome::Defer(Some(STEP))),
             Ending::Reject => {
                 let description = "no".to_owned();
@@ -242,7 +255,10 @@ impl Database for Ledger {
         Box::pin(async move {
             Database::check(self, true).await?;
             let key = mark.map(|mark| mark.key);
-            while key.as_ref().is_some_and(|key| self.records().locked.contains(key)) {
+            let is_locked = || key.as_ref().is_some_and(|key| self.records().locked.contains(key));
+            let must_wait = is_locked();
+            self.records().lock_waits += usize::from(must_wait);
+            while is_locked() {
                 sleep(STEP).await;
             }
 
