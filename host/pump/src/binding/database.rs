@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     Begun, CommitError, Database, DatabaseUnavailable, Event, Interruption, Mark, Observer,
@@ -102,8 +103,11 @@ impl HandlerDatabase {
         let mut shown = self.transaction_problem.lock();
         shown.upgrade().unwrap_or_else(|| {
             let why = shorten(why, MAX_TEXT_BYTES);
-            let subscription = &*self.subscription.name;
-            tracing::warn!(subscription, problem = why, "transaction cut off; trying again");
+            // A handler can cause this, so its tenant's log rate applies.
+            if self.subscription.handler.version().may_log_fault(FaultKind::Host, why.len()) {
+                let subscription = &*self.subscription.name;
+                tracing::warn!(subscription, problem = why, "transaction cut off; trying again");
+            }
 
             let problem = Arc::new(format!("the handler's database fails in transactions: {why}"));
             *shown = Arc::downgrade(&problem);

@@ -338,8 +338,8 @@ fn count_interruption(
     }
 }
 
-/// Waits for a step that follows a call. If the message must be released, the step
-/// still gets a moment, because giving up would repeat work that is nearly done.
+/// Waits for a step that follows a call. If the message must be released, the step still gets a
+/// moment, because giving up would repeat work that is nearly done.
 async fn finish<F: Future>(input: &mut impl Input, step: F) -> Result<F::Output, MustRelease> {
     let mut step = pin!(step);
     match input.wait_during_call(&mut step).await {
