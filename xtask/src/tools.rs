@@ -119,6 +119,8 @@ pub(crate) const POSTGRES: Tool = Tool {
     tests: &[
         Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "postgres" },
+        Tests { program: EMBEDDED, filter: "effects_sql::" },
+        Tests { program: EMBEDDED, filter: "sql_compiled::" },
         Tests { program: LIBRARIES, filter: EVERY_TEST },
         Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
     ],
@@ -170,6 +172,7 @@ pub(crate) const C: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::c::" },
         Tests { program: EMBEDDED, filter: "a_new_c_project" },
         Tests { program: EMBEDDED, filter: "dev::" },
+        Tests { program: EMBEDDED, filter: "effects_sql::dev_" },
     ],
 };
 

@@ -31,7 +31,7 @@ pub(crate) struct Attempt {
     pub(super) conflicts: u8,
     /// How many of its transactions an outage has cut off.
     pub(super) outages: u8,
-    /// Why the last one was cut off. The status shows it until it is dropped.
+    /// Why the last one failed. The status shows it until it is dropped.
     pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
 }

@@ -1,5 +1,5 @@
-//! Begins and ends the transactions of a subscription. While its database is away, the subscription
-//! receives nothing (T-4).
+//! Begins and ends the transactions of a subscription. While its database is unavailable, the
+//! subscription receives nothing (T-4).
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(super) struct HandlerDatabase {
     database: Arc<dyn Database>,
     subscription: Arc<Subscription>,
     health: Arc<Health>,
-    /// Whether a check has ever passed. Locked by the receive that checks.
+    /// Whether a check has ever passed. Locked during a check, so only one runs at a time.
     has_passed_check: Mutex<bool>,
     busy_keys: Arc<BusyKeys>,
     /// Why transactions fail although they can begin, for example on a full disk. The messages that
@@ -90,23 +90,27 @@ impl HandlerDatabase {
         }
     }
 
-    /// Returns the outage, if the database is away now. Cancel-safe.
+    /// Returns the outage, if the database is unavailable now. Cancel-safe.
     pub(super) async fn find_outage(&self) -> Option<Interruption> {
         let error = self.database.check(false).await.err()?;
         self.report(Some(&error));
         Some(Interruption::Outage(error.0))
     }
 
-    /// Shows in the status why a transaction was cut off, until the returned text is dropped or
+    /// Shows in the status why a transaction failed, until the returned text is dropped or
     /// another transaction commits.
-    pub(super) fn record_cut_off(&self, why: &str) -> Arc<String> {
+    pub(super) fn record_interruption(&self, why: &str) -> Arc<String> {
         let mut shown = self.transaction_problem.lock();
         shown.upgrade().unwrap_or_else(|| {
             let why = shorten(why, MAX_TEXT_BYTES);
             // A handler can cause this, so its tenant's log rate applies.
             if self.subscription.handler.version().may_log_fault(FaultKind::Host, why.len()) {
                 let subscription = &*self.subscription.name;
-                tracing::warn!(subscription, problem = why, "transaction cut off; trying again");
+                tracing::warn!(
+                    subscription,
+                    problem = why,
+                    "transaction interrupted; trying again"
+                );
             }
 
             let problem = Arc::new(format!("the handler's database fails in transactions: {why}"));
@@ -139,7 +143,7 @@ impl HandlerDatabase {
 pub(super) struct OpenTransaction {
     transaction: Arc<dyn Transaction>,
     observer: Arc<dyn Observer>,
-    /// What the metrics say if it ends now.
+    /// The label that `drop` records in the metrics.
     result: &'static str,
 }
 
@@ -148,7 +152,7 @@ impl OpenTransaction {
         self.transaction.clone()
     }
 
-    /// Returns the event that may have made the handler fail, if there was one.
+    /// Rolls back. Returns the conflict or outage that may have made the handler fail, if any.
     pub(super) fn roll_back(mut self) -> Option<Interruption> {
         let interruption = self.transaction.interruption();
         self.result = interruption.as_ref().map_or("rolled-back", label);
@@ -164,7 +168,7 @@ impl OpenTransaction {
             Err(CommitError::Interrupted(Interruption::Outage(why)))
         });
 
-        // A handler that has ignored a deadlock isn't to blame for it.
+        // If the handler ignored a conflict or an outage, retry instead of failing the call.
         let answer = answer.map_err(|error| match (error, self.transaction.interruption()) {
             (CommitError::Refused(_), Some(interruption)) => CommitError::Interrupted(interruption),
             (error, _) => error,

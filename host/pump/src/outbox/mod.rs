@@ -21,11 +21,11 @@ const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 10 << 20;
 /// Counted for each header, because empty ones need memory too.
 const HEADER_OVERHEAD: usize = 32;
-/// For a name that the handler chose, in an error.
+/// Errors shorten an unknown destination's name to this length.
 const MAX_NAME_BYTES: usize = 100;
 
 /// The destinations of `grants.publish`, by name.
-pub(crate) type Destinations = BTreeMap<Arc<str>, Arc<dyn Sink>>;
+pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 
 /// A handler's message, exactly as it will be published.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,10 +49,10 @@ impl From<&AddressedMessage> for PublishedMessage {
 /// The outbox of one call. It checks and completes each message, but publishes nothing.
 pub struct CallOutbox {
     incoming: Arc<Message>,
-    /// The start of each identity's hash: what all messages of the call have in common.
+    /// The hash state after the input that all identities of this call share.
     origin: Sha256,
     /// `None` accepts any name.
-    destinations: Option<Arc<Destinations>>,
+    destinations: Option<Arc<NamedSinks>>,
     contents: Mutex<Contents>,
 }
 
@@ -83,13 +83,14 @@ impl CallOutbox {
         Self { incoming, origin, destinations: None, contents: Mutex::default() }
     }
 
-    /// `scope` names the subscription and its handler. `identity` is what the incoming message
-    /// shares with its repeats.
-    pub(crate) fn new(
+    /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
+    /// is the incoming message's deduplication key or id, which is the same on each redelivery.
+    #[must_use]
+    pub fn new(
         incoming: Arc<Message>,
         scope: &str,
         identity: &str,
-        destinations: Arc<Destinations>,
+        destinations: Arc<NamedSinks>,
     ) -> Self {
         let origin = hash_of(&[scope, identity]);
         Self { incoming, origin, destinations: Some(destinations), contents: Mutex::default() }

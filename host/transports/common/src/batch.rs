@@ -43,7 +43,7 @@ pub trait BatchSender: Send + Sync + 'static {
     /// The limits of its requests.
     const LIMITS: BatchLimits;
 
-    /// What a message counts towards [`BatchLimits::max_bytes`].
+    /// The size of a message, as counted for [`BatchLimits::max_bytes`].
     fn size(message: &Self::Message) -> usize;
 
     /// Only messages with the same batch key share a request. By default, all do.
@@ -51,7 +51,8 @@ pub trait BatchSender: Send + Sync + 'static {
         ""
     }
 
-    /// Sends at least one message, and returns the results in the same order. Needs no timeout.
+    /// Sends at least one message, and returns the results in the same order. The [`Batcher`]
+    /// applies the timeout.
     ///
     /// # Errors
     /// The whole request failed. [`ErrorKind::Refused`] means that nothing was published.
@@ -122,15 +123,18 @@ impl<S: BatchSender> Batcher<S> {
         let result = async {
             match response.await {
                 Ok(Reply::Done(result)) => result,
-                Ok(Reply::SendAlone(message)) => {
-                    // Rare paths are boxed so they don't enlarge every message's future.
-                    let mut results = Box::pin(self.sender().send(&[message])).await?;
-                    results.pop().unwrap_or_else(|| Err(unconfirmed()))
-                }
+                // Rare paths are boxed so they don't enlarge every message's future.
+                Ok(Reply::SendAlone(message)) => Box::pin(self.send_alone(message)).await,
                 Err(_) => Err(unconfirmed()),
             }
         };
         with_timeout(self.timeout, result).await
+    }
+
+    async fn send_alone(&self, message: S::Message) -> SendResult<S::Status> {
+        let _permit = self.shared.requests.acquire().await;
+        let mut results = self.sender().send(&[message]).await?;
+        results.pop().unwrap_or_else(|| Err(unconfirmed()))
     }
 
     fn enqueue(&self, entry: Entry<S>) {
@@ -228,7 +232,7 @@ impl<S: BatchSender> Shared<S> {
         lane.unfinished -= 1;
         match lane.unfinished {
             0 => drop(lanes.remove(key)),
-            // The last batch has no request left to wait for.
+            // No earlier request is in progress, so the remaining batch stops waiting.
             1 => lane.open = None,
             _ => {}
         }

@@ -13,10 +13,11 @@ pumphouse_e2e::tests! {
     saving_replaces_the_handler_and_sends_the_last_message_again,
     messages_come_from_lines_files_and_http_and_never_reach_a_running_host,
     dev_and_invoke_compile_a_component_once,
+    a_handler_publishes_without_a_grant_and_gets_hints,
 }
 
 /// The first build may download the compiler, and compile its library.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 
 const HANDLER: &str = r#"
 #include <string.h>
@@ -27,6 +28,19 @@ ph_outcome handle(const ph_message *message) {
     if (message->body_len == strlen("later")) return ph_defer();
     if (message->body_len == strlen("secret")) ph_log(PH_WARN, "key %s", ph_secret("key"));
     return ph_ack();
+}
+"#;
+
+pub(crate) const EFFECTS_HANDLER: &str = r#"
+#include <string.h>
+#include "pumphouse.h"
+
+ph_outcome handle(const ph_message *message) {
+    const char *error;
+    if (message->body_len == strlen("sql")) error = ph_query("INSERT INTO notes (note) VALUES ($1)", "a").error;
+    else error = ph_publish("next", (ph_outgoing_message){.body = ph_text_of("parcel")});
+    if (error != NULL) return ph_reject(PH_NONE, error);
+    return message->body_len == strlen("later") ? ph_defer() : ph_ack();
 }
 "#;
 
@@ -125,8 +139,21 @@ fn dev_and_invoke_compile_a_component_once() {
     assert_eq!(compiled(), first);
 }
 
+fn a_handler_publishes_without_a_grant_and_gets_hints() {
+    let env = project();
+    save(&env, "handler.c", EFFECTS_HANDLER);
+    let mut dev = Dev::start(&env);
+
+    dev.type_line("a");
+    dev.expect("#1 a\n  → next parcel\n    hint: a host needs `grants.publish.next`");
+    dev.type_line("later");
+    dev.expect("#2 later\n  → 1 message dropped");
+    dev.type_line("sql");
+    dev.expect("start it with --database URL");
+}
+
 /// A project in the folder `orders`, whose configuration is also that of the test's host.
-fn project() -> TestEnv {
+pub(crate) fn project() -> TestEnv {
     let mut env = TestEnv::new(CONFIG);
     env.set_var("ORDERS_KEY", "open sesame");
     let _ = run_within(TIMEOUT, &mut env.pumphouse(&["new", "orders", "--lang", "c"]), "").ok();
@@ -146,7 +173,7 @@ fn project() -> TestEnv {
 }
 
 /// Replaces a file of the project in one step.
-fn save(env: &TestEnv, name: &str, text: &str) {
+pub(crate) fn save(env: &TestEnv, name: &str, text: &str) {
     fs::write(env.path("draft"), text).unwrap();
     fs::rename(env.path("draft"), env.path("orders").join(name)).unwrap();
 }
