@@ -24,6 +24,8 @@ use operator::Operator;
 
 /// How many minutes a soak takes. `cargo xtask soak` sets it.
 pub const MINUTES_VARIABLE: &str = "PUMPHOUSE_SOAK_MINUTES";
+/// Selects the full form of a soak that has rounds, and their number. `cargo xtask soak` sets it.
+pub const ROUNDS_VARIABLE: &str = "PUMPHOUSE_SOAK_ROUNDS";
 /// In a short run, the operator does everything once.
 const SHORT_RUN_MINUTES: f64 = 0.0;
 /// Much longer than the remaining messages need, even on a busy machine.

@@ -11,10 +11,12 @@
     reason = "a test fails by panicking"
 )]
 
+mod cluster;
 mod common;
 mod hosts;
 mod lifecycle;
 mod postgres_deploy_soak;
+mod postgres_ledger_soak;
 mod postgres_soak;
 mod pubsub;
 mod rocketmq;
@@ -32,6 +34,7 @@ fn main() -> std::process::ExitCode {
         &[
             postgres_soak::TESTS,
             postgres_deploy_soak::TESTS,
+            postgres_ledger_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),

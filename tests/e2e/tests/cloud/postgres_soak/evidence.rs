@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use pumphouse_e2e::Line;
 
 use super::history::{Event, Kind};
-use super::sender::Sender;
+use crate::cluster::Sender;
 
 const MAX_SHOWN: usize = 5;
 

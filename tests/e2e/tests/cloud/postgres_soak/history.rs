@@ -7,7 +7,7 @@ use pumphouse_e2e::{TIMEOUT, wait_until};
 use pumphouse_test_brokers::Postgres;
 use sha2::{Digest, Sha256};
 
-use super::hosts::SUBSCRIPTION;
+use super::SUBSCRIPTION;
 use crate::common::block_on;
 
 const SELECT: &str =

@@ -8,33 +8,32 @@
 
 mod evidence;
 mod history;
-mod hosts;
-mod sender;
 
 use std::iter::repeat_n;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::soak::{first_seed, variable};
+use pumphouse_e2e::script::done_after;
+use pumphouse_e2e::soak::{ROUNDS_VARIABLE, first_seed, variable};
 use pumphouse_e2e::{Signal, wait_until};
 use pumphouse_test_brokers::Postgres;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::{IteratorRandom, SliceRandom};
 
+use crate::cluster::{HOSTS, Hosts, KEY_HEADER, Sender, Setup};
 use crate::common::{RECOVERY_TIMEOUT, block_on};
-use crate::sqs::depth;
+use crate::sqs::{SERVER, depth};
 use evidence::Evidence;
 pub(crate) use evidence::running_calls;
-use hosts::{HOSTS, Hosts};
-use sender::Sender;
 
 pumphouse_e2e::tests! {
     three_hosts_mark_each_key_once_despite_kills_freezes_and_database_crashes,
 }
 
-/// Selects the full form, with this many rounds. `cargo xtask soak --only hosts` sets it.
-const ROUNDS_VARIABLE: &str = "PUMPHOUSE_SOAK_ROUNDS";
+const SUBSCRIPTION: &str = "orders";
+/// Long enough that faults and duplicates meet running calls.
+const CALL_MS: u64 = 100;
 
 const SHORT_FREEZE: Duration = Duration::from_secs(1);
 /// Longer than the lease of a key.
@@ -50,7 +49,6 @@ struct Plan {
     has_long_freeze: bool,
     /// The messages of a killed host come back ten seconds after the handler's deadline.
     deadline: &'static str,
-    /// Whether a new host finds its handler compiled. Compiling is slow on a busy machine.
     keeps_compile_cache: bool,
 }
 
@@ -112,8 +110,12 @@ fn three_hosts_mark_each_key_once_despite_kills_freezes_and_database_crashes() {
 
     let database = block_on(Postgres::start()).unwrap();
     let url = block_on(database.create_database()).unwrap();
-    let sender = Sender::new();
-    let hosts = Hosts::start(plan, &sender.queue, &url);
+    let sender = Sender::new(|_| done_after(CALL_MS));
+    let hosts = Hosts::start(Setup {
+        config: configuration(&sender.queue, plan.deadline),
+        urls: vec![("STORE", url.clone())],
+        keeps_compile_cache: plan.keeps_compile_cache,
+    });
     history::record(&url);
 
     let mut soak = Soak {
@@ -251,4 +253,27 @@ impl Soak {
             assert!(figures.finished_late > 0, "no frozen host finished a call for a marked key");
         }
     }
+}
+
+fn configuration(queue: &str, deadline: &str) -> String {
+    let endpoint = SERVER.endpoint();
+    format!(
+        r#"
+[sqs]
+region = "us-east-1"
+endpoint = "{endpoint}"
+provision = "create"
+
+[tenants.acme]
+# The test needs every line that the handler logs.
+limits = {{ memory = "16MiB", deadline = "{deadline}", concurrency = 48, log_rate = "1GiB" }}
+handlers.work.component = "{{guests}}/conformance.wasm"
+
+[subscriptions.{SUBSCRIPTION}]
+handler = "acme/work"
+source.sqs.queue = "{queue}"
+concurrency = 48
+deduplicate = {{ key = "header:{KEY_HEADER}" }}
+"#
+    )
 }

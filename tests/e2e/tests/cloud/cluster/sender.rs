@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 
-use pumphouse_e2e::script::done_after;
 use pumphouse_e2e::wait_until;
 use pumphouse_test_brokers::unique;
 use serde_json::{Value, json};
@@ -10,52 +9,52 @@ use serde_json::{Value, json};
 use crate::common::RECOVERY_TIMEOUT;
 use crate::sqs::call;
 
-pub(super) const KEY_HEADER: &str = "event-id";
+pub(crate) const KEY_HEADER: &str = "event-id";
 
 const NEW_KEYS_PER_BATCH: usize = 9;
-/// Long enough that faults and duplicates meet running calls.
-const CALL_MS: u64 = 100;
 
-pub(super) struct Sender {
-    pub(super) queue: String,
+pub(crate) struct Sender {
+    pub(crate) queue: String,
+    /// Returns the body for a key.
+    body: fn(usize) -> Value,
     keys: usize,
     /// The keys of the messages that the broker has confirmed, by their ids.
     sent: HashMap<String, usize>,
 }
 
 impl Sender {
-    pub(super) fn new() -> Self {
-        Self { queue: unique("soak"), keys: 0, sent: HashMap::new() }
+    pub(crate) fn new(body: fn(usize) -> Value) -> Self {
+        Self { queue: unique("soak"), body, keys: 0, sent: HashMap::new() }
     }
 
-    pub(super) fn messages(&self) -> usize {
+    pub(crate) fn messages(&self) -> usize {
         self.sent.len()
     }
 
-    pub(super) fn keys(&self) -> usize {
+    pub(crate) fn keys(&self) -> usize {
         self.keys
     }
 
-    pub(super) fn key_of(&self, id: &str) -> usize {
+    pub(crate) fn key_of(&self, id: &str) -> usize {
         self.sent[id]
     }
 
     /// Sends until there are this many messages in total. Waits for the earlier ones first, so that
     /// messages and faults keep pace with each other.
-    pub(super) fn send_until(&mut self, messages: usize) {
+    pub(crate) fn send_until(&mut self, messages: usize) {
         self.wait_until_received();
         while self.messages() < messages {
             self.send();
         }
     }
 
-    pub(super) fn send_if_empty(&mut self) {
+    pub(crate) fn send_if_empty(&mut self) {
         if self.is_empty() {
             self.send();
         }
     }
 
-    pub(super) fn wait_until_received(&self) {
+    pub(crate) fn wait_until_received(&self) {
         wait_until(RECOVERY_TIMEOUT, "the hosts receive the messages", || self.is_empty());
     }
 
@@ -67,17 +66,16 @@ impl Sender {
         self.send_with_duplicate(key);
     }
 
-    pub(super) fn send_with_duplicate(&mut self, duplicate: usize) {
+    pub(crate) fn send_with_duplicate(&mut self, duplicate: usize) {
         let new = self.keys..self.keys + NEW_KEYS_PER_BATCH;
         let keys: Vec<usize> = [duplicate].into_iter().chain(new).collect();
         self.keys += NEW_KEYS_PER_BATCH;
 
-        let body = done_after(CALL_MS).to_string();
         let entries = keys.iter().enumerate().map(|(position, key)| {
             let header = json!({ "DataType": "String", "StringValue": key.to_string() });
             json!({
                 "Id": position.to_string(),
-                "MessageBody": body,
+                "MessageBody": (self.body)(*key).to_string(),
                 "MessageAttributes": { KEY_HEADER: header },
             })
         });

@@ -1,0 +1,57 @@
+//! The queue of the ledger's events. Hosts reach it through a proxy, and the test reads it directly.
+
+use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::unique;
+use serde_json::{Value, json};
+
+use super::transfer::Transfer;
+use crate::common::block_on;
+use crate::sqs::{SERVER, call};
+
+pub(super) struct Event {
+    pub(super) transfer: Transfer,
+    pub(super) identity: String,
+}
+
+pub(super) struct Events {
+    pub(super) queue: String,
+    pub(super) proxy: Proxy,
+    pub(super) received: Vec<Event>,
+}
+
+impl Events {
+    pub(super) fn new() -> Self {
+        let proxy = block_on(Proxy::start(&SERVER.endpoint())).unwrap();
+        Self { queue: unique("events"), proxy, received: Vec::new() }
+    }
+
+    /// Receives and deletes events until none is left.
+    pub(super) fn receive(&mut self) {
+        let request = json!({ "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"] });
+        loop {
+            let response = call(&self.queue, "ReceiveMessage", request.clone());
+            let Some(messages) = response["Messages"].as_array().filter(|all| !all.is_empty())
+            else {
+                return;
+            };
+            self.received.extend(messages.iter().map(parse));
+
+            let entries = messages.iter().map(|message| {
+                json!({ "Id": message["MessageId"], "ReceiptHandle": message["ReceiptHandle"] })
+            });
+            call(
+                &self.queue,
+                "DeleteMessageBatch",
+                json!({ "Entries": Value::from_iter(entries) }),
+            );
+        }
+    }
+}
+
+fn parse(message: &Value) -> Event {
+    let identity = message["MessageAttributes"]["idempotency-key"]["StringValue"].as_str();
+    Event {
+        transfer: serde_json::from_str(message["Body"].as_str().unwrap()).unwrap(),
+        identity: identity.unwrap_or_else(|| panic!("no identity in {message}")).to_owned(),
+    }
+}
