@@ -20,6 +20,8 @@ use crate::backend::{Backend, QueueNames, QueueOptions, QueueSettings, Role};
 use crate::configuration::{Configuration, Dispatch};
 use crate::host::{Host, HostOptions};
 use crate::shared::Shared;
+use crate::timeouts::ReceiveTimeouts;
+use crate::wrappers::RecordingSource;
 
 /// Time limit for events that must happen.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,6 +41,7 @@ struct Inner {
     backend: Box<dyn Backend>,
     next_number: AtomicU32,
     hosts: Mutex<Vec<Arc<Host>>>,
+    timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl Fixture {
@@ -47,16 +50,17 @@ impl Fixture {
         backend: Box<dyn Backend>,
         configuration: Configuration,
         dispatch: Dispatch,
-        number: usize,
+        prefix: String,
     ) -> Self {
         Self(Arc::new(Inner {
             shared,
             configuration,
             dispatch,
-            prefix: format!("t{number}"),
+            prefix,
             backend,
             next_number: AtomicU32::new(0),
             hosts: Mutex::default(),
+            timeouts: Arc::new(ReceiveTimeouts::new(configuration.receive_margin)),
         }))
     }
 
@@ -76,6 +80,10 @@ impl Fixture {
         &*self.0.backend
     }
 
+    pub(crate) fn timeouts(&self) -> Arc<ReceiveTimeouts> {
+        self.0.timeouts.clone()
+    }
+
     pub(crate) fn address(&self, queue: &str) -> Address {
         Address { transport: self.backend().transport().info().key, name: queue.to_owned() }
     }
@@ -92,11 +100,17 @@ impl Fixture {
     }
 
     pub(crate) async fn create_queues_with(&self, options: QueueOptions) -> Result<Queues> {
+        let queues = self.name_queues();
+        self.backend().create(&queues.names, options).await.context("creating the queues")?;
+        Ok(queues)
+    }
+
+    /// Chooses the names of a source and its destinations, without creating them.
+    pub(crate) fn name_queues(&self) -> Queues {
         let number = self.0.next_number.fetch_add(1, Ordering::SeqCst);
         let prefix = format!("{}-{number}", self.0.prefix);
         let names = QueueNames { prefix, suffix: self.configuration().queue_suffix };
-        self.backend().create(&names, options).await.context("creating the queues")?;
-        Ok(Queues { fixture: self.clone(), names })
+        Queues { fixture: self.clone(), names }
     }
 
     pub(crate) fn register_host(&self, host: &Arc<Host>) {
@@ -183,7 +197,8 @@ impl Queues {
     }
 
     pub(crate) async fn source(&self) -> Result<Arc<dyn Source>> {
-        self.backend().source(&self.names).await.context("opening the source")
+        let source = self.backend().source(&self.names).await.context("opening the source")?;
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
     }
 
     pub(crate) async fn sink(&self, role: Role) -> Result<Arc<dyn Sink>> {
@@ -192,7 +207,9 @@ impl Queues {
 
     /// Opens a queue for the case itself, without the proxy.
     pub(crate) async fn direct_source(&self, role: Role) -> Result<Arc<dyn Source>> {
-        self.backend().reader(&self.queue(role)).await.context("opening a queue without the proxy")
+        let source = self.backend().reader(&self.queue(role)).await;
+        let source = source.context("opening a queue without the proxy")?;
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
     }
 
     pub(crate) async fn facts(&self) -> Result<QueueSettings> {
@@ -284,7 +301,7 @@ pub(crate) fn request(max: usize, wait: Duration) -> ReceiveRequest {
 }
 
 /// Receives the available messages and removes them.
-async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Result<Vec<Delivery>> {
+pub(crate) async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Result<Vec<Delivery>> {
     let capabilities = *source.capabilities();
     let max = if capabilities.ordering == Order::Key { 1 } else { capabilities.receive_batch };
     let received = source.receive(request(max, wait)).await?;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_config::Config;
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::Subscription;
 use pumphouse_transport::Transports;
@@ -21,6 +22,7 @@ use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
 use crate::recorder::{Calls, Events, RecordingHandler};
+use crate::timeouts::ReceiveTimeouts;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
 /// How long a call may take. Short leases would otherwise abort calls on a busy machine.
@@ -68,6 +70,7 @@ impl Host {
             name: name.clone(),
             options,
             source_faults,
+            timeouts: queues.fixture.timeouts(),
             events: events.clone(),
             started,
         };
@@ -163,6 +166,11 @@ impl Host {
         wait_until(&what, || self.events.count(prefix) >= times).await
     }
 
+    /// Every message that the host has tried to publish to a queue.
+    pub(crate) fn attempts(&self, role: Role) -> Vec<Outgoing> {
+        self.faults.sink(&self.queues.queue(role)).attempts.lock().clone()
+    }
+
     /// Makes the next publishes to a destination fail before they reach it.
     pub(crate) fn fail_publishes(&self, role: Role, times: usize) {
         let faults = self.faults.sink(&self.queues.queue(role));
@@ -225,8 +233,11 @@ fn read_config(
     directory: &TempDir,
     faults: &Arc<Faults>,
 ) -> Result<Config> {
-    let transport =
-        FaultyTransport { inner: queues.fixture.backend().transport(), faults: faults.clone() };
+    let transport = FaultyTransport {
+        inner: queues.fixture.backend().transport(),
+        faults: faults.clone(),
+        timeouts: queues.fixture.timeouts(),
+    };
     let transports = Transports::new().with(transport);
     let text = options.to_toml(queues);
     let loaded =
@@ -244,6 +255,7 @@ struct Recording {
     name: String,
     options: HostOptions,
     source_faults: Arc<SourceFaults>,
+    timeouts: Arc<ReceiveTimeouts>,
     events: Arc<Events>,
     started: mpsc::UnboundedSender<Arc<RecordingSource>>,
 }
@@ -254,7 +266,11 @@ impl Recording {
             return;
         }
 
-        let source = RecordingSource::new(subscription.source.clone(), self.source_faults.clone());
+        let source = RecordingSource::new(
+            subscription.source.clone(),
+            self.source_faults.clone(),
+            self.timeouts.clone(),
+        );
         let (inner, calls) = (subscription.handler.clone(), self.options.calls.clone());
         subscription.source = source.clone();
         subscription.handler = Arc::new(RecordingHandler { inner, calls });

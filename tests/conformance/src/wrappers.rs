@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
@@ -17,6 +17,7 @@ use pumphouse_contract::{Delivery, Message, Outgoing, Receipt};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
+use crate::timeouts::ReceiveTimeouts;
 
 /// One settlement and the source's answer.
 #[derive(Debug, Clone)]
@@ -43,6 +44,8 @@ pub(crate) struct SourceFaults {
     pub(crate) drop_settlements: AtomicUsize,
     /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
+    /// Acknowledgements that release the message instead, so it comes back immediately.
+    pub(crate) release_acks: AtomicUsize,
     /// Releases that fail without calling the source.
     pub(crate) fail_releases: AtomicUsize,
     /// Responses whose messages are dropped.
@@ -64,11 +67,16 @@ pub(crate) struct RecordingSource {
     inner: Arc<dyn Source>,
     records: Mutex<Records>,
     pub(crate) faults: Arc<SourceFaults>,
+    timeouts: Arc<ReceiveTimeouts>,
 }
 
 impl RecordingSource {
-    pub(crate) fn new(inner: Arc<dyn Source>, faults: Arc<SourceFaults>) -> Arc<Self> {
-        Arc::new(Self { inner, records: Mutex::default(), faults })
+    pub(crate) fn new(
+        inner: Arc<dyn Source>,
+        faults: Arc<SourceFaults>,
+        timeouts: Arc<ReceiveTimeouts>,
+    ) -> Arc<Self> {
+        Arc::new(Self { inner, records: Mutex::default(), faults, timeouts })
     }
 
     pub(crate) fn requests(&self) -> Vec<ReceiveRequest> {
@@ -104,7 +112,13 @@ impl RecordingSource {
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         self.records.lock().requests.push(request);
-        let mut received = self.inner.receive(request).await?;
+        let started = Instant::now();
+        let received = self.inner.receive(request).await;
+        if received.as_ref().ok().is_none_or(Vec::is_empty) {
+            self.timeouts.record_empty(request.wait, started.elapsed());
+        }
+
+        let mut received = received?;
         if received.is_empty() || decrement(&self.faults.drop_responses) {
             return Ok(Vec::new());
         }
@@ -132,7 +146,10 @@ impl RecordingSource {
     async fn settle_and_record(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let mut answers: Vec<Option<Result<(), SettleError>>> = Vec::new();
         let mut forwarded = Vec::new();
-        for settlement in batch.clone() {
+        for mut settlement in batch.clone() {
+            if settlement.action == Action::Ack && decrement(&self.faults.release_acks) {
+                settlement.action = Action::Release(Duration::ZERO);
+            }
             let answer = self.simulated_result(&settlement);
             if answer.is_none() {
                 forwarded.push(settlement);
@@ -225,6 +242,10 @@ pub(crate) struct SinkFaults {
     pub(crate) refuse: AtomicUsize,
     /// Publishes that reach the sink but report a failure.
     pub(crate) unconfirmed: AtomicUsize,
+    /// While true, messages reach the sink, but their confirmations don't reach the pump.
+    pub(crate) holds_confirmations: AtomicBool,
+    /// The messages of all publishes, also the failed ones.
+    pub(crate) attempts: Mutex<Vec<Outgoing>>,
 }
 
 /// A sink whose publishes can fail.
@@ -239,10 +260,14 @@ impl FaultySink {
     }
 
     async fn publish_or_fail(&self, message: Outgoing) -> Result<String, PublishError> {
+        self.faults.attempts.lock().push(message.clone());
         if decrement(&self.faults.refuse) {
             return Err(self.error("simulated failure"));
         }
         let published = self.inner.publish(message).await;
+        while self.faults.holds_confirmations.load(Ordering::SeqCst) {
+            sleep(Duration::from_millis(5)).await;
+        }
         if decrement(&self.faults.unconfirmed) {
             return Err(self.error("simulated loss of the confirmation"));
         }
@@ -257,6 +282,10 @@ impl Sink for FaultySink {
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.publish_or_fail(message))
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        self.inner.check(message)
     }
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
