@@ -106,6 +106,7 @@ pub fn guests() -> PathBuf {
             "http",
             "sql",
             "hostile",
+            "ledger",
         ];
         if needed.iter().any(|name| !folder.join(name).with_extension("wasm").exists()) {
             let mut cargo = Command::new(env!("CARGO"));

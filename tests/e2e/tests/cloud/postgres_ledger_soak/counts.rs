@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use pumphouse_e2e::Metrics;
 
+const DEADLOCKS: &str = "deadlocks";
+const ROLLBACKS: &str = "transactions that were rolled back";
+
 #[derive(Clone, Default)]
 pub(super) struct Counts(BTreeMap<&'static str, usize>);
 
@@ -17,8 +20,8 @@ impl Counts {
         let transactions =
             |result| metrics.sum("pumphouse_transactions_total", &[("result", result)]);
         for (what, number) in [
-            ("deadlocks", transactions("conflict")),
-            ("transactions that were rolled back", transactions("rolled-back")),
+            (DEADLOCKS, transactions("conflict")),
+            (ROLLBACKS, transactions("rolled-back")),
             ("transactions that were cut off", transactions("outage")),
             ("failed attempts to publish", metrics.sum("pumphouse_publish_failures_total", &[])),
             ("duplicates found by their marks", metrics.sum("pumphouse_dedup_hits_total", &[])),
@@ -27,8 +30,8 @@ impl Counts {
         }
     }
 
-    pub(super) fn has_deadlocks(&self) -> bool {
-        self.0.get("deadlocks").is_some_and(|number| *number > 0)
+    pub(super) fn has_deadlocks_and_rollbacks(&self) -> bool {
+        [DEADLOCKS, ROLLBACKS].iter().all(|what| self.0.get(what).is_some_and(|number| *number > 0))
     }
 
     pub(super) fn print(&self) {

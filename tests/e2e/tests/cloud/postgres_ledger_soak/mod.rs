@@ -235,11 +235,11 @@ impl Soak {
         });
     }
 
-    /// A short run may have had no deadlock or dead letter yet.
+    /// A short run may have had no deadlock, rollback or dead letter yet.
     fn wait_for_random_faults(&mut self) {
-        wait_until(RECOVERY_TIMEOUT, "a deadlock and a dead letter", || {
+        wait_until(RECOVERY_TIMEOUT, "the triggers' faults", || {
             self.sender.send_if_empty();
-            self.current_counts().has_deadlocks()
+            self.current_counts().has_deadlocks_and_rollbacks()
                 && (self.operator.redriven > 0 || depth(&self.dead_letter_queue) > 0)
         });
     }
