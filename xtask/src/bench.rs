@@ -18,7 +18,7 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
             Some(everyday(arguments.get(1..)?))
         }
         ["everyday" | "everyday-long", ..] => Some(everyday(arguments)),
-        [_] | ["store" | "deploy", ..] => Some(in_process(arguments)),
+        [_] | ["store" | "deploy" | "effects", ..] => Some(in_process(arguments)),
         _ => None,
     }
 }
@@ -39,7 +39,15 @@ fn everyday(arguments: &[&str]) -> Result<()> {
 
 /// Runs the groups that use the host's crates as libraries.
 fn in_process(arguments: &[&str]) -> Result<()> {
-    guests::build_some(&["bench", "bare", "conformance", "hostile", "orders"])?;
+    guests::build_some(&[
+        "bench",
+        "bare",
+        "conformance",
+        "forward",
+        "hostile",
+        "ledger",
+        "orders",
+    ])?;
     let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
     bench.args(arguments);
     if matches!(arguments, [] | ["sandbox"])

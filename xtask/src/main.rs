@@ -28,8 +28,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   conformance              run the conformance suite and write docs/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
-  bench store|deploy [--write]
-                           measure the shared store, or messages during deployments; `--write` updates docs/benchmarks.md
+  bench store|deploy|effects [--write]
+                           measure the shared store, deployments, or publishing and SQL; `--write` updates docs/benchmarks.md
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,

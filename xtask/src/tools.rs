@@ -86,6 +86,7 @@ pub(crate) const SQS: Tool = Tool {
         Tests { program: CLOUD, filter: "soak::" },
         Tests { program: CLOUD, filter: "hosts::" },
         Tests { program: "pumphouse-bench/quick", filter: "deployments" },
+        Tests { program: "pumphouse-bench/quick", filter: "effects" },
     ],
 };
 

@@ -5,10 +5,12 @@
 //! the results. The groups `everyday` and `everyday-long` are a separate crate, in `everyday`.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
+mod children;
 mod compile;
 mod cores;
 mod counting_source;
 mod deploy;
+mod effects;
 mod fairness;
 mod guests;
 mod machine;
@@ -116,5 +118,6 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Rocketmq => rocketmq::run(options),
         Group::Store => store::run(options),
         Group::Deploy => deploy::run(options),
+        Group::Effects => effects::run(options),
     }
 }

@@ -1,12 +1,12 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store|deploy] [OPTION...]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store|deploy|effects] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
   --quick    do a tenth of the work: shows that it runs, not how fast
   --json     print JSON instead of a table
   --strict   exit with 1 if a target is missed
-  --write    only for `store` and `deploy`: replace the table in docs/benchmarks.md
+  --write    only for `store`, `deploy` and `effects`: replace the table in docs/benchmarks.md
 ";
 
 /// A group of benchmarks that run together.
@@ -23,10 +23,11 @@ pub(crate) enum Group {
     Rocketmq,
     Store,
     Deploy,
+    Effects,
 }
 
 impl Group {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
@@ -38,6 +39,7 @@ impl Group {
         Self::Rocketmq,
         Self::Store,
         Self::Deploy,
+        Self::Effects,
     ];
 
     fn name(self) -> &'static str {
@@ -53,6 +55,7 @@ impl Group {
             Self::Rocketmq => "rocketmq",
             Self::Store => "store",
             Self::Deploy => "deploy",
+            Self::Effects => "effects",
         }
     }
 
@@ -61,6 +64,7 @@ impl Group {
         match self {
             Self::Store => Some(crate::store::HEADING),
             Self::Deploy => Some(crate::deploy::HEADING),
+            Self::Effects => Some(crate::effects::HEADING),
             _ => None,
         }
     }
@@ -116,7 +120,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(10));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(11));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 

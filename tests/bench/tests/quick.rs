@@ -1,4 +1,4 @@
-//! The short forms of two groups. They check what doesn't depend on the machine's speed.
+//! The short forms of three groups. They check what doesn't depend on the machine's speed.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::process::Command;
@@ -18,6 +18,15 @@ fn messages_are_timed_with_and_without_deployments() {
     let mut lines = report["lines"].as_array().unwrap().iter();
     let line = lines.find(|line| line["target"].is_string()).unwrap();
     assert!(line["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0), "{report:#}");
+}
+
+/// The benchmark itself fails if an event or a balance is wrong.
+#[test]
+fn handlers_with_effects_and_the_plain_consumer_do_the_same_work() {
+    let report = run("effects");
+    let lines = report["lines"].as_array().unwrap();
+    assert_eq!(lines.iter().filter(|line| line["target"].is_string()).count(), 4, "{report:#}");
+    assert!(lines.iter().all(|line| line["ratio"].as_f64().unwrap() > 0.0), "{report:#}");
 }
 
 #[test]

@@ -9,6 +9,8 @@ use pumphouse_test_brokers::Postgres;
 use tokio::time::sleep;
 use tokio_postgres::Client;
 
+use crate::children::processor_time;
+
 const SETTINGS: [&str; 5] = [
     "shared_preload_libraries = pg_stat_statements",
     "shared_buffers = '512MB'",
@@ -117,11 +119,4 @@ impl Server {
             wal_bytes: (now.wal_bytes - before.wal_bytes) / units,
         })
     }
-}
-
-/// In microseconds. `None` if the process has ended.
-fn processor_time(process: i32) -> Option<f64> {
-    let text = std::fs::read_to_string(format!("/proc/{process}/schedstat")).ok()?;
-    let nanos: f64 = text.split(' ').next()?.parse().ok()?;
-    Some(nanos / 1e3)
 }

@@ -1,0 +1,10 @@
+//! Publishes the body of every message to the destination `events`, for the benchmarks.
+
+use pumphouse_sdk::{Failure, Message, Outcome, OutgoingMessage, publish};
+
+pumphouse_sdk::handler!(handle);
+
+fn handle(message: Message) -> Result<Outcome, Failure> {
+    publish("events", OutgoingMessage::new(message.body))?;
+    Ok(Outcome::ack())
+}

@@ -1,0 +1,36 @@
+//! The processes that the benchmark has started, which are its servers.
+
+use std::fs;
+
+use rustix::process::getpid;
+
+/// The threads of all direct and indirect child processes.
+pub(crate) fn threads() -> impl Iterator<Item = i32> {
+    let bench = getpid().as_raw_nonzero().get();
+    let processes = list_ids("/proc").filter(move |process| is_descendant(*process, bench));
+    processes.flat_map(|process| list_ids(&format!("/proc/{process}/task")))
+}
+
+/// In microseconds. `None` if the thread has ended.
+pub(crate) fn processor_time(thread: i32) -> Option<f64> {
+    let text = fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
+    let nanos: f64 = text.split(' ').next()?.parse().ok()?;
+    Some(nanos / 1e3)
+}
+
+fn list_ids(folder: &str) -> impl Iterator<Item = i32> + use<> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// Whether a process is a direct or indirect child of another.
+fn is_descendant(process: i32, ancestor: i32) -> bool {
+    std::iter::successors(parent(process), |pid| parent(*pid)).any(|pid| pid == ancestor)
+}
+
+fn parent(process: i32) -> Option<i32> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    // The name in parentheses can contain anything. After it come the state and the parent.
+    let (_, fields) = stat.rsplit_once(')')?;
+    fields.split_whitespace().nth(1)?.parse().ok().filter(|pid| *pid > 0)
+}

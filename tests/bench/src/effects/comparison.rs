@@ -1,0 +1,132 @@
+//! Lets the host and the plain consumer take turns, and checks what each has published.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use futures_util::stream::{self, StreamExt, TryStreamExt};
+use tokio::time::timeout;
+
+use super::host::RunningHost;
+use super::plain::{PlainConsumer, PlainHandler};
+use super::queue::{Keyed, Queue, Received, Route};
+use crate::children;
+use crate::measure::{CPU, RATE, ROUND_TIMEOUT, Sample, Series};
+use crate::options::Options;
+use crate::report::{Line, Target};
+use crate::turns::turns;
+
+const ROUNDS: usize = 10;
+/// The messages of a turn with `--quick`, which CI runs without optimization.
+const QUICK_MESSAGES: usize = 50;
+const MIN_RATE_RATIO: f64 = 0.9;
+/// Number of batches that are sent concurrently to fill a queue.
+const SENDERS: usize = 8;
+
+pub(super) struct Comparison<Q, H> {
+    pub(super) name: &'static str,
+    /// `None` if no other process takes part.
+    pub(super) server: Option<&'static str>,
+    pub(super) host: RunningHost<Q>,
+    pub(super) plain: Arc<PlainConsumer<Q, H>>,
+}
+
+/// The samples of one contender.
+#[derive(Default)]
+struct Costs {
+    consumer: Series,
+    /// These have the server's processor time instead.
+    server: Series,
+}
+
+impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
+    /// Runs all rounds, and stops the host. `new_messages` returns the input of a turn.
+    pub(super) async fn run(
+        self,
+        options: &Options,
+        mut new_messages: impl FnMut() -> Vec<Keyed>,
+    ) -> Result<Vec<Line>> {
+        let (mut ours, mut plain, mut messages) = (Costs::default(), Costs::default(), Vec::new());
+
+        for (number, turn) in turns(options.scaled(ROUNDS)).enumerate() {
+            // Both turns of a round get the same messages.
+            if number % 2 == 0 {
+                messages = new_messages();
+            }
+
+            let result = timeout(ROUND_TIMEOUT, self.run_turn(turn.is_pump(), &messages)).await;
+            let context = || format!("{}, turn {turn}", self.name);
+            let (consumer, server) = result.with_context(context)?.with_context(context)?;
+
+            if turn.is_measured() {
+                let costs = if turn.is_pump() { &mut ours } else { &mut plain };
+                costs.consumer.add(consumer);
+                costs.server.add(server);
+            }
+        }
+
+        self.host.stop().await?;
+        Ok(self.lines(&ours, &plain))
+    }
+
+    /// Returns the samples of the consumer and of the server.
+    async fn run_turn(&self, is_host: bool, messages: &[Keyed]) -> Result<(Sample, Sample)> {
+        let Route { input, output } = if is_host { &self.host.route } else { &self.plain.route };
+        let batches = stream::iter(messages.chunks(Q::MAX_BATCH));
+        let sent = batches.map(|batch| input.publish(batch.to_vec())).buffer_unordered(SENDERS);
+        sent.try_collect::<()>().await?;
+
+        let before = server_times();
+        let sample = if is_host {
+            self.host.consume(messages.len()).await?
+        } else {
+            self.plain.consume(messages.len()).await?
+        };
+        let used = |(thread, now): (i32, f64)| now - before.get(&thread).unwrap_or(&0.0);
+        let server_cpu = server_times().into_iter().map(used).sum::<f64>() / messages.len() as f64;
+
+        check_events(output, messages).await?;
+        Ok((sample, Sample { cpu: server_cpu, ..sample }))
+    }
+
+    fn lines(&self, ours: &Costs, plain: &Costs) -> Vec<Line> {
+        let (name, pair) = (self.name, (&ours.consumer, &plain.consumer));
+        let mut lines = vec![
+            Line::versus(format!("{name}: messages"), "/s", pair, RATE)
+                .target(Target::RatioAtLeast(MIN_RATE_RATIO)),
+            Line::versus(format!("{name}: CPU"), "µs", pair, CPU),
+        ];
+
+        if let Some(server) = self.server {
+            let pair = (&ours.server, &plain.server);
+            lines.push(Line::versus(format!("{name}: {server} CPU"), "µs", pair, CPU));
+        }
+        lines
+    }
+}
+
+pub(super) fn turn_size(options: &Options, messages: usize) -> usize {
+    if options.quick { QUICK_MESSAGES } else { messages }
+}
+
+fn server_times() -> HashMap<i32, f64> {
+    children::threads().filter_map(|id| Some((id, children::processor_time(id)?))).collect()
+}
+
+/// Empties the queue. Each different message must have one event, with its body and a separate key.
+async fn check_events<Q: Queue>(output: &Q, messages: &[Keyed]) -> Result<()> {
+    let mut missing: HashSet<&str> = messages.iter().map(|message| &*message.body).collect();
+    let mut keys = HashSet::new();
+
+    while !missing.is_empty() {
+        let (events, receipts) = output.receive(Q::MAX_BATCH).await?;
+        ensure!(!events.is_empty(), "{} events are missing", missing.len());
+        output.ack(receipts).await?;
+
+        for Received { message: Keyed { key, body }, .. } in events {
+            ensure!(missing.remove(&*body), "an event is wrong or repeated: {body}");
+            ensure!(keys.insert(key), "two events have the same key");
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,92 @@
+//! Forwarding: each message's body is published to another queue.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Result;
+use pumphouse_broker::Broker;
+use pumphouse_runtime::{EmbeddedTransport, Transports};
+use pumphouse_sqs::SqsTransport;
+
+use super::comparison::{Comparison, turn_size};
+use super::host::HostSpec;
+use super::plain::{Concurrency, PlainConsumer, PlainHandler};
+use super::queue::{EmbeddedQueue, Keyed, Received};
+use super::sqs_queue::SqsQueue;
+use crate::options::Options;
+use crate::report::Line;
+use crate::sqs::Server;
+
+const COMPONENT: &str = "forward.wasm";
+
+const SQS_MESSAGES: usize = 3_000;
+const SQS_CONCURRENCY: Concurrency = Concurrency { loops: 8, batch_size: 10 };
+
+const EMBEDDED_MESSAGES: usize = 8_000;
+/// As much as a tenant may use by default.
+const EMBEDDED_CONCURRENCY: Concurrency = Concurrency { loops: 2, batch_size: 64 };
+
+pub(super) async fn on_sqs(folder: &Path, options: &Options) -> Result<Vec<Line>> {
+    let server = Server::start().await?;
+    let settings = server.settings();
+    let (region, endpoint) =
+        (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
+    let transport = SqsTransport { credentials: settings.credentials, ..SqsTransport::default() };
+
+    let host = HostSpec {
+        folder,
+        transports: Transports::new().with(EmbeddedTransport::default()).with(transport),
+        component: COMPONENT,
+        route: SqsQueue::route(&server, "host").await?,
+        concurrency: SQS_CONCURRENCY.total(),
+        settings: format!(r#"sqs = {{ region = "{region}", endpoint = "{endpoint}" }}"#),
+    };
+    let route = SqsQueue::route(&server, "plain").await?;
+
+    let comparison = Comparison {
+        name: "forwarding, SQS",
+        server: Some("broker"),
+        host: host.start().await?,
+        plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency: SQS_CONCURRENCY }),
+    };
+    comparison.run(options, || new_messages(turn_size(options, SQS_MESSAGES))).await
+}
+
+pub(super) async fn on_embedded(
+    folder: &Path,
+    broker: &Broker,
+    options: &Options,
+) -> Result<Vec<Line>> {
+    let concurrency = EMBEDDED_CONCURRENCY;
+    let host = HostSpec {
+        folder,
+        transports: Transports::new().with(EmbeddedTransport::sharing(broker.clone())),
+        component: COMPONENT,
+        route: EmbeddedQueue::route(broker, "host").await?,
+        concurrency: concurrency.total(),
+        settings: String::new(),
+    };
+    let route = EmbeddedQueue::route(broker, "plain").await?;
+
+    let comparison = Comparison {
+        name: "forwarding, embedded broker",
+        server: None,
+        host: host.start().await?,
+        plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency }),
+    };
+    comparison.run(options, || new_messages(turn_size(options, EMBEDDED_MESSAGES))).await
+}
+
+/// The bodies differ, and have 256 bytes.
+fn new_messages(count: usize) -> Vec<Keyed> {
+    let keys = (0..count).map(|_| format!("{:032x}", rand::random::<u128>()));
+    keys.map(|key| Keyed { body: key.repeat(8), key }).collect()
+}
+
+struct Forward;
+
+impl PlainHandler for Forward {
+    async fn handle(&self, Received { id, message }: Received) -> Result<Keyed> {
+        Ok(Keyed { key: id, body: message.body })
+    }
+}

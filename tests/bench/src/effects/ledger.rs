@@ -1,0 +1,160 @@
+//! The example `ledger`: each transfer changes two balances, adds an entry and publishes an event.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_broker::Broker;
+use pumphouse_runtime::{EmbeddedTransport, Transports};
+use pumphouse_test_brokers::Postgres;
+use rand::seq::IndexedRandom;
+
+use super::comparison::{Comparison, turn_size};
+use super::host::HostSpec;
+use super::plain::{Concurrency, PlainConsumer};
+use super::plain_ledger::{PlainLedger, Transfer};
+use super::queue::{EmbeddedQueue, Keyed};
+use crate::options::Options;
+use crate::report::Line;
+
+const SCHEMA: &str = include_str!("../../../../guests/examples/ledger/schema.sql");
+
+const TRANSFERS: usize = 1_500;
+/// One message in this many repeats an earlier one.
+const DUPLICATE_INTERVAL: usize = 50;
+/// Enough to keep the connections busy while one batch is published and acknowledged.
+const CONCURRENCY: Concurrency = Concurrency { loops: 4, batch_size: 10 };
+/// The default of `max_connections`.
+const CONNECTIONS: usize = 10;
+
+const ACCOUNTS: i64 = 10_000;
+/// They are spread out, because a transfer locks the lower account for longer.
+const HOT_ACCOUNTS: [i64; 3] = [2_500, 5_000, 7_500];
+const HOT_SHARE: f64 = 0.9;
+
+/// Returns the number of entries, of different transfers, and of balances that the entries don't
+/// explain.
+const AUDIT: &str = "
+    SELECT count(*), count(DISTINCT transfer), (
+        SELECT count(*) FROM (
+            SELECT FROM (
+                SELECT id, balance FROM accounts
+                UNION ALL SELECT from_account, amount FROM entries
+                UNION ALL SELECT to_account, -amount FROM entries
+            ) AS changes GROUP BY id HAVING sum(balance) != 0
+        ) AS wrong
+    ) FROM entries";
+
+/// Which accounts the transfers touch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Accounts {
+    Even,
+    /// Most transfers pay into one of a few accounts.
+    Hot,
+}
+
+pub(super) async fn compare(
+    folder: &Path,
+    broker: &Broker,
+    postgres: &Postgres,
+    accounts: Accounts,
+    options: &Options,
+) -> Result<Vec<Line>> {
+    let (name, host_name, plain_name) = match accounts {
+        Accounts::Even => ("ledger", "host_even", "plain_even"),
+        Accounts::Hot => ("ledger, hot accounts", "host_hot", "plain_hot"),
+    };
+    let host_url = create_ledger(postgres, host_name).await?;
+    let plain_url = create_ledger(postgres, plain_name).await?;
+
+    fs::write(folder.join("url"), &host_url)?;
+    let settings = r#"
+        tenants.bench.handlers.effects.grants.database.url.file = "url"
+        subscriptions.effects.deduplicate.key = "header:idempotency-key"
+    "#;
+    let host = HostSpec {
+        folder,
+        transports: Transports::new().with(EmbeddedTransport::sharing(broker.clone())),
+        component: "ledger.wasm",
+        route: EmbeddedQueue::route(broker, host_name).await?,
+        concurrency: CONCURRENCY.total(),
+        settings: settings.to_owned(),
+    };
+    let plain = Arc::new(PlainConsumer {
+        route: EmbeddedQueue::route(broker, plain_name).await?,
+        handler: PlainLedger::connect(&plain_url, CONNECTIONS).await?,
+        concurrency: CONCURRENCY,
+    });
+
+    let mut sender = Sender { accounts, transfers: 0 };
+    let comparison =
+        Comparison { name, server: Some("database"), host: host.start().await?, plain };
+    let lines =
+        comparison.run(options, || sender.new_messages(turn_size(options, TRANSFERS))).await?;
+
+    audit(&host_url, sender.transfers).await.context("the host's ledger")?;
+    audit(&plain_url, sender.transfers).await.context("the plain consumer's ledger")?;
+    Ok(lines)
+}
+
+/// Creates a role with its own database, and returns its URL.
+async fn create_ledger(postgres: &Postgres, name: &str) -> Result<String> {
+    let address = postgres.address();
+    let admin = Postgres::connect(&format!("postgres://postgres@{address}/postgres")).await?;
+    admin.batch_execute(&format!("CREATE ROLE {name} LOGIN PASSWORD 'bench'")).await?;
+    admin.batch_execute(&format!("CREATE DATABASE {name} OWNER {name}")).await?;
+
+    // The plain consumer has no TLS, so the host must not use it either.
+    let url = format!("postgres://{name}:bench@{address}/{name}?sslmode=disable");
+    let fill = format!("INSERT INTO accounts SELECT generate_series(1, {ACCOUNTS})");
+    let client = Postgres::connect(&url).await?;
+    client.batch_execute(&format!("{SCHEMA} {fill}; ANALYZE accounts")).await?;
+    Ok(url)
+}
+
+async fn audit(url: &str, transfers: i64) -> Result<()> {
+    let row = Postgres::connect(url).await?.query_one(AUDIT, &[]).await?;
+    let (entries, different, wrong): (i64, i64, i64) =
+        (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
+
+    ensure!(
+        entries == transfers && different == transfers,
+        "{entries} entries for {different} of {transfers} transfers"
+    );
+    ensure!(wrong == 0, "{wrong} balances don't match the entries");
+    Ok(())
+}
+
+struct Sender {
+    accounts: Accounts,
+    /// The number of different transfers so far.
+    transfers: i64,
+}
+
+impl Sender {
+    fn new_messages(&mut self, count: usize) -> Vec<Keyed> {
+        let mut messages = Vec::<Keyed>::with_capacity(count);
+        for number in 1..=count {
+            let earlier = messages.choose(&mut rand::rng());
+            let duplicate = earlier.filter(|_| number % DUPLICATE_INTERVAL == 0).cloned();
+            messages.push(duplicate.unwrap_or_else(|| self.new_transfer()));
+        }
+        messages
+    }
+
+    fn new_transfer(&mut self) -> Keyed {
+        self.transfers += 1;
+        let any_account = || rand::random_range(1..=ACCOUNTS);
+        let is_hot = self.accounts == Accounts::Hot && rand::random_bool(HOT_SHARE);
+        let hot_account = HOT_ACCOUNTS.choose(&mut rand::rng()).copied().filter(|_| is_hot);
+
+        let transfer = Transfer {
+            id: format!("{:032x}", rand::random::<u128>()),
+            from: any_account(),
+            to: hot_account.unwrap_or_else(any_account),
+            amount: rand::random_range(1..100_000),
+        };
+        Keyed { body: transfer.to_json(), key: transfer.id }
+    }
+}

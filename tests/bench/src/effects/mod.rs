@@ -1,0 +1,50 @@
+//! Compares handlers that publish and use SQL with a hand-written consumer that gives the same
+//! guarantees.
+
+mod comparison;
+mod forward;
+mod host;
+mod ledger;
+mod plain;
+mod plain_ledger;
+mod queue;
+mod sqs_queue;
+mod turn_source;
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use pumphouse_broker::Broker;
+use pumphouse_test_brokers::Postgres;
+
+use crate::options::Options;
+use crate::report::Line;
+use crate::runtime::{self, clock};
+
+/// The heading above this group's table in `docs/benchmarks.md`.
+pub(crate) const HEADING: &str = "## Publishing and SQL";
+
+pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+    runtime::block_on(measure(options))
+}
+
+async fn measure(options: &Options) -> Result<Vec<Line>> {
+    // Uses the disk of the build directory, because a temporary folder may be in memory.
+    let executable = std::env::current_exe()?;
+    let folder = tempfile::tempdir_in(executable.parent().unwrap_or(Path::new(".")));
+    let folder = folder.context("creating a state directory")?;
+    let folder = folder.path();
+
+    let mut lines = forward::on_sqs(folder, options).await?;
+
+    let broker = Broker::open(&folder.join("broker"), clock()).await?;
+    lines.extend(forward::on_embedded(folder, &broker, options).await?);
+
+    let postgres = Postgres::start().await?;
+    for accounts in [ledger::Accounts::Even, ledger::Accounts::Hot] {
+        lines.extend(ledger::compare(folder, &broker, &postgres, accounts, options).await?);
+    }
+
+    broker.close().await;
+    Ok(lines)
+}

@@ -1,0 +1,65 @@
+//! The baseline. Each of its loops receives a batch, handles the messages concurrently, publishes
+//! their events as a batch, and then acknowledges the batch.
+
+use std::sync::Arc;
+
+use anyhow::Result;
+use futures_util::future::try_join_all;
+use tokio::sync::Semaphore;
+
+use super::queue::{Keyed, Queue, Received, Route};
+use crate::measure::{Sample, time_callers};
+
+/// The hand-written form of a handler.
+pub(super) trait PlainHandler: Send + Sync + 'static {
+    /// Returns the event to publish. It has the same key if the message is delivered again.
+    fn handle(&self, received: Received) -> impl Future<Output = Result<Keyed>> + Send;
+}
+
+/// How many messages are in progress.
+#[derive(Clone, Copy)]
+pub(super) struct Concurrency {
+    pub(super) loops: usize,
+    pub(super) batch_size: usize,
+}
+
+impl Concurrency {
+    pub(super) fn total(self) -> usize {
+        self.loops * self.batch_size
+    }
+}
+
+pub(super) struct PlainConsumer<Q, H> {
+    pub(super) route: Route<Q>,
+    pub(super) handler: H,
+    pub(super) concurrency: Concurrency,
+}
+
+impl<Q: Queue, H: PlainHandler> PlainConsumer<Q, H> {
+    /// Handles this number of messages. Returns the cost per message.
+    pub(super) async fn consume(self: &Arc<Self>, messages: usize) -> Result<Sample> {
+        let remaining = Arc::new(Semaphore::new(messages));
+        let loops = (0..self.concurrency.loops).map(|_| self.clone().run(remaining.clone()));
+        time_callers(loops, messages).await
+    }
+
+    async fn run(self: Arc<Self>, remaining: Arc<Semaphore>) -> Result<()> {
+        let Route { input, output } = &self.route;
+        loop {
+            let max = remaining.forget_permits(self.concurrency.batch_size);
+            if max == 0 {
+                return Ok(());
+            }
+
+            let (batch, receipts) = input.receive(max).await?;
+            remaining.add_permits(max - batch.len());
+            if batch.is_empty() {
+                continue;
+            }
+
+            let calls = Vec::from_iter(batch.into_iter().map(|it| self.handler.handle(it)));
+            output.publish(try_join_all(calls).await?).await?;
+            input.ack(receipts).await?;
+        }
+    }
+}

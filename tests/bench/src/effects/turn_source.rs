@@ -1,0 +1,90 @@
+//! A source that delivers only during the host's turn. Pausing the subscription wouldn't do: its
+//! long polls would take the next turn's messages before the time starts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
+};
+use pumphouse_contract::{Delivery, Receipt, ReceiptHandle};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+/// Both semaphores have a permit for each message.
+pub(super) struct Progress {
+    to_receive: Semaphore,
+    acknowledged: Semaphore,
+}
+
+impl Progress {
+    pub(super) fn new() -> Self {
+        Self { to_receive: Semaphore::new(0), acknowledged: Semaphore::new(0) }
+    }
+
+    /// Lets the host receive this number of messages, and waits until it has acknowledged them.
+    pub(super) async fn run_turn(&self, messages: usize) -> Result<()> {
+        self.to_receive.add_permits(messages);
+        self.acknowledged.acquire_many(messages.try_into()?).await?.forget();
+        Ok(())
+    }
+}
+
+pub(super) struct TurnSource {
+    pub(super) inner: Arc<dyn Source>,
+    pub(super) progress: Arc<Progress>,
+}
+
+impl Source for TurnSource {
+    fn capabilities(&self) -> &Capabilities {
+        self.inner.capabilities()
+    }
+
+    fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
+        self.inner.receipt_handle(receipt)
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(async move {
+            let to_receive = &self.progress.to_receive;
+            let Ok(Ok(first)) = timeout(request.wait, to_receive.acquire()).await else {
+                return Ok(Vec::new());
+            };
+            first.forget();
+            let max = 1 + to_receive.forget_permits(request.max - 1);
+
+            let received = self.inner.receive(ReceiveRequest { max, ..request }).await;
+            to_receive.add_permits(max - received.as_ref().map_or(0, Vec::len));
+            received
+        })
+    }
+
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        self.inner.extend(receipt, lease)
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(async move {
+            let actions = Vec::from_iter(batch.iter().map(|settlement| settlement.action));
+            let results = self.inner.settle(batch).await;
+
+            let settled = || actions.iter().zip(&results).filter(|(_, result)| result.is_ok());
+            let acks = settled().filter(|(action, _)| **action == Action::Ack).count();
+            self.progress.to_receive.add_permits(settled().count() - acks);
+            self.progress.acknowledged.add_permits(acks);
+            results
+        })
+    }
+
+    fn interrupt(&self) {
+        self.progress.to_receive.close();
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.inner.close()
+    }
+}
