@@ -172,7 +172,7 @@ impl Health {
         }
     }
 
-    pub(crate) fn is_away(&self, dependency: &Dependency) -> bool {
+    pub(crate) fn is_unavailable(&self, dependency: &Dependency) -> bool {
         self.state().outages.contains_key(dependency)
     }
 

@@ -68,7 +68,7 @@ impl Address {
 
     /// Returns when the server ignores a new connection, or after about `max_wait`. On the existing
     /// connection, an unresponsive server looks the same as a statement that waits for a lock.
-    pub(super) async fn wait_for_silence(&self, max_wait: Duration) {
+    pub(super) async fn wait_until_unresponsive(&self, max_wait: Duration) {
         let start = Instant::now();
         while start.elapsed() < max_wait {
             sleep(PROBE_INTERVAL).await;

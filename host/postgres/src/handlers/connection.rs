@@ -133,7 +133,7 @@ impl Connection {
         tokio::select! {
             biased;
             reply = wire.exchange(max_bytes) => reply,
-            () = server.address.wait_for_silence(self.max_wait) => Err(WireError::Silent),
+            () = server.address.wait_until_unresponsive(self.max_wait) => Err(WireError::Unresponsive),
         }
     }
 

@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{Begun, BoxFuture, Database, DatabaseUnavailable,
 use tokio::time::{Instant, sleep};
 
 use super::marks::{self, MarkRow};
-use super::pool::{Lease, Pool};
+use super::pool::{Pool, PooledConnection};
 use super::transaction::PostgresTransaction;
 use super::wire::{MAX_REPLY_BYTES, WireError};
 
@@ -25,7 +25,7 @@ impl Database for PostgresDatabase {
             let mark = mark.map(MarkRow::new);
             Ok(match self.begin_with_retries(mark.as_ref()).await? {
                 (_, Some(messages)) => Begun::Handled(messages),
-                (lease, None) => Begun::Open(Arc::new(PostgresTransaction::new(lease, mark))),
+                (pooled, None) => Begun::Open(Arc::new(PostgresTransaction::new(pooled, mark))),
             })
         })
     }
@@ -46,36 +46,36 @@ impl PostgresDatabase {
     async fn begin_with_retries(
         &self,
         mark: Option<&MarkRow>,
-    ) -> Result<(Lease, Option<Bytes>), DatabaseUnavailable> {
+    ) -> Result<(PooledConnection, Option<Bytes>), DatabaseUnavailable> {
         let mut first_attempt = None;
         loop {
-            let mut lease = self.0.acquire().await?;
+            let mut pooled = self.0.acquire().await?;
             let start = *first_attempt.get_or_insert_with(Instant::now);
-            let error = match begin(&mut lease, mark).await {
-                Ok(messages) => return Ok((lease, messages)),
+            let error = match begin(&mut pooled, mark).await {
+                Ok(messages) => return Ok((pooled, messages)),
                 Err(error) => error,
             };
 
-            let has_time = start.elapsed() < lease.max_wait;
-            let text = format!("{}: {error}", lease.location);
+            let has_time = start.elapsed() < pooled.max_wait;
+            let text = format!("{}: {error}", pooled.location);
             match error {
                 // Above `read committed`, only a new transaction can see a mark that it waited for.
                 WireError::Refused(error)
                     if has_time
                         && (error.is_conflict() || TIMEOUTS.contains(&&*error.error.code)) =>
                 {
-                    drop(lease);
+                    drop(pooled);
                     sleep(RETRY_DELAY).await;
                 }
-                WireError::Silent => {
+                WireError::Unresponsive => {
                     self.0.expire_connections();
                     return Err(self.0.report_outage(text));
                 }
                 // The server may have restarted while the connection was idle, or the marks table
                 // may be gone.
-                _ if has_time && !lease.is_new => lease.discard(),
+                _ if has_time && !pooled.is_new => pooled.discard(),
                 _ => {
-                    lease.discard();
+                    pooled.discard();
                     return Err(DatabaseUnavailable(text));
                 }
             }
@@ -83,19 +83,22 @@ impl PostgresDatabase {
     }
 }
 
-async fn begin(lease: &mut Lease, mark: Option<&MarkRow>) -> Result<Option<Bytes>, WireError> {
-    let cache_generation = lease.pool.cache_generation.load(Ordering::Relaxed);
+async fn begin(
+    pooled: &mut PooledConnection,
+    mark: Option<&MarkRow>,
+) -> Result<Option<Bytes>, WireError> {
+    let cache_generation = pooled.pool.cache_generation.load(Ordering::Relaxed);
     let Some(mark) = mark else {
-        lease.begin(cache_generation);
-        return lease.run(MAX_REPLY_BYTES).await.map(|_| None);
+        pooled.begin(cache_generation);
+        return pooled.run(MAX_REPLY_BYTES).await.map(|_| None);
     };
 
-    let statements = marks::prepare(lease).await?;
-    lease.begin(cache_generation);
-    let messages = statements.insert(lease, mark).await?;
+    let statements = marks::prepare(pooled).await?;
+    pooled.begin(cache_generation);
+    let messages = statements.insert(pooled, mark).await?;
     if messages.is_some() {
         // Commits the mark's extended expiry.
-        lease.commit(None).await?;
+        pooled.commit(None).await?;
     }
     Ok(messages)
 }

@@ -56,7 +56,7 @@ impl Server {
                 match timeout(time_limit, attempt(server)).await {
                     Ok(Ok(value)) => return Ok(value),
                     Ok(Err(error)) => errors.push(error),
-                    Err(_) => errors.push(WireError::Silent.to_string()),
+                    Err(_) => errors.push(WireError::Unresponsive.to_string()),
                 }
             }
         }

@@ -227,10 +227,10 @@ pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
 
 /// Removes some marks, and returns their number. Each step queues for a connection like a call.
 async fn purge(pool: &Weak<Pool>, scope: &str, expired_before: Instant) -> Option<u64> {
-    let mut lease = pool.upgrade()?.acquire().await.ok()?;
-    let deleted = delete(&mut lease, scope, expired_before).await;
+    let mut pooled = pool.upgrade()?.acquire().await.ok()?;
+    let deleted = delete(&mut pooled, scope, expired_before).await;
 
-    let handler = &lease.pool.grant.handler;
+    let handler = &pooled.pool.grant.handler;
     deleted.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
 }
 

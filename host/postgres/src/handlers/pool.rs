@@ -54,7 +54,7 @@ impl Pool {
     }
 
     /// Waits for a connection.
-    pub(super) async fn acquire(self: &Arc<Self>) -> Result<Lease, DatabaseUnavailable> {
+    pub(super) async fn acquire(self: &Arc<Self>) -> Result<PooledConnection, DatabaseUnavailable> {
         loop {
             let permit = self.wait_for_permit().await.map_err(DatabaseUnavailable)?;
             let idle = self.idle.lock().pop();
@@ -67,9 +67,10 @@ impl Pool {
             let is_expired = !is_new && self.is_expired(&connection);
             let parts = Some((Box::new(connection), permit));
             let (pool, runtime) = (self.clone(), Handle::current());
-            let lease = Lease { parts, pool, runtime, is_new, is_discarded: is_expired };
+            let pooled =
+                PooledConnection { parts, pool, runtime, is_new, is_discarded: is_expired };
             if !is_expired {
-                return Ok(lease);
+                return Ok(pooled);
             }
         }
     }
@@ -109,24 +110,24 @@ impl Pool {
 }
 
 /// A connection in use. Dropping it rolls back, and returns it to the pool in the background.
-pub(super) struct Lease {
+pub(super) struct PooledConnection {
     parts: Option<(Box<Connection>, OwnedSemaphorePermit)>,
     pub(super) pool: Arc<Pool>,
-    /// The sandbox may drop a lease on a thread outside the runtime.
+    /// The sandbox may drop it on a thread outside the runtime.
     runtime: Handle,
-    /// The connection was opened for this lease.
+    /// The connection was opened for this use.
     pub(super) is_new: bool,
     is_discarded: bool,
 }
 
-impl Lease {
+impl PooledConnection {
     /// Closes the connection.
     pub(super) fn discard(mut self) {
         self.is_discarded = true;
     }
 }
 
-impl Drop for Lease {
+impl Drop for PooledConnection {
     fn drop(&mut self) {
         let Some((mut connection, permit)) = self.parts.take() else { return };
         let (pool, is_discarded) = (self.pool.clone(), self.is_discarded);
@@ -143,17 +144,17 @@ impl Drop for Lease {
 }
 
 #[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
-impl Deref for Lease {
+impl Deref for PooledConnection {
     type Target = Connection;
 
     fn deref(&self) -> &Connection {
-        &self.parts.as_ref().expect("the lease has a connection").0
+        &self.parts.as_ref().expect("the pooled has a connection").0
     }
 }
 
 #[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
-impl DerefMut for Lease {
+impl DerefMut for PooledConnection {
     fn deref_mut(&mut self) -> &mut Connection {
-        &mut self.parts.as_mut().expect("the lease has a connection").0
+        &mut self.parts.as_mut().expect("the pooled has a connection").0
     }
 }

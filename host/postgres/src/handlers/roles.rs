@@ -52,7 +52,8 @@ impl Roles {
 
         backend.wire.execute_in_catalog(FIND_DANGER, &[role.as_bytes(), database.as_bytes()]);
         let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
-        let reply = reply.unwrap_or(Err(WireError::Silent)).map_err(|error| error.to_string())?;
+        let reply =
+            reply.unwrap_or(Err(WireError::Unresponsive)).map_err(|error| error.to_string())?;
 
         let admitted = if reply.rows.is_empty() {
             self.reserve(handler, &backend.identity)

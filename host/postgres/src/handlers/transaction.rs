@@ -10,7 +10,7 @@ use pumphouse_contract::ports::{
 use tokio_util::sync::CancellationToken;
 
 use super::marks::{self, MAX_MESSAGES_BYTES, MarkRow};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::reply::{Reply, ServerError};
 use super::statement::{
     self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, PROGRAM_LIMIT_EXCEEDED,
@@ -31,9 +31,9 @@ pub(super) struct PostgresTransaction {
 
 #[derive(Default)]
 struct State {
-    /// `None` while a statement runs. The statement's future owns the lease, and drops it if it is
+    /// `None` while a statement runs. The statement's future owns the connection, and drops it when
     /// cancelled.
-    lease: Option<Lease>,
+    pooled: Option<PooledConnection>,
     interruption: Option<Interruption>,
     /// The error that has failed the transaction.
     failure: Option<String>,
@@ -53,12 +53,12 @@ impl Transaction for PostgresTransaction {
 
     fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
-            // A statement that is still running has the lease, so this fails instead of waiting.
-            let lease = self.state.lock().lease.take();
+            // A statement that is still running has the connection, so this fails immediately.
+            let pooled = self.state.lock().pooled.take();
             self.rolled_back.cancel();
-            match lease {
-                Some(lease) if lease.backend.wire.status == TransactionStatus::Open => {
-                    self.commit_open(lease, &messages).await
+            match pooled {
+                Some(pooled) if pooled.backend.wire.status == TransactionStatus::Open => {
+                    self.commit_open(pooled, &messages).await
                 }
                 _ => Err(self.why_failed()),
             }
@@ -67,15 +67,15 @@ impl Transaction for PostgresTransaction {
 
     fn roll_back(&self) {
         self.rolled_back.cancel();
-        self.state.lock().lease = None;
+        self.state.lock().pooled = None;
     }
 }
 
 impl PostgresTransaction {
-    pub(super) fn new(lease: Lease, mark: Option<MarkRow>) -> Self {
+    pub(super) fn new(pooled: PooledConnection, mark: Option<MarkRow>) -> Self {
         Self {
             mark,
-            state: Mutex::new(State { lease: Some(lease), ..State::default() }),
+            state: Mutex::new(State { pooled: Some(pooled), ..State::default() }),
             running: tokio::sync::Mutex::default(),
             rolled_back: CancellationToken::new(),
         }
@@ -84,26 +84,26 @@ impl PostgresTransaction {
     async fn run(&self, statement: &Statement) -> Result<QueryResult, Box<SqlError>> {
         let kind = statement::classify(statement)?;
         let _running = self.running.lock().await;
-        let mut lease = self.state.lock().lease.take().ok_or_else(ended)?;
+        let mut pooled = self.state.lock().pooled.take().ok_or_else(ended)?;
 
-        let (mut reply, was_cached) = match lease.query(statement, kind).await {
+        let (mut reply, was_cached) = match pooled.query(statement, kind).await {
             Ok(answer) => answer,
-            Err(error) => return Err(self.abandon(&lease, &error)),
+            Err(error) => return Err(self.abandon(&pooled, &error)),
         };
-        if lease.backend.wire.status == TransactionStatus::Idle {
-            lease.discard();
+        if pooled.backend.wire.status == TransactionStatus::Idle {
+            pooled.discard();
             let message = "the statement ended the transaction, which a handler must not do";
             return Err(self.fail(SqlError::new(INVALID_TRANSACTION_TERMINATION, message), None));
         }
 
         let result = match reply.error.take() {
             Some(error) => {
-                let is_stale = was_cached && !reply.was_bound && handle_stale(&mut lease, &error);
+                let is_stale = was_cached && !reply.was_bound && handle_stale(&mut pooled, &error);
                 let failure = error.without_values();
                 let interruption = if is_stale {
                     Some(Interruption::Conflict(format!("the schema changed: {failure}")))
                 } else {
-                    to_interruption(&lease, &error)
+                    to_interruption(&pooled, &error)
                 };
                 // That code only repeats that an earlier statement failed.
                 if error.error.code != IN_FAILED_TRANSACTION {
@@ -116,46 +116,50 @@ impl PostgresTransaction {
 
         let mut state = self.state.lock();
         if !self.rolled_back.is_cancelled() {
-            state.lease = Some(lease);
+            state.pooled = Some(pooled);
         }
         result
     }
 
-    async fn commit_open(&self, mut lease: Lease, messages: &[u8]) -> Result<(), CommitError> {
-        let reply = match (&self.mark, lease.marks.clone()) {
+    async fn commit_open(
+        &self,
+        mut pooled: PooledConnection,
+        messages: &[u8],
+    ) -> Result<(), CommitError> {
+        let reply = match (&self.mark, pooled.marks.clone()) {
             (Some(_), _) if messages.len() > MAX_MESSAGES_BYTES => {
                 let text = "the outgoing messages need more than 32 MiB in the table of marks";
                 return Err(CommitError::Refused(text.to_owned()));
             }
             (Some(mark), Some(statements)) if !messages.is_empty() => {
-                statements.commit(&mut lease, mark, messages).await
+                statements.commit(&mut pooled, mark, messages).await
             }
-            _ => lease.commit(None).await,
+            _ => pooled.commit(None).await,
         };
 
         match reply {
             Ok(reply) if reply.tag == "COMMIT" => {
                 if let Some(mark) = &self.mark {
-                    marks::schedule_purge(&lease.pool, mark);
+                    marks::schedule_purge(&pooled.pool, mark);
                 }
                 Ok(())
             }
             Ok(_) => Err(self.why_failed()),
-            Err(WireError::Refused(error)) => Err(match to_interruption(&lease, &error) {
+            Err(WireError::Refused(error)) => Err(match to_interruption(&pooled, &error) {
                 Some(interruption) => CommitError::Interrupted(interruption),
                 None => CommitError::Refused(error.without_values()),
             }),
-            Err(error) => Err(CommitError::Interrupted(outage(&lease, &error))),
+            Err(error) => Err(CommitError::Interrupted(outage(&pooled, &error))),
         }
     }
 
     /// Records that the connection can't be used any more.
-    fn abandon(&self, lease: &Lease, error: &WireError) -> Box<SqlError> {
+    fn abandon(&self, pooled: &PooledConnection, error: &WireError) -> Box<SqlError> {
         if matches!(error, WireError::TooLarge) {
             let message = format!("{error}, so the transaction was rolled back; select less");
             return self.fail(SqlError::new(PROGRAM_LIMIT_EXCEEDED, message), None);
         }
-        self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(lease, error)))
+        self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(pooled, error)))
     }
 
     /// Fails the transaction with one of the host's own errors.
@@ -197,20 +201,20 @@ fn to_result(reply: &Reply) -> Result<QueryResult, Box<SqlError>> {
 
 /// Called when the server refuses a statement that was prepared earlier. Its types are fixed, so a
 /// change of the schema may be the cause. Returns whether that is likely.
-fn handle_stale(lease: &mut Lease, error: &ServerError) -> bool {
+fn handle_stale(pooled: &mut PooledConnection, error: &ServerError) -> bool {
     let code = error.error.code.as_str();
     let is_likely = code != "42501" && ["0A", "26", "42"].iter().any(|it| code.starts_with(it));
 
     // A value that doesn't fit its parameter is usually just a wrong value.
     if is_likely || code.starts_with("22") {
-        lease.pool.cache_generation.fetch_add(1, Ordering::Relaxed);
-        lease.is_modified = true;
+        pooled.pool.cache_generation.fetch_add(1, Ordering::Relaxed);
+        pooled.is_modified = true;
     }
     is_likely
 }
 
 /// `None` if the handler is to blame.
-fn to_interruption(lease: &Lease, error: &ServerError) -> Option<Interruption> {
+fn to_interruption(pooled: &PooledConnection, error: &ServerError) -> Option<Interruption> {
     if error.is_conflict() {
         return Some(Interruption::Conflict(error.without_values()));
     }
@@ -219,13 +223,13 @@ fn to_interruption(lease: &Lease, error: &ServerError) -> Option<Interruption> {
         // The disk is full or broken.
         "53100" | "58030" => true,
         // The transaction is read-only, and neither the URL nor the handler asked for that.
-        "25006" => !lease.backend.is_read_only && !lease.is_modified,
+        "25006" => !pooled.backend.is_read_only && !pooled.is_modified,
         _ => false,
     };
-    (is_outage && !error.was_raised).then(|| outage(lease, &error.without_values()))
+    (is_outage && !error.was_raised).then(|| outage(pooled, &error.without_values()))
 }
 
-fn outage(lease: &Lease, error: &impl std::fmt::Display) -> Interruption {
-    lease.pool.expire_connections();
-    Interruption::Outage(format!("{}: {error}", lease.location))
+fn outage(pooled: &PooledConnection, error: &impl std::fmt::Display) -> Interruption {
+    pooled.pool.expire_connections();
+    Interruption::Outage(format!("{}: {error}", pooled.location))
 }

@@ -34,7 +34,7 @@ pub(super) enum WireError {
     #[error("connection lost: {0}")]
     Lost(#[from] io::Error),
     #[error("the server doesn't answer")]
-    Silent,
+    Unresponsive,
     #[error("the result has more than 100,000 rows or 10 MiB")]
     TooLarge,
     #[error("{}", .0.error)]

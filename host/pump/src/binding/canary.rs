@@ -8,7 +8,7 @@ use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
 
-use super::{Attempt, Binding, Detour, Input, Instance, TimedReport};
+use super::{Attempt, Binding, Detour, Input, PreparedCall, TimedReport};
 use crate::log::{self, short_id};
 use crate::rate_limiter::CallPermit;
 
@@ -48,7 +48,7 @@ impl Binding {
     pub(super) async fn run_in_trial(
         &self,
         Trial { canary, is_chosen }: Trial,
-        instance: Instance,
+        instance: PreparedCall,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<TimedReport, Detour> {
@@ -105,7 +105,7 @@ impl Binding {
             let version = attempt.version.insert(self.subscription.handler.version());
             let call = version.ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
-            Ok::<_, Detour>(Instance { call: call.map_err(Box::new), effects })
+            Ok::<_, Detour>(PreparedCall { call: call.map_err(Box::new), effects })
         };
         let instance = input.wait_during_call(ready).await??;
 

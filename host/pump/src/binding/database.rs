@@ -78,9 +78,9 @@ impl HandlerDatabase {
     pub(super) async fn wait_until_working(&self) {
         let mut has_passed_check = self.has_passed_check.lock().await;
 
-        while !*has_passed_check || self.health.is_away(&Dependency::Database) {
+        while !*has_passed_check || self.health.is_unavailable(&Dependency::Database) {
             // Sleeps first, because the check may pass although transactions fail.
-            if self.health.is_away(&Dependency::Database) {
+            if self.health.is_unavailable(&Dependency::Database) {
                 sleep(OUTAGE_RETRY_DELAY).await;
             }
 

@@ -18,7 +18,7 @@ use pumphouse_contract::{
 use tokio::time::{sleep, timeout};
 
 use super::database::OpenTransaction;
-use super::publisher::{Batch, PublishFailure};
+use super::publisher::{PendingMessages, PublishFailure};
 use super::{
     Attempt, Binding, Detour, Input, MustRelease, deduplicate, random_jitter, wait_for_others,
 };
@@ -136,7 +136,7 @@ impl Binding {
         if let (Some(database), Some(transaction)) = (&self.database, transaction) {
             let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
 
-            match finish(input, transaction.commit(stored)).await? {
+            match wait_with_grace(input, transaction.commit(stored)).await? {
                 Ok(()) => database.record_commit(),
                 Err(CommitError::Interrupted(interruption)) => {
                     return Err(DatabaseDetour::Interrupted(interruption).into());
@@ -149,7 +149,7 @@ impl Binding {
             }
         }
 
-        match self.publish(Batch::new(messages), input, attempt).await? {
+        match self.publish(PendingMessages::new(messages), input, attempt).await? {
             Ok(()) => {}
             Err(why) if self.database.is_some() => {
                 return Err(DatabaseDetour::Unpublishable(why).into());
@@ -168,7 +168,7 @@ impl Binding {
     ) -> Result<Option<Interruption>, MustRelease> {
         match (&self.database, &report.result) {
             (Some(database), Err(fault)) if fault.kind == FaultKind::Deadline => {
-                finish(input, database.find_outage()).await
+                wait_with_grace(input, database.find_outage()).await
             }
             _ => Ok(None),
         }
@@ -239,7 +239,7 @@ impl Binding {
     ) -> Result<Decision, MustRelease> {
         let outbox = self.new_outbox(input);
         let published = match outbox.restore(stored) {
-            Ok(()) => self.publish(Batch::new(outbox.take()), input, attempt).await?,
+            Ok(()) => self.publish(PendingMessages::new(outbox.take()), input, attempt).await?,
             Err(why) => Err(why),
         };
 
@@ -254,7 +254,7 @@ impl Binding {
     /// (P-7). The inner error says why a destination refuses a message.
     async fn publish(
         &self,
-        batch: Batch,
+        pending: PendingMessages,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<Result<(), String>, MustRelease> {
@@ -266,8 +266,8 @@ impl Binding {
 
         let mut failures = Count(0);
         loop {
-            let result = finish(input, self.publisher.publish_unconfirmed(&batch)).await;
-            attempt.published = batch.confirmed();
+            let result = wait_with_grace(input, self.publisher.publish_unconfirmed(&pending)).await;
+            attempt.published = pending.confirmed();
             match result? {
                 Ok(()) => return Ok(Ok(())),
                 Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
@@ -345,7 +345,10 @@ fn count_interruption(
 
 /// Waits for a step that follows a call. If the message must be released, the step still gets
 /// [`GRACE`] to finish, because giving up would repeat work that is nearly done.
-async fn finish<F: Future>(input: &mut impl Input, step: F) -> Result<F::Output, MustRelease> {
+async fn wait_with_grace<F: Future>(
+    input: &mut impl Input,
+    step: F,
+) -> Result<F::Output, MustRelease> {
     let mut step = pin!(step);
     match input.wait_during_call(&mut step).await {
         Ok(output) => Ok(output),

@@ -53,7 +53,7 @@ use crate::settings::{CrashGuard, Deduplicate, Subscription};
 use crate::shared_limit::SharedLimit;
 
 /// Everything that a call needs.
-struct Instance {
+struct PreparedCall {
     /// A call that can start, or why the handler can't be called.
     call: Result<Box<dyn Call>, Box<Fault>>,
     /// `None` if the handler is granted neither destinations nor a database.
@@ -280,7 +280,7 @@ impl Binding {
         &self,
         input: &mut I,
         attempt: &mut Attempt,
-    ) -> Result<Instance, Detour> {
+    ) -> Result<PreparedCall, Detour> {
         // A canary gets one try. Later ones would only repeat its failure and its effects.
         let is_first_try = attempt.version.is_none() && input.is_first_delivery();
         let candidate = is_first_try.then(|| input.message().clone());
@@ -293,7 +293,7 @@ impl Binding {
             // Not earlier: the handler or its secrets may be replaced during the wait.
             let call = self.choose_version(candidate.as_deref(), attempt).ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
-            Ok(Instance { call: call.map_err(Box::new), effects })
+            Ok(PreparedCall { call: call.map_err(Box::new), effects })
         });
         input.wait_for_instance(ready).await?
     }
@@ -320,7 +320,7 @@ impl Binding {
     /// Calls the handler and decides.
     async fn call(
         &self,
-        instance: Instance,
+        instance: PreparedCall,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> TryResult {
@@ -344,7 +344,7 @@ impl Binding {
     /// published.
     async fn run(
         &self,
-        instance: Instance,
+        instance: PreparedCall,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<TimedReport, Detour> {

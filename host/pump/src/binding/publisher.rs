@@ -30,14 +30,14 @@ pub(super) enum PublishFailure {
 }
 
 /// The messages of one call, in the handler's order.
-pub(super) struct Batch(Vec<Entry>);
+pub(super) struct PendingMessages(Vec<Entry>);
 
 struct Entry {
     addressed: Arc<AddressedMessage>,
     is_confirmed: AtomicBool,
 }
 
-impl Batch {
+impl PendingMessages {
     pub(super) fn new(messages: Vec<AddressedMessage>) -> Self {
         let entry = |it| Entry { addressed: Arc::new(it), is_confirmed: AtomicBool::new(false) };
         Self(messages.into_iter().map(entry).collect())
@@ -100,8 +100,11 @@ impl Publisher {
 
     /// Tries each unconfirmed message once. If there is both an outage and a refusal, returns the
     /// outage, so that the caller retries.
-    pub(super) async fn publish_unconfirmed(&self, batch: &Batch) -> Result<(), PublishFailure> {
-        let sequences = batch.sequences().into_iter();
+    pub(super) async fn publish_unconfirmed(
+        &self,
+        pending: &PendingMessages,
+    ) -> Result<(), PublishFailure> {
+        let sequences = pending.sequences().into_iter();
         let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it)).collect();
         let mut results = stream::iter(sequences).buffer_unordered(MAX_CONCURRENT);
 
@@ -130,7 +133,7 @@ impl Publisher {
         }
     }
 
-    /// The failed messages that no [`Batch`] refers to any more, so no delivery retries them.
+    /// The failed messages that no [`PendingMessages`] refers to any more, so no delivery retries them.
     fn abandoned_messages(&self) -> Vec<Arc<AddressedMessage>> {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }

@@ -147,7 +147,7 @@ impl StateStore {
     /// Waits until the store works, if it has failed and every message needs it. Cancel-safe.
     pub(super) async fn wait_until_working(&self) {
         if let Some(state) = &self.required
-            && (state.has_failed() || self.health.is_away(&Dependency::StateStore))
+            && (state.has_failed() || self.health.is_unavailable(&Dependency::StateStore))
         {
             self.wait_and_check(&**state).await;
             self.health.end_outage(&self.subscription, &Dependency::StateStore);
