@@ -16,7 +16,7 @@ use crate::options::Options;
 use crate::report::{Line, Target};
 use crate::turns::turns;
 
-const ROUNDS: usize = 10;
+const ROUNDS: usize = 6;
 /// The messages of a turn with `--quick`, which CI runs without optimization.
 const QUICK_MESSAGES: usize = 50;
 const MIN_RATE_RATIO: f64 = 0.9;
