@@ -163,7 +163,7 @@ class Transaction:
         for index in reversed(range(len(self.named))):
             if self.named[index][0] == name:
                 return index
-        raise errors.InvalidSavepointSpecification(f'savepoint "{name}" does not exist')
+        raise errors.InvalidSavepointSpecification(f"savepoint {name!r} does not exist")
 
     def check_not_failed(self):
         if self.has_failed:

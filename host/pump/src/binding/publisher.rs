@@ -133,7 +133,7 @@ impl Publisher {
         }
     }
 
-    /// The failed messages that no [`PendingMessages`] refers to any more, so no delivery retries them.
+    /// The failed messages that no delivery has any more, so nothing else retries them.
     fn abandoned_messages(&self) -> Vec<Arc<AddressedMessage>> {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }

@@ -105,8 +105,8 @@ impl BatchSender for TopicSender {
     type Message = WireMessage;
     type Status = Box<Status>;
 
-    /// Pub/Sub allows 10 MB, but such a request would hold up small messages. Each ordering key needs a separate
-    /// request, and all share one connection.
+    /// Pub/Sub allows 10 MB, but such a request would hold up small messages. Each ordering key
+    /// needs a separate request, and all share one connection.
     const LIMITS: BatchLimits =
         BatchLimits { max_messages: 1_000, max_bytes: 1_000_000, max_requests: 256 };
 

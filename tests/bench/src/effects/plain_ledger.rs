@@ -1,5 +1,5 @@
 //! The ledger, written by hand. It runs the example's statements, prepared, in one transaction for
-//! each message. The transaction also writes a mark with the event, which a duplicate publishes again.
+//! each message. It also writes a mark with the event, which a duplicate publishes again.
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join;
