@@ -68,7 +68,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
 
     let mut ignored = sql("SELECT 1 / 0", &[], &ack);
     ignored["ignore_error"] = true.into();
-    for (script, error) in [(&insert, "duplicate key"), (&ignored, "division by zero")] {
+    // The server's text for a wrong value may quote a secret, so the host shows only its code.
+    for (script, error) in [(&insert, "duplicate key"), (&ignored, "SQLSTATE 22012")] {
         let output = invoke(&env, script, &["--database", "env:URL"]);
         assert_eq!(output.code, 1, "{output:?}");
         assert!(output.stdout.contains("the transaction can't be committed"), "{output:?}");
