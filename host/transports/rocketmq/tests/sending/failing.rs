@@ -72,7 +72,8 @@ async fn c_9_a_failed_publish_is_reported_and_not_retried() {
         // The message is stored, but not as safely as configured.
         (code::FLUSH_DISK_TIMEOUT, "not flushed"),
         (11, "not replicated"),
-        (code::NO_PERMISSION, "refused"),
+        // A missing permission concerns every message, so it must not make dead letters (P-7).
+        (code::NO_PERMISSION, "unavailable"),
         (code::MESSAGE_ILLEGAL, "refused"),
         (code::TOPIC_NOT_EXIST, "does not exist"),
     ];
