@@ -88,6 +88,9 @@ pub struct Finding {
     pub subscription: String,
     /// What happens, why, and what to do about it.
     pub text: String,
+    /// For a loop, the position of the subscription's destination at which it begins. The order is
+    /// `dead_letter`, `invalid_message`, `publishes_to`, without those that are missing.
+    pub loop_start: Option<usize>,
 }
 
 impl fmt::Display for Finding {
@@ -157,8 +160,13 @@ fn review_subscription(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Vec
     checks
         .into_iter()
         .filter_map(|(rule, text)| {
-            let subscription = info.name.clone();
-            text.map(|text| Finding { rule, severity: Severity::Warning, subscription, text })
+            Some(Finding {
+                rule,
+                severity: Severity::Warning,
+                text: text?,
+                subscription: info.name.clone(),
+                loop_start: None,
+            })
         })
         .collect()
 }
@@ -323,6 +331,7 @@ fn loops(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
 fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<Finding> {
     let members: Vec<_> = chain.iter().filter_map(|index| subscriptions.get(*index)).collect();
     let first = *members.first()?;
+    let second = members.get(1).unwrap_or(&first);
 
     let mut links = Vec::new();
     let mut is_published = false;
@@ -342,6 +351,7 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<F
             links.join(" to "),
             first.source
         ),
+        loop_start: exits(first).position(|(_, to)| *to == second.source),
     })
 }
 

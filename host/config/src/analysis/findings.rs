@@ -1,8 +1,6 @@
 //! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
 
-use std::collections::HashSet;
-
-use pumphouse_contract::{Address, Rule, Severity, SubscriptionInfo, review};
+use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
 use pumphouse_reader::{Code, Problem, Report, join};
 use pumphouse_transport::SinkConfig;
 
@@ -63,8 +61,7 @@ fn to_facts(
 /// Reports the findings. Omits a finding if one of its keys already has an error, which may be the
 /// cause.
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
-    let facts = config.facts();
-    for finding in review(&facts) {
+    for finding in review(&config.facts()) {
         let table = join("subscriptions", &finding.subscription);
         let mut keys = related_keys(finding.rule).iter().map(|key| format!("{table}.{key}"));
         if keys.clone().any(|key| report.has_error(&key)) {
@@ -74,7 +71,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
         match (finding.severity, finding.rule) {
             // The only error is a loop.
             (Severity::Error, _) => {
-                let key = find_loop_key(config, &facts, &finding.subscription);
+                let key =
+                    finding.loop_start.and_then(|at| output_key(config, &finding.subscription, at));
                 report.error(key.as_ref().unwrap_or(&table), problem);
             }
             // These warnings are about keys that are missing.
@@ -100,27 +98,10 @@ fn related_keys(rule: Rule) -> &'static [&'static str] {
     }
 }
 
-/// The full key of the subscription's destination with the shortest way back to its source.
-fn find_loop_key(config: &Config, facts: &[SubscriptionInfo], name: &str) -> Option<String> {
-    let (subscription, info) =
-        config.subscriptions.iter().zip(facts).find(|(_, info)| info.name == name)?;
+/// The full key of one of a subscription's [outputs](Subscription::outputs).
+fn output_key(config: &Config, name: &str, position: usize) -> Option<String> {
+    let subscription = config.subscriptions.iter().find(|it| it.name == name)?;
     let sink_keys = subscription.sinks().map(|(key, _)| subscription.key_path(key));
-    let keys = sink_keys.chain(subscription.publish_grants().map(|(key, _)| key));
-    let candidates: Vec<_> = keys.zip(outputs(info)).collect();
-
-    let mut lead_back = HashSet::from([&info.source]);
-    for _ in facts {
-        if let Some((key, _)) = candidates.iter().find(|(_, to)| lead_back.contains(to)) {
-            return Some(key.clone());
-        }
-        let earlier = facts.iter().filter(|it| outputs(it).any(|to| lead_back.contains(to)));
-        let earlier: Vec<_> = earlier.map(|it| &it.source).collect();
-        lead_back.extend(earlier);
-    }
-    None
-}
-
-/// The addresses of [`Subscription::outputs`], in the same order.
-fn outputs(info: &SubscriptionInfo) -> impl Iterator<Item = &Address> {
-    info.dead_letter.iter().chain(&info.invalid_message).chain(&info.publishes_to)
+    let grant_keys = subscription.publish_grants().map(|(key, _)| key);
+    sink_keys.chain(grant_keys).nth(position)
 }
