@@ -194,6 +194,12 @@ mod tests {
     }
 
     #[test]
+    fn the_readme_shows_the_handler_of_the_ledger() {
+        let (_, function) = guests!("examples/ledger/src/lib.rs").split_once("fn handle").unwrap();
+        assert!(include_str!("../../../../../README.md").contains(function));
+    }
+
+    #[test]
     fn the_libraries_are_copied_unchanged() {
         for language in ALL {
             let project = Project::of(language);
