@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
+use crate::activity::ActivityPort;
 use crate::hosts::Hosts;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
@@ -53,6 +54,8 @@ pub enum Readiness {
 pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
+    /// The rates, the last measured depths and the last hour.
+    pub activity: Arc<dyn ActivityPort>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,
     /// The dead letters.

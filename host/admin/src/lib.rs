@@ -21,6 +21,7 @@
 //! `tenant_view.rs` hides the other tenants.
 
 mod access;
+mod activity;
 mod api;
 mod caller;
 mod dead_letters;
@@ -46,6 +47,7 @@ mod totals;
 mod values;
 mod versions;
 
+pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_SERIES};
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;

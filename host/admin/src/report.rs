@@ -46,6 +46,8 @@ pub(crate) struct SubscriptionReport {
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) rejected: u64,
     #[serde(skip_serializing_if = "is_default")]
+    pub(crate) messages_per_second: f64,
+    #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
@@ -113,6 +115,15 @@ impl HostReport {
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
+    }
+
+    /// Adds the outcomes per second, by subscription.
+    #[must_use]
+    pub fn with_rates(mut self, rates: &BTreeMap<String, f64>) -> Self {
+        for (name, report) in &mut self.subscriptions {
+            report.messages_per_second = rates.get(name).copied().unwrap_or_default();
+        }
+        self
     }
 
     /// Adds the number of the last change that this host couldn't follow, by handler.
@@ -184,6 +195,7 @@ impl SubscriptionReport {
             deferred: status.activity.deferred,
             failed: status.activity.failed,
             rejected: status.activity.rejected,
+            messages_per_second: 0.0,
             in_flight: status.in_flight,
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
             embedded_depth,
@@ -196,7 +208,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 /// Enough of a digest to distinguish versions.
-fn short(digest: &str) -> String {
+pub(crate) fn short(digest: &str) -> String {
     digest.chars().take(12).collect()
 }
 

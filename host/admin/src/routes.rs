@@ -16,7 +16,8 @@ use crate::access::Access;
 use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
 use crate::{
-    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values, versions,
+    access, activity, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens,
+    values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -28,6 +29,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(status::metrics))
         .routes(routes!(status::status))
         .routes(routes!(status::pause, status::resume))
+        .routes(routes!(activity::read_activity))
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant))
         .routes(routes!(tenants::list_handlers))

@@ -75,10 +75,13 @@ pub(crate) struct Subscription {
     pub(crate) healthy: bool,
     pub(crate) condition: String,
     pub(crate) problem: Option<String>,
+    /// Handled, deferred, failed and rejected together, as the average of the last 10 seconds.
+    pub(crate) messages_per_second: f64,
     pub(crate) handled: u64,
     pub(crate) deferred: u64,
     pub(crate) failed: u64,
     pub(crate) rejected: u64,
+    /// The messages in the source that aren't in flight. Null if the broker doesn't say.
     pub(crate) waiting: Option<u64>,
     pub(crate) in_flight: usize,
     /// How many calls can run concurrently on this host. Null if its configuration doesn't have the
@@ -93,12 +96,14 @@ pub(crate) struct Subscription {
 impl Subscription {
     fn new(
         status: SubscriptionStatus,
+        rates: &BTreeMap<String, f64>,
         depths: &BTreeMap<String, u64>,
         concurrency: &BTreeMap<String, EffectiveConcurrency>,
     ) -> Self {
         let concurrency = concurrency.get(&status.name);
         Self {
             healthy: status.is_healthy(),
+            messages_per_second: rates.get(&status.name).copied().unwrap_or_default(),
             handled: status.activity.handled,
             deferred: status.activity.deferred,
             failed: status.activity.failed,
@@ -163,7 +168,8 @@ impl From<HandlerStatus> for Handler {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct StatusQuery {
-    /// Whether to ask the brokers how many messages wait. That takes time, and SQS charges for it.
+    /// Whether to ask the brokers now how many messages wait. That takes time, and SQS charges for
+    /// it. Otherwise the number is up to a minute old.
     #[serde(default)]
     waiting: bool,
     /// Whether to show only this host, even if it shares a store.
@@ -182,7 +188,9 @@ pub(crate) async fn status(
 ) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
     let Query(StatusQuery { waiting, local }) = query?;
-    let depths = if waiting { ports.subscriptions.depths(None).await } else { BTreeMap::new() };
+    let depths =
+        if waiting { ports.subscriptions.depths(None).await } else { ports.activity.last_depths() };
+    let rates = ports.activity.rates();
     let subscriptions = ports.subscriptions.list();
     let concurrency = ports.limits.concurrency();
 
@@ -200,7 +208,7 @@ pub(crate) async fn status(
         handlers: handlers.collect(),
         subscriptions: subscriptions
             .into_iter()
-            .map(|status| Subscription::new(status, &depths, &concurrency))
+            .map(|status| Subscription::new(status, &rates, &depths, &concurrency))
             .collect(),
         unread_queues: unread_queues.collect(),
         hosts: None,

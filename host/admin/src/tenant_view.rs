@@ -16,6 +16,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
 use pumphouse_contract::tokens::tenant_of;
 
+use crate::activity::{ActivityPort, LastHour};
 use crate::api::AdminPorts;
 use crate::hosts::Hosts;
 use crate::report::HostReport;
@@ -27,6 +28,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
 
     AdminPorts {
         subscriptions: view.clone(),
+        activity: view.clone(),
         deliveries: view.clone(),
         dead_letters: view.clone(),
         handlers: view.clone(),
@@ -57,6 +59,12 @@ struct TenantView {
 impl TenantView {
     fn subscription_names(&self) -> BTreeSet<String> {
         Subscriptions::list(self).into_iter().map(|status| status.name).collect()
+    }
+
+    fn only_own<T>(&self, mut by_subscription: BTreeMap<String, T>) -> BTreeMap<String, T> {
+        let names = self.subscription_names();
+        by_subscription.retain(|name, _| names.contains(name));
+        by_subscription
     }
 
     fn restrict(&self, filter: Filter) -> Filter {
@@ -93,6 +101,25 @@ impl Subscriptions for TenantView {
             return Box::pin(async { Ok(()) });
         }
         self.all.subscriptions.set_paused(subscription, is_paused)
+    }
+}
+
+impl ActivityPort for TenantView {
+    fn rates(&self) -> BTreeMap<String, f64> {
+        self.only_own(self.all.activity.rates())
+    }
+
+    fn last_depths(&self) -> BTreeMap<String, u64> {
+        self.only_own(self.all.activity.last_depths())
+    }
+
+    fn last_hour<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        mut subscriptions: BTreeMap<String, String>,
+    ) -> StoreResult<'a, LastHour> {
+        subscriptions.retain(|_, handler| tenant_of(handler) == self.tenant);
+        self.all.activity.last_hour(Some(&self.tenant), subscriptions)
     }
 }
 

@@ -32,6 +32,7 @@ fn subscription(
     let shown = reports.iter().min_by_key(|report| rank(report))?;
     let sum = |count: fn(&SubscriptionReport) -> u64| reports.iter().map(|it| count(it)).sum();
     let in_flight: usize = reports.iter().map(|it| it.in_flight).sum();
+    let rate: f64 = reports.iter().map(|it| it.messages_per_second).sum();
 
     // Each host has its own embedded queues. All other sources are the same for every host.
     let embedded_depth = reports.iter().filter_map(|it| it.embedded_depth).reduce(|a, b| a + b);
@@ -43,6 +44,8 @@ fn subscription(
         healthy: shown.healthy,
         condition: shown.condition.clone(),
         problem: shown.problem.clone(),
+        // Without rounding, 0.1 and 0.2 would add up to 0.30000000000000004.
+        messages_per_second: (rate * 10.0).round() / 10.0,
         handled: sum(|it| it.handled),
         deferred: sum(|it| it.deferred),
         failed: sum(|it| it.failed),

@@ -57,6 +57,7 @@ pub mod ports;
 pub mod settings;
 pub mod store;
 pub mod time;
+pub mod timeline;
 pub mod tokens;
 pub mod trace;
 pub mod usage;

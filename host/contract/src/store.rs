@@ -1,7 +1,7 @@
 //! The store: what a host remembers, apart from the messages themselves.
 //!
 //! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
-//! through it. No function takes a point in time, because only the store's own clock counts.
+//! through it. No function takes a time from a host's clock, because only the store's own counts.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 use crate::logs::Logs;
+use crate::timeline::Timeline;
 use crate::tokens::Tokens;
 use crate::values::Values;
 use crate::versions::Versions;
@@ -32,6 +33,8 @@ pub struct Store {
     pub values: Arc<dyn Values>,
     /// The last log lines of each handler.
     pub logs: Arc<dyn Logs>,
+    /// The last hour, minute by minute.
+    pub timeline: Arc<dyn Timeline>,
     /// The versions of handlers that take uploads.
     pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.

@@ -29,6 +29,7 @@ mod prepared;
 mod purge;
 mod schema;
 mod state;
+mod timeline;
 mod tokens;
 mod url;
 mod values;
@@ -47,6 +48,7 @@ pub use crate::handlers::databases;
 use crate::jobs::PostgresJobs;
 use crate::logs::PostgresLogs;
 use crate::state::PostgresState;
+use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
 use crate::values::PostgresValues;
@@ -63,6 +65,8 @@ const TOKEN_CONNECTIONS: usize = 1;
 const VALUE_CONNECTIONS: usize = 1;
 /// For writing log lines, and as many for reading them.
 const LOG_CONNECTIONS: usize = 1;
+/// For writing the last hour, and as many for reading it.
+const TIMELINE_CONNECTIONS: usize = 1;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -112,6 +116,10 @@ pub async fn open(
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
         logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),
+        timeline: Arc::new(PostgresTimeline::new(
+            pool(TIMELINE_CONNECTIONS),
+            pool(TIMELINE_CONNECTIONS),
+        )),
         versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::activity::{Activity, RecentError};
+use pumphouse_contract::timeline::Counts;
 use pumphouse_contract::{Fault, FaultKind, Timestamp};
 
 /// How many different errors are counted. A new one replaces the least recent.
@@ -29,6 +30,8 @@ pub(crate) struct ActivityRecorder {
     pub(crate) deferred: Counter,
     pub(crate) rejected: Counter,
     failed: Counter,
+    /// The counters at the last [`Self::take_counts`].
+    taken: Mutex<Counts>,
     /// Pairs of a version's digest and an error, most recent first.
     errors: Mutex<VecDeque<(String, RecentError)>>,
 }
@@ -51,6 +54,22 @@ impl ActivityRecorder {
         errors.push_front((digest.to_owned(), error));
         errors.truncate(MAX_ERRORS);
         times
+    }
+
+    /// The outcomes since the last call.
+    pub(crate) fn take_counts(&self) -> Counts {
+        let mut taken = self.taken.lock();
+        let take = |counter: &Counter, taken: &mut u64| {
+            let now = counter.get();
+            now - std::mem::replace(taken, now)
+        };
+
+        Counts {
+            handled: take(&self.handled, &mut taken.handled),
+            deferred: take(&self.deferred, &mut taken.deferred),
+            failed: take(&self.failed, &mut taken.failed),
+            rejected: take(&self.rejected, &mut taken.rejected),
+        }
     }
 
     /// The counts, and the last error of the version with this digest.

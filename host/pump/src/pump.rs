@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Message;
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use pumphouse_contract::timeline::Counts;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -210,6 +211,13 @@ impl Pump {
     #[must_use]
     pub fn status(&self) -> SubscriptionStatus {
         status::current(&self.context)
+    }
+
+    /// The outcomes since the last call. A pump and its replacement share them, so each outcome is
+    /// returned once. The status doesn't change.
+    #[must_use]
+    pub fn take_counts(&self) -> Counts {
+        self.context.binding.activity().take_counts()
     }
 
     /// Whether the pump waits because its source doesn't exist.

@@ -18,6 +18,7 @@ use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::databases::DatabasePools;
 use crate::handlers::LoadedHandlers;
+use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
 
@@ -39,6 +40,7 @@ pub(crate) struct Services {
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,
     pub(crate) indexed_depths: Arc<IndexedDepths>,
+    pub(crate) timeline: Arc<HostTimeline>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
     pub(crate) shutdown_timeout: Duration,

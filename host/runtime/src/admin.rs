@@ -18,6 +18,7 @@ use crate::error::{Error, Result};
 use crate::readiness;
 use crate::registry::Registry;
 use crate::report;
+use crate::timeline::ActivityApi;
 use crate::token::AdminToken;
 use crate::values::ValuesApi;
 use crate::versions::Deployer;
@@ -96,6 +97,10 @@ impl AdminListener {
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
             subscriptions: registry.clone(),
+            activity: Arc::new(ActivityApi {
+                timeline: services.timeline.clone(),
+                registry: registry.clone(),
+            }),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),
             deployments: Arc::new(Deployer::new(services.clone(), registry.clone())),

@@ -26,6 +26,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
 use crate::watch::SCAN_INTERVAL;
@@ -169,6 +170,7 @@ impl Builder {
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
 
         let indexed_depths = IndexedDepths::new(store.dead_letters.clone(), clock.clone());
+        let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
         let services = Services {
             clock,
             sandbox,
@@ -181,6 +183,7 @@ impl Builder {
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             indexed_depths: Arc::new(indexed_depths),
+            timeline,
             tail: Arc::default(),
             customize: self.customize,
             shutdown_timeout: registry.active().config.host.shutdown_timeout,

@@ -11,17 +11,24 @@ use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
 use pumphouse_contract::tokens::tenant_of;
-use pumphouse_transport::SinkConfig;
+use pumphouse_transport::{SinkConfig, SourceConfig};
+use tokio::sync::OnceCell;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::active::{ActiveConfig, Services};
 use crate::connections::Endpoints;
+use crate::registry::Registry;
+use crate::subscription::SubscriptionState;
 
 /// How long `pumphouse status` waits for the brokers.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 const INTERVAL: Duration = Duration::from_secs(15);
+/// Sources are measured less often, because no alert depends on them, and SQS charges for it.
+const SOURCE_INTERVAL: Duration = Duration::from_mins(1);
+/// Many sources are first measured later, because the start has already sent many requests.
+const FIRST_DELAY_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 /// Maximum duration of one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -93,6 +100,47 @@ async fn watch(
     }
 }
 
+/// Whether the broker reports the source's depth if the host asks for it.
+pub(crate) fn is_measured_by_request(source: &SourceConfig) -> bool {
+    !source.endpoint.connection.is_embedded() && source.endpoint.transport().reports_depth
+}
+
+/// Measures a source in the background, until its subscription stops. If a request fails, the depth
+/// is unknown. That isn't logged: the pump reports outages, and the permission is optional.
+pub(crate) fn spawn_for_source(
+    source: &SourceConfig,
+    state: &Arc<SubscriptionState>,
+    active: &ActiveConfig,
+) {
+    if !is_measured_by_request(source) {
+        return;
+    }
+
+    let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
+    let delay = FIRST_DELAY_PER_SUBSCRIPTION.saturating_mul(subscriptions).min(SOURCE_INTERVAL);
+    let (source, state, connections) = (source.clone(), state.clone(), active.connections.clone());
+
+    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(async move {
+        // The jitter spreads the requests of subscriptions that started together.
+        sleep(delay.mul_f64(1.0 + rand::random::<f64>())).await;
+
+        let sink = OnceCell::new();
+        loop {
+            let depth = timeout(TIMEOUT, Box::pin(connections.depth(&source, &sink))).await;
+            state.set_source_depth(depth.ok().flatten());
+            sleep(SOURCE_INTERVAL).await;
+        }
+    }));
+}
+
+/// The depth of each subscription's source, without a request to any broker.
+pub(crate) fn last_known(registry: &Registry) -> BTreeMap<String, u64> {
+    let mut depths = of_embedded_sources(&registry.active());
+    let measured = registry.all().into_iter();
+    depths.extend(measured.filter_map(|it| Some((it.name().to_owned(), it.source_depth()?))));
+    depths
+}
+
 /// The number of messages in each subscription's source, if its broker reports it.
 pub(crate) async fn of_sources(
     active: &ActiveConfig,
@@ -103,10 +151,10 @@ pub(crate) async fn of_sources(
         let (name, source) = (subscription.name.clone(), &subscription.source);
         if tenant.is_some_and(|tenant| tenant != tenant_of(&subscription.handler)) {
             depths.remove(&name);
-        } else if !source.endpoint.connection.is_embedded()
-            && source.endpoint.transport().reports_depth
-        {
-            requests.push(async { Some((name, active.connections.depth(source).await?)) });
+        } else if is_measured_by_request(source) {
+            requests.push(async {
+                Some((name, active.connections.depth(source, &OnceCell::new()).await?))
+            });
         }
     }
 

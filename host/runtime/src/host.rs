@@ -20,11 +20,11 @@ use crate::admin::Listeners;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
-use crate::{cluster, logs, reload, rotation, usage, versions};
+use crate::{cluster, logs, reload, rotation, timeline, usage, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a stopping host waits for the admin API and the last log lines.
+/// How long a stopping host waits for the admin API, the last log lines and the last minute.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Receives the messages of all configured subscriptions, and calls their handlers.
@@ -64,6 +64,7 @@ impl Host {
         ));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
+        tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
         tasks.spawn(services.values.clone().poll(registry.closing.clone()));
         tasks.spawn(rotation::run(registry.clone(), services.values.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));

@@ -50,6 +50,7 @@ mod report;
 mod rotation;
 mod starter;
 mod subscription;
+mod timeline;
 pub mod token;
 mod usage;
 mod validation;

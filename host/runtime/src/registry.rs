@@ -114,14 +114,17 @@ impl Registry {
 
     /// Lets a subscription finish its messages in the background, however long that takes.
     fn retire(&self, subscription: &Arc<SubscriptionState>, services: &Services) {
+        // The replacement shares the counters, but may belong to another tenant.
+        services.timeline.collect(subscription);
         subscription.retire();
         self.retired.lock().push(subscription.clone());
 
         let (subscription, retired) = (subscription.clone(), self.retired.clone());
-        let shutdown_timeout = services.shutdown_timeout;
+        let (shutdown_timeout, timeline) = (services.shutdown_timeout, services.timeline.clone());
         tokio::spawn(async move {
             subscription.wait_until_finished().await;
             subscription.stop(shutdown_timeout).await;
+            timeline.collect(&subscription);
             retired.lock().retain(|other| !Arc::ptr_eq(other, &subscription));
         });
     }

@@ -67,6 +67,7 @@ impl Starter {
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
+        depths::spawn_for_source(&self.subscription.source, &self.state, &self.active);
         self.wait_for_pauses().await?;
         if let Some(database) = &database {
             self.wait_for_database(database.as_ref()).await?;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::ports::{Activity, Condition, Source, SubscriptionStatus};
+use pumphouse_contract::timeline::Counts;
 use pumphouse_pump::{Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
@@ -26,6 +27,8 @@ pub(crate) struct SubscriptionState {
     predecessor: Mutex<Option<Arc<Pump>>>,
     /// How its source or destinations have come to differ from the configuration since it started.
     broker_problem: Mutex<Option<String>>,
+    /// The last measured depth of a source that isn't embedded.
+    source_depth: Mutex<Option<u64>>,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
     /// The end of a hold from the shared store.
@@ -43,6 +46,7 @@ impl SubscriptionState {
             phase: Mutex::new(Phase::Waiting(None)),
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
+            source_depth: Mutex::default(),
             is_paused: AtomicBool::new(false),
             held_until: Mutex::default(),
             stopping: CancellationToken::new(),
@@ -192,6 +196,23 @@ impl SubscriptionState {
 
     pub(crate) fn name(&self) -> &str {
         &self.name
+    }
+
+    pub(crate) fn handler(&self) -> &str {
+        &self.handler
+    }
+
+    /// The outcomes since the last call.
+    pub(crate) fn take_counts(&self) -> Counts {
+        self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
+    }
+
+    pub(crate) fn source_depth(&self) -> Option<u64> {
+        *self.source_depth.lock()
+    }
+
+    pub(crate) fn set_source_depth(&self, depth: Option<u64>) {
+        *self.source_depth.lock() = depth;
     }
 
     pub(crate) fn status(&self) -> SubscriptionStatus {

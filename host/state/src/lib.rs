@@ -79,6 +79,7 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sta
         pauses: Arc::new(PauseFiles::new(directory)),
         values: tenants.clone(),
         logs: tenants.clone(),
+        timeline: tenants.clone(),
         versions: tenants.clone(),
         tokens: tenants,
         cluster: None,

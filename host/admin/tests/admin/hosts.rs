@@ -5,7 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{HostReport, Hosts};
+use pumphouse_admin::{ActivityPort, HostReport, Hosts};
 use pumphouse_contract::ports::{Activity, Condition, SubscriptionStatus};
 use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
 use serde_json::{Value, json};
@@ -25,6 +25,7 @@ impl Hosts for FakeHosts {
     fn own_report(&self) -> HostReport {
         let host = fake_host(None);
         HostReport::new("a", "1.2.3", "old", &host, &host, &self.embedded_depths)
+            .with_rates(&host.rates())
     }
 
     fn store_error(&self) -> Option<StateError> {
@@ -101,6 +102,17 @@ async fn the_totals_include_only_living_hosts() {
     let hosts: Vec<_> =
         hosts.map(|it| json!([it["name"], it["is_this_host"], it["is_silent"]])).collect();
     assert_eq!(json!(hosts), json!([["a", true, false], ["b", false, false], ["c", false, true]]));
+}
+
+#[tokio::test]
+async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
+    let faster = other("b", |it| it["subscriptions"]["orders"]["messages_per_second"] = 0.2.into());
+    let older = other("c", |it| it["subscriptions"]["orders"] = json!({ "handled": 1 }));
+    let hosts = FakeHosts { others: Some(vec![faster, older]), ..FakeHosts::default() };
+
+    let orders = &get_status(hosts, "").await["subscriptions"][0];
+    assert_eq!(orders["messages_per_second"], 0.3);
+    assert_eq!([&orders["handled"], &orders["waiting"]], [21, 9 - 4]);
 }
 
 #[tokio::test]

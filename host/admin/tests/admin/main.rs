@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Readiness,
-    Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
+    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
+    Metrics, Readiness, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
@@ -69,6 +69,25 @@ impl Subscriptions for FakeHost {
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {
         vec![UnreadQueue { name: "old".into(), messages: 3, is_destination: false }]
+    }
+}
+
+/// The end-to-end tests use a real last hour.
+impl ActivityPort for FakeHost {
+    fn rates(&self) -> BTreeMap<String, f64> {
+        [("orders".to_owned(), 0.1)].into()
+    }
+
+    fn last_depths(&self) -> BTreeMap<String, u64> {
+        [("orders".to_owned(), 9)].into()
+    }
+
+    fn last_hour<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        _: BTreeMap<String, String>,
+    ) -> StoreResult<'a, LastHour> {
+        Box::pin(pending())
     }
 }
 
@@ -286,6 +305,7 @@ impl Admin {
         let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
         let ports = AdminPorts {
             subscriptions: host.clone(),
+            activity: host.clone(),
             deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),

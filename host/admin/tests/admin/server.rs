@@ -128,6 +128,7 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "concurrency_limited_by": "host.max_instances",
             "oldest_in_progress_seconds": 1.5,
             "handler": "t0000/a",
+            "messages_per_second": 0.1,
             "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,
         }],
         "unread_queues": [{ "name": "old", "waiting": 3, "is_destination": false }],

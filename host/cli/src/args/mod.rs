@@ -340,6 +340,9 @@ pub(crate) struct Status {
     /// and exit with 1
     #[arg(long)]
     pub(crate) ready: bool,
+    /// Show each subscription's last hour, with its deployments
+    #[arg(long, conflicts_with = "ready")]
+    pub(crate) last_hour: bool,
     /// Show or check only this subscription and its handler
     #[arg(long, value_name = "NAME")]
     pub(crate) subscription: Option<String>,

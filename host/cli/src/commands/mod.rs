@@ -9,6 +9,7 @@ mod effects;
 mod handler_name;
 mod hosts;
 mod invoke;
+mod last_hour;
 mod logs;
 mod messages;
 mod new;

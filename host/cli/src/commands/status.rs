@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::args::Status;
 use crate::commands::client::Client;
 use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
+use crate::commands::last_hour;
 use crate::commands::render::{list, short_digest, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
@@ -17,6 +18,7 @@ use crate::exit::{Exit, print};
 const SUBSCRIPTIONS: &[(Column, &str)] = &[
     (Left("SUBSCRIPTION"), "name"),
     (Left("STATE"), "condition"),
+    (Right("RATE"), "messages_per_second"),
     (Right("WAITING"), "waiting"),
     (Right("IN FLIGHT"), "in_flight"),
     (Right("CONCURRENCY"), "concurrency"),
@@ -78,7 +80,14 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
         return Ok(show_readiness(&not_ready(&client.readiness()?, &status), arguments.json));
     }
 
-    let response = select(client?.get("/status?waiting=true")?)?;
+    let client = client?;
+    if arguments.last_hour {
+        let status = select(client.get(LOCAL_STATUS)?)?;
+        let names = list(&status, "subscriptions").iter().map(|it| text(it, "name"));
+        return last_hour::show(&client, &Vec::from_iter(names), arguments.json);
+    }
+
+    let response = select(client.get("/status?waiting=true")?)?;
     if arguments.json {
         print(&response);
         return Ok(Exit::Done);
@@ -245,11 +254,17 @@ fn cell(entry: &Value, path: &str) -> String {
     match (path, &*text(entry, path)) {
         ("digest" | "compiling" | "canary/digest", digest) => short_digest(digest),
         ("canary/percent", percent) => format!("{percent}%"),
+        ("messages_per_second", rate) => rate.parse().map(format_rate).unwrap_or_default(),
         ("waiting", "") => "-".to_owned(),
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),
         (_, text) => text.to_owned(),
     }
+}
+
+/// Only a low rate needs its fraction.
+fn format_rate(rate: f64) -> String {
+    format!("{}/s", if rate < 10.0 { rate } else { rate.round() })
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use pumphouse_transport::{
     BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource,
     SinkConfig, SourceConfig,
 };
+use tokio::sync::OnceCell;
 
 pub(crate) use shared::SharedSinks;
 use slot::Slot;
@@ -137,10 +138,15 @@ impl Connections {
         connection.map(|connection| connection.depths()).unwrap_or_default()
     }
 
-    /// Asks the broker for the number of messages in a source's queue.
-    pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
+    /// Asks the broker for the number of messages in a source's queue. With the same `sink`, later
+    /// calls needn't look the queue up again.
+    pub(crate) async fn depth(
+        &self,
+        source: &SourceConfig,
+        sink: &OnceCell<Arc<dyn Sink>>,
+    ) -> Option<u64> {
         let _permit = self.slot(&source.endpoint)?.depth_requests.acquire().await.ok()?;
-        self.publisher(source).await.ok()?.depth().await.ok()?.messages
+        sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()?.messages
     }
 
     /// Whether the broker's own policy moves a source's messages to a destination.

@@ -2,6 +2,7 @@
 //! delays deduplication.
 
 mod logs;
+mod timeline;
 mod tokens;
 mod values;
 mod versions;
@@ -35,6 +36,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("2_versions.sql"),
     include_str!("3_values.sql"),
     include_str!("4_logs.sql"),
+    include_str!("5_timeline.sql"),
 ];
 
 /// Opens its file at the first request, and again after an error.
@@ -48,8 +50,8 @@ impl TenantDatabase {
         Self { path: directory.join(FILE), connection: Arc::default() }
     }
 
-    /// Like [`run`](Self::run), for log lines and uploads. They fail on a nearly full disk, because
-    /// settling messages and removing dead letters need its last space.
+    /// Like [`run`](Self::run), for log lines, charts and uploads. They fail on a nearly full disk,
+    /// because settling messages and removing dead letters need its last space.
     fn run_if_room(
         &self,
         request: impl FnOnce(&mut Connection) -> Result<()> + Send + 'static,

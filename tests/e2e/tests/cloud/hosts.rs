@@ -3,7 +3,7 @@
 use std::fs;
 
 use pumphouse_e2e::script::{done, handler};
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get};
 use pumphouse_test_brokers::Postgres;
 use serde_json::{Value, json};
 
@@ -12,6 +12,7 @@ use crate::sqs::Sqs;
 
 pumphouse_e2e::tests! {
     any_host_shows_the_status_of_all_hosts_on_postgres,
+    the_last_hour_includes_a_host_that_has_stopped_on_postgres,
     pauses_and_holds_reach_all_hosts_on_postgres,
     only_work_that_needs_postgres_waits_for_it,
     secrets_and_logs_are_shared_and_survive_an_outage_of_postgres,
@@ -21,6 +22,10 @@ pumphouse_e2e::tests! {
 /// The subscriptions. Only the second one deduplicates.
 const PLAIN: &str = "standard";
 const DEDUPLICATING: &str = "fifo";
+
+/// With an embedded source, the test decides which host handles a message.
+const LOCAL: &str =
+    "[subscriptions.local]\nhandler = \"acme/work\"\nsource.embedded.queue = \"local\"\n";
 
 const STORE_AVAILABLE: &str = "pumphouse_shared_store_available";
 
@@ -56,6 +61,14 @@ impl Cluster {
         env.set_var("DATABASE_URL", &self.url);
         env
     }
+
+    /// Starts a host with the subscription [`LOCAL`], and sends it a message.
+    fn start_with_message(&self, env: &TestEnv) -> Host {
+        env.configure(&self.config(LOCAL));
+        let host = env.start();
+        env.publish("local", &done());
+        host
+    }
 }
 
 fn run(env: &TestEnv, command: &str, arguments: &[&str]) -> String {
@@ -76,16 +89,7 @@ fn wait_for_gauge(host: &Host, name: &str, value: f64) {
 fn any_host_shows_the_status_of_all_hosts_on_postgres() {
     let cluster = Cluster::new();
     let (a, b) = (cluster.machine(), cluster.machine());
-
-    // With an embedded source, the test decides which host handles a message.
-    let local =
-        "[subscriptions.local]\nhandler = \"acme/work\"\nsource.embedded.queue = \"local\"\n";
-    let [host_a, host_b] = [&a, &b].map(|env| {
-        env.configure(&cluster.config(local));
-        let host = env.start();
-        env.publish("local", &done());
-        host
-    });
+    let [host_a, host_b] = [&a, &b].map(|env| cluster.start_with_message(env));
 
     for env in [&a, &b] {
         host_a.wait_until(TIMEOUT, "the totals of two equal hosts", || {
@@ -101,13 +105,30 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
     }
 
     // 16 is the default, so this reload restarts nothing.
-    b.configure(&cluster.config(&format!("{local}concurrency = 16")));
+    b.configure(&cluster.config(&format!("{LOCAL}concurrency = 16")));
     let differs = format!(":{}  its configuration differs", b.port());
     host_a.wait_until(TIMEOUT, &differs, || run(&a, "status", &[]).contains(&differs));
 
     host_b.kill();
     host_a.wait_until(TIMEOUT, "a silent host", || run(&a, "status", &[]).contains("silent for"));
     assert_eq!(run(&a, "status", &["--ready"]), "ready\n");
+}
+
+fn the_last_hour_includes_a_host_that_has_stopped_on_postgres() {
+    let cluster = Cluster::new();
+    let (a, b) = (cluster.machine(), cluster.machine());
+    let [host_a, host_b] = [&a, &b].map(|env| cluster.start_with_message(env));
+    host_a.wait_until(TIMEOUT, "both messages", || {
+        host_a.status_of("subscriptions", "local")["handled"] == 2
+    });
+    assert_eq!(host_b.stop(), 0);
+
+    let hour = get(&(a.admin() + "/v1/activity?subscriptions=local")).unwrap().json();
+    for series in [&hour["total"], &hour["subscriptions"]["local"]] {
+        let handled = series["handled"].as_array().unwrap().iter().filter_map(Value::as_u64);
+        assert_eq!(handled.sum::<u64>(), 2, "{hour}");
+        assert_eq!(series["deployments"].as_array().unwrap().len(), 1, "{hour}");
+    }
 }
 
 fn pauses_and_holds_reach_all_hosts_on_postgres() {

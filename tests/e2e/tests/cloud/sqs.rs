@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
-use pumphouse_e2e::{Host, SmallDisk, TIMEOUT};
+use pumphouse_e2e::{Host, SmallDisk, TIMEOUT, get};
 use pumphouse_test_brokers::proxy::Proxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
@@ -420,6 +420,15 @@ fn the_status_shows_how_many_messages_wait() {
         let mut subscriptions = status["subscriptions"].as_array().unwrap().iter();
         subscriptions.any(|entry| entry["deferred"] == 1 && entry["waiting"] == 1)
     });
+    let _ = host.kill();
+
+    // A host also measures it without a request, soon after its start.
+    let host = env.start();
+    host.wait_until(TIMEOUT, "the measured depth", || {
+        host.status_of("subscriptions", "standard")["waiting"] == 1
+    });
+    let hour = get(&(env.admin() + "/v1/activity")).unwrap().json();
+    assert_eq!(hour["total"]["waiting"][59], 1);
     let _ = host.kill();
 }
 

@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod activity;
 mod canary;
 mod commands;
 mod common;
@@ -60,6 +61,7 @@ fn main() -> std::process::ExitCode {
             dev::TESTS,
             canary::TESTS,
             access::TESTS,
+            activity::TESTS,
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,

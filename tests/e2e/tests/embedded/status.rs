@@ -38,7 +38,7 @@ fn tail_and_status_show_successes_and_failures() {
     host.wait_until(TIMEOUT, "the rejection", || shown().contains("rejected"));
     host.wait_until_settled(TIMEOUT);
     let status = env.command("status", &[]).ok().stdout;
-    assert_line(&status, &["work running 0 0 16 1 0 2 1 acme/work"]);
+    assert_line(&status, &["work running ", "/s 0 0 16 1 0 2 1 acme/work"]);
     assert_line(&status, &["tenants.acme.limits.concurrency limits the concurrency of work to 16"]);
     assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
     assert_line(&status, &["dead 1 rejected messages"]);
@@ -77,7 +77,7 @@ fn messages_in_a_renamed_queue_are_reported() {
     let host = env.spawn();
     host.wait_for_line("pumphouse started");
     env.publish_all("work", &[], &[done(), done(), done()]);
-    assert_line(&env.command("status", &[]).ok().stdout, &["work ", " 3 0 16 0 0 0 0 "]);
+    assert_line(&env.command("status", &[]).ok().stdout, &["work ", " 0/s 3 0 16 0 0 0 0 "]);
     let assert_reported = |host: pumphouse_e2e::Host| {
         let warning = host.wait_for_line("queue has messages but no subscription");
         assert_eq!((warning.field("queue"), warning.number("messages")), ("work", Some(3)));

@@ -118,6 +118,7 @@ impl Names {
             ]),
             "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
+            "read_activity" => queries(&["", &format!("subscriptions={subscription}")]),
             "status" => queries(&["", "waiting=true"]),
             "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
             "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
@@ -135,6 +136,10 @@ impl Names {
         let mut text = response.text.replace(dead_letter, "ID").replace(job, "JOB");
         if let Some(own_job) = response.json()["id"].as_str() {
             text = text.replace(own_job, "OWN JOB");
+        }
+        // The caller's own total moves with the clock.
+        if response.json()["start"].is_string() {
+            text = response.json()["subscriptions"].to_string();
         }
         format!("{} {}", response.status, text.replace(tenant, "TENANT"))
     }
@@ -157,6 +162,10 @@ fn state_of_victim(env: &TestEnv) -> Vec<Value> {
     let paths = paths.map(str::to_owned).into_iter().chain(of_handler);
 
     let mut state = Vec::from_iter(paths.map(|path| get(&(env.admin() + &path)).unwrap().json()));
+    // The rates fall without any request.
+    for subscription in state[0]["subscriptions"].as_array_mut().unwrap() {
+        subscription["messages_per_second"].take();
+    }
     state.extend(["victim-source", "victim-dead", "shared"].map(|it| env.peek(it).len().into()));
     state
 }

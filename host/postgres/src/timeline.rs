@@ -1,0 +1,173 @@
+//! The last hour of all hosts.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::timeline::{
+    Counts, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
+};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Parameter, Result};
+
+/// The limit keeps the statement short if the hosts were away, and the whole hour has expired.
+const ADD: &str = "
+    WITH oldest AS (
+        SELECT floor(date_part('epoch', now()) / 60)::bigint - $1 AS minute
+    ), added AS (
+        INSERT INTO pumphouse.timeline (host, minute, series, handled, deferred, failed, rejected,
+            shared_depth, embedded_depth, in_flight)
+        SELECT $2, * FROM unnest($3, $4, $5, $6, $7, $8, $9, $10, $11)
+        ON CONFLICT DO NOTHING
+    ), old_rows AS (
+        DELETE FROM pumphouse.timeline WHERE ctid = ANY (ARRAY(
+            SELECT ctid FROM pumphouse.timeline WHERE minute < (SELECT minute FROM oldest)
+            ORDER BY minute LIMIT 10000 + cardinality($3) FOR UPDATE SKIP LOCKED
+        ))
+    ), old_deployments AS (
+        DELETE FROM pumphouse.timeline_deployments WHERE id IN (
+            SELECT id FROM pumphouse.timeline_deployments
+            WHERE minute < (SELECT minute FROM oldest) FOR UPDATE SKIP LOCKED
+        )
+    )
+    SELECT floor(date_part('epoch', clock_timestamp()) * 1000)::bigint AS now";
+
+/// The lateral join looks up each minute of each series, so the other series cost nothing.
+const SUM: &str = "
+    SELECT series.name AS series, minutes.number AS minute, sums.*
+    FROM generate_series($2, $3) AS minutes (number), unnest($1) AS series (name), LATERAL (
+        SELECT sum(handled)::bigint AS handled, sum(deferred)::bigint AS deferred,
+            sum(failed)::bigint AS failed, sum(rejected)::bigint AS rejected,
+            max(shared_depth) AS shared_depth, sum(embedded_depth)::bigint AS embedded_depth,
+            sum(in_flight)::bigint AS in_flight
+        FROM pumphouse.timeline
+        WHERE minute = minutes.number AND timeline.series = series.name
+            AND NOT (host = $4 AND minute >= $5)
+        HAVING count(*) > 0
+    ) AS sums";
+
+/// Of several hosts that report the same version, only the first changes the row. All hosts lock
+/// the rows in the same order, which prevents deadlocks.
+const REPORT_VERSIONS: &str = "
+    WITH changed AS (
+        INSERT INTO pumphouse.timeline_versions AS known
+        SELECT * FROM unnest($1, $2) ORDER BY 1
+        ON CONFLICT (handler) DO UPDATE SET digest = excluded.digest
+        WHERE known.digest != excluded.digest
+        RETURNING handler, digest
+    )
+    INSERT INTO pumphouse.timeline_deployments (minute, handler, digest)
+    SELECT floor(date_part('epoch', now()) / 60), handler, digest FROM changed";
+
+const SELECT_DEPLOYMENTS: &str = "
+    SELECT minute, handler, digest FROM pumphouse.timeline_deployments
+    WHERE $1 IS NULL OR starts_with(handler, $1 || '/') ORDER BY id DESC LIMIT $2";
+
+/// Has two pools, so that readers can't make the host drop rows.
+pub(crate) struct PostgresTimeline {
+    writer: Database,
+    reader: Database,
+}
+
+impl PostgresTimeline {
+    pub(crate) fn new(writer: Database, reader: Database) -> Self {
+        Self { writer, reader }
+    }
+
+    fn read_sum(&self, row: &Row) -> Result<MinuteRow> {
+        let count = |column| self.reader.get(row, column).map(i64::unsigned_abs);
+        let depth = |column| -> Result<_> {
+            Ok(self.reader.get::<Option<i64>>(row, column)?.map(i64::unsigned_abs))
+        };
+
+        let figures = Figures {
+            counts: Counts {
+                handled: count("handled")?,
+                deferred: count("deferred")?,
+                failed: count("failed")?,
+                rejected: count("rejected")?,
+            },
+            shared_depth: depth("shared_depth")?,
+            embedded_depth: depth("embedded_depth")?,
+            in_flight: count("in_flight")?,
+        };
+        Ok(MinuteRow {
+            minute: self.reader.get(row, "minute")?,
+            series: self.reader.get(row, "series")?,
+            figures,
+        })
+    }
+
+    fn read_deployment(&self, row: &Row) -> Result<VersionChange> {
+        Ok(VersionChange {
+            minute: self.reader.get(row, "minute")?,
+            handler: self.reader.get(row, "handler")?,
+            digest: self.reader.get(row, "digest")?,
+        })
+    }
+}
+
+impl Timeline for PostgresTimeline {
+    fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp> {
+        Box::pin(async move {
+            let minutes = Vec::from_iter(rows.iter().map(|row| row.minute));
+            let series = Vec::from_iter(rows.iter().map(|row| &row.series));
+            let column = |value: fn(&Figures) -> Option<u64>| {
+                Vec::from_iter(rows.iter().map(|row| value(&row.figures).map(u64::cast_signed)))
+            };
+            let figures = [
+                column(|it| Some(it.counts.handled)),
+                column(|it| Some(it.counts.deferred)),
+                column(|it| Some(it.counts.failed)),
+                column(|it| Some(it.counts.rejected)),
+                column(|it| it.shared_depth),
+                column(|it| it.embedded_depth),
+                column(|it| Some(it.in_flight)),
+            ];
+
+            let mut parameters: Vec<Parameter<'_>> = vec![
+                (&MINUTES as _, Type::INT8),
+                (&host as _, Type::INT8),
+                (&minutes as _, Type::INT8_ARRAY),
+                (&series as _, Type::TEXT_ARRAY),
+            ];
+            parameters.extend(figures.iter().map(|column| (column as _, Type::INT8_ARRAY)));
+
+            let row = self.writer.query_one(ADD, &parameters).await?;
+            Ok(Timestamp(self.writer.get::<i64>(&row, "now")?.unsigned_abs()))
+        })
+    }
+
+    fn sum(&self, query: SumQuery) -> StoreResult<'_, Vec<MinuteRow>> {
+        Box::pin(async move {
+            let parameters = [
+                (&query.series as _, Type::TEXT_ARRAY),
+                (query.minutes.start() as _, Type::INT8),
+                (query.minutes.end() as _, Type::INT8),
+                (&query.host as _, Type::INT8),
+                (&query.unconfirmed_from as _, Type::INT8),
+            ];
+            let rows = self.reader.query(SUM, &parameters).await?;
+            rows.iter().map(|row| self.read_sum(row)).collect()
+        })
+    }
+
+    fn report_versions(&self, digests: BTreeMap<String, String>) -> StoreResult<'_, ()> {
+        Box::pin(async move {
+            let (handlers, digests): (Vec<_>, Vec<_>) = digests.into_iter().unzip();
+            let parameters =
+                [(&handlers as _, Type::TEXT_ARRAY), (&digests as _, Type::TEXT_ARRAY)];
+            self.writer.query(REPORT_VERSIONS, &parameters).await.map(drop)
+        })
+    }
+
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<VersionChange>> {
+        Box::pin(async move {
+            let parameters = [(&tenant as _, Type::TEXT), (&MAX_DEPLOYMENTS as _, Type::INT8)];
+            let rows = self.reader.query(SELECT_DEPLOYMENTS, &parameters).await?;
+            rows.iter().map(|row| self.read_deployment(row)).collect()
+        })
+    }
+}

@@ -1,0 +1,113 @@
+//! Turns the rows in the store and in memory into series of 60 minutes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use pumphouse_admin::{ActivitySeries, DeploymentMark, LastHour};
+use pumphouse_contract::timeline::{
+    Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of,
+};
+
+use super::recorder::{ALL, Snapshot, SubscriptionKey, total_series};
+
+pub(super) struct Chart {
+    minutes: RangeInclusive<i64>,
+    unconfirmed_from: i64,
+    /// By series and minute.
+    figures: BTreeMap<String, BTreeMap<i64, Figures>>,
+}
+
+impl Chart {
+    pub(super) fn new(Snapshot { running_minute, unconfirmed_from, rows }: Snapshot) -> Self {
+        let minutes = running_minute - (MINUTES - 1)..=running_minute;
+        let mut chart = Self { minutes, unconfirmed_from, figures: BTreeMap::new() };
+        chart.add_rows(rows);
+        chart
+    }
+
+    /// Selects the rows that [`Self::last_hour`] needs from the store.
+    pub(super) fn query(
+        &self,
+        host: i64,
+        tenant: Option<&str>,
+        subscriptions: &BTreeMap<String, String>,
+    ) -> SumQuery {
+        let mut series = BTreeSet::from([total_series(None), total_series(tenant)]);
+        let keys = subscriptions.iter().map(|(name, handler)| SubscriptionKey::new(handler, name));
+        series.extend(keys.map(|key| key.series()));
+
+        SumQuery {
+            series: series.into_iter().collect(),
+            minutes: self.minutes.clone(),
+            host,
+            unconfirmed_from: self.unconfirmed_from,
+        }
+    }
+
+    pub(super) fn add_rows(&mut self, rows: Vec<MinuteRow>) {
+        for MinuteRow { minute, series, figures } in rows {
+            self.figures.entry(series).or_default().entry(minute).or_default().add_host(&figures);
+        }
+    }
+
+    /// `deployments` are those of the tenant, newest first.
+    pub(super) fn last_hour(
+        &self,
+        tenant: Option<&str>,
+        subscriptions: &BTreeMap<String, String>,
+        deployments: &[VersionChange],
+    ) -> LastHour {
+        let subscriptions = subscriptions.iter().map(|(name, handler)| {
+            let series = SubscriptionKey::new(handler, name).series();
+            let deployments = deployments.iter().filter(|change| change.handler == *handler);
+            (name.clone(), self.series(&series, deployments))
+        });
+
+        LastHour {
+            start: start_of(*self.minutes.start()),
+            total: self.series(&total_series(tenant), deployments.iter()),
+            subscriptions: subscriptions.collect(),
+        }
+    }
+
+    fn series<'a>(
+        &self,
+        name: &str,
+        deployments: impl DoubleEndedIterator<Item = &'a VersionChange>,
+    ) -> ActivitySeries {
+        let deployments = deployments.rev().filter_map(|change| self.mark(change)).collect();
+        let mut series = ActivitySeries { deployments, ..ActivitySeries::default() };
+
+        for minute in self.minutes.clone() {
+            let counts = self.get(name, minute).map(|it| it.counts).unwrap_or_default();
+            series.handled.push(counts.handled);
+            series.deferred.push(counts.deferred);
+            series.failed.push(counts.failed);
+            series.rejected.push(counts.rejected);
+            series.waiting.push(self.waiting(name, minute));
+        }
+        series
+    }
+
+    /// An empty source has no row. But neither has one whose broker reports no depth, or whose
+    /// hosts didn't run.
+    fn waiting(&self, series: &str, minute: i64) -> Option<u64> {
+        if let Some(figures) = self.get(series, minute) {
+            return figures.waiting();
+        }
+
+        let has_depth =
+            |series, minute| self.get(series, minute).and_then(Figures::depth).is_some();
+        (has_depth(series, *self.minutes.end()) && has_depth(ALL, minute)).then_some(0)
+    }
+
+    /// The store may be in the next minute a moment before this host is.
+    fn mark(&self, change: &VersionChange) -> Option<DeploymentMark> {
+        let index = change.minute.min(*self.minutes.end()) - self.minutes.start();
+        Some(DeploymentMark::new(index.try_into().ok()?, change))
+    }
+
+    fn get(&self, series: &str, minute: i64) -> Option<&Figures> {
+        self.figures.get(series)?.get(&minute)
+    }
+}

@@ -1,0 +1,217 @@
+//! Records what the subscriptions do, for the rates in the status and the charts of the last hour
+//! (ADR 54). Messages never wait for this: their pumps only increment counters.
+//!
+//! `recorder.rs` has the minutes that are still in memory, and `chart.rs` joins them with those in
+//! the store.
+
+mod chart;
+mod rates;
+mod recorder;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join;
+use parking_lot::Mutex;
+use pumphouse_admin::{ActivityPort, LastHour};
+use pumphouse_contract::ports::{Subscriptions, Version};
+use pumphouse_contract::store::{StateError, StoreResult};
+use pumphouse_contract::timeline::{Figures, Timeline};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use self::chart::Chart;
+use self::rates::Rates;
+use self::recorder::{Recorder, Sources, SubscriptionKey};
+use crate::depths;
+use crate::registry::Registry;
+use crate::subscription::SubscriptionState;
+
+/// How often the counters and versions are read.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The delay after a failed write.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a stopping host tries to write its last minute.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// This host's part of the last hour.
+pub(crate) struct HostTimeline {
+    store: Arc<dyn Timeline>,
+    host: i64,
+    recorder: Mutex<Recorder>,
+    rates: Mutex<Rates>,
+}
+
+impl HostTimeline {
+    pub(crate) fn new(store: Arc<dyn Timeline>) -> Self {
+        Self { store, host: rand::random(), recorder: Mutex::default(), rates: Mutex::default() }
+    }
+
+    /// Adds a subscription's new outcomes to the running minute.
+    pub(crate) fn collect(&self, subscription: &SubscriptionState) {
+        let counts = subscription.take_counts();
+        if counts.total() > 0 {
+            let key = SubscriptionKey::new(subscription.handler(), subscription.name());
+            self.recorder.lock().count(key, &counts);
+            self.rates.lock().count(subscription.name(), counts.total());
+        }
+    }
+
+    pub(crate) fn rates(&self) -> BTreeMap<String, f64> {
+        self.rates.lock().per_second()
+    }
+
+    /// Collects all new outcomes, and ends the running minute if it is over.
+    fn sample(&self, registry: &Registry) {
+        registry.all_with_retired().iter().for_each(|subscription| self.collect(subscription));
+
+        // The registry locks the recorder during a reload, so read it without that lock.
+        let is_over = self.recorder.lock().is_minute_over();
+        if is_over {
+            let sources = read_sources(registry);
+            self.recorder.lock().start_next_minute(&sources);
+        }
+    }
+
+    /// Writes the minutes that have ended, and sets the clock by the store's answer.
+    async fn write_minutes(&self) -> Result<(), StateError> {
+        let Some(rows) = self.recorder.lock().rows_to_write() else { return Ok(()) };
+        let written = rows.iter().map(|row| row.minute).collect();
+
+        let result = self.store.add(self.host, rows).await;
+        let mut recorder = self.recorder.lock();
+        match result {
+            Ok(now) => recorder.confirm(&written, now),
+            Err(_) => recorder.drop_undated_counts(),
+        }
+        result.map(drop)
+    }
+
+    /// Reports the handlers whose digests differ from those in `reported`.
+    async fn write_versions(
+        &self,
+        registry: &Registry,
+        reported: &mut BTreeMap<String, String>,
+    ) -> Result<(), StateError> {
+        let active = registry.active();
+        let changes = active.handlers.iter().filter_map(|(name, handler)| {
+            let version = handler.current()?;
+            let is_known = reported.get(name).is_some_and(|digest| digest == version.digest());
+            (!is_known).then(|| (name.clone(), version.digest().to_owned()))
+        });
+        let changes: BTreeMap<_, _> = changes.collect();
+
+        if !changes.is_empty() {
+            self.store.report_versions(changes.clone()).await?;
+            reported.extend(changes);
+        }
+        Ok(())
+    }
+
+    async fn keep_writing(&self, registry: &Registry) {
+        let mut reported = BTreeMap::new();
+        loop {
+            let minutes = self.write_minutes().await;
+            match minutes.and(self.write_versions(registry, &mut reported).await) {
+                Ok(()) => sleep(INTERVAL).await,
+                Err(error) => {
+                    tracing::debug!(%error, "activity not stored");
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        }
+    }
+}
+
+/// Runs until `stop` is cancelled, and then writes the running minute.
+pub(crate) async fn run(
+    timeline: Arc<HostTimeline>,
+    registry: Arc<Registry>,
+    stop: CancellationToken,
+) {
+    let sampling = async {
+        loop {
+            sleep(INTERVAL).await;
+            timeline.sample(&registry);
+        }
+    };
+    stop.run_until_cancelled(join(sampling, timeline.keep_writing(&registry))).await;
+
+    timeline.sample(&registry);
+    timeline.recorder.lock().finish();
+    let _ = timeout(STOP_TIMEOUT, timeline.write_minutes()).await;
+}
+
+/// The last known depth of each source whose broker reports one.
+fn read_sources(registry: &Registry) -> Sources {
+    let (active, depths) = (registry.active(), depths::last_known(registry));
+    let in_flight: BTreeMap<_, _> =
+        registry.list().into_iter().map(|it| (it.name, it.in_flight as u64)).collect();
+
+    let subscriptions = active.config.subscriptions.iter();
+    let sources = subscriptions.filter_map(|subscription| {
+        let (name, source) = (&subscription.name, &subscription.source);
+        let depth = depths.get(name).copied();
+        let in_flight = in_flight.get(name).copied().min(depth).unwrap_or(0);
+
+        let figures = if source.endpoint.connection.is_embedded() {
+            Figures { embedded_depth: depth, in_flight, ..Figures::default() }
+        } else if depths::is_measured_by_request(source) {
+            Figures { shared_depth: depth, in_flight, ..Figures::default() }
+        } else {
+            return None;
+        };
+        Some((SubscriptionKey::new(&subscription.handler, name), figures))
+    });
+    sources.collect()
+}
+
+/// Answers the admin API.
+pub(crate) struct ActivityApi {
+    pub(crate) timeline: Arc<HostTimeline>,
+    pub(crate) registry: Arc<Registry>,
+}
+
+impl ActivityApi {
+    /// A chart with the minutes that this host has in memory.
+    async fn start_chart(&self) -> Result<Chart, StateError> {
+        loop {
+            self.timeline.sample(&self.registry);
+            let sources = read_sources(&self.registry);
+            if let Some(memory) = self.timeline.recorder.lock().snapshot(&sources) {
+                return Ok(Chart::new(memory));
+            }
+
+            // The host has just started. After this, it knows the store's time.
+            self.timeline.write_minutes().await?;
+        }
+    }
+}
+
+impl ActivityPort for ActivityApi {
+    fn rates(&self) -> BTreeMap<String, f64> {
+        self.timeline.rates()
+    }
+
+    fn last_depths(&self) -> BTreeMap<String, u64> {
+        depths::last_known(&self.registry)
+    }
+
+    fn last_hour<'a>(
+        &'a self,
+        tenant: Option<&'a str>,
+        subscriptions: BTreeMap<String, String>,
+    ) -> StoreResult<'a, LastHour> {
+        Box::pin(async move {
+            let HostTimeline { store, host, .. } = &*self.timeline;
+            let mut chart = self.start_chart().await?;
+
+            chart.add_rows(store.sum(chart.query(*host, tenant, &subscriptions)).await?);
+            let deployments = store.deployments(tenant.map(str::to_owned)).await?;
+            Ok(chart.last_hour(tenant, &subscriptions, &deployments))
+        })
+    }
+}

@@ -1,0 +1,117 @@
+//! Tests the minutes with paused time. `tests/store` tests the store's part.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::timeline::{Counts, Figures, start_of};
+use tokio::time::advance;
+
+use super::chart::Chart;
+use super::rates::Rates;
+use super::recorder::{Recorder, Sources, SubscriptionKey};
+
+/// The store's first minute. This machine's clock is decades ahead.
+const FIRST: i64 = 1_000;
+const MINUTE: Duration = Duration::from_mins(1);
+
+fn key(name: &str) -> SubscriptionKey {
+    SubscriptionKey::new("acme/work", name)
+}
+
+fn handled(handled: u64) -> Counts {
+    Counts { handled, ..Counts::default() }
+}
+
+fn source(name: &str, shared_depth: Option<u64>) -> (SubscriptionKey, Figures) {
+    (key(name), Figures { shared_depth, ..Figures::default() })
+}
+
+/// A recorder 50 seconds into the first minute.
+fn started() -> Recorder {
+    let mut recorder = Recorder::default();
+    recorder.confirm(&BTreeSet::new(), Timestamp(start_of(FIRST).0 + 50_000));
+    recorder
+}
+
+/// The minute and the handled messages of each row of a series that waits to be written.
+fn unwritten(recorder: &Recorder, series: &str) -> Vec<(i64, u64)> {
+    let rows = recorder.rows_to_write().into_iter().flatten().filter(|row| row.series == series);
+    rows.map(|row| (row.minute - FIRST, row.figures.counts.handled)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_minute_ends_by_the_stores_clock_and_only_once() {
+    let (mut recorder, sources) = (started(), Sources::new());
+    recorder.count(key("orders"), &handled(3));
+    advance(Duration::from_secs(9)).await;
+    recorder.start_next_minute(&sources);
+    assert_eq!(recorder.rows_to_write(), None);
+
+    advance(Duration::from_secs(1)).await;
+    recorder.start_next_minute(&sources);
+    assert_eq!(unwritten(&recorder, "acme/orders"), [(0, 3)]);
+
+    // The host's estimate was a little ahead.
+    recorder.confirm(&[FIRST].into(), Timestamp(start_of(FIRST + 1).0 - 1));
+    recorder.count(key("orders"), &handled(4));
+    recorder.start_next_minute(&sources);
+    recorder.finish();
+    assert_eq!(unwritten(&recorder, "acme/orders"), [(1, 4)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn five_minutes_outlast_an_outage_of_the_store() {
+    let mut recorder = Recorder::default();
+    recorder.count(key("orders"), &handled(100));
+    recorder.drop_undated_counts();
+    recorder.confirm(&BTreeSet::new(), start_of(FIRST));
+
+    for count in 1..=7 {
+        recorder.count(key("orders"), &handled(count));
+        recorder.drop_undated_counts();
+        advance(MINUTE).await;
+        recorder.start_next_minute(&Sources::new());
+        assert!(unwritten(&recorder, "acme/orders").contains(&(count.cast_signed() - 1, count)));
+    }
+
+    assert_eq!(unwritten(&recorder, "acme/orders"), [(2, 3), (3, 4), (4, 5), (5, 6), (6, 7)]);
+    assert_eq!(recorder.snapshot(&Sources::new()).unwrap().unconfirmed_from, FIRST + 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
+    let mut recorder = started();
+    let sources = |flaky| vec![source("idle", Some(0)), source("flaky", flaky)];
+    for depth in [Some(7), None, Some(0)] {
+        advance(MINUTE).await;
+        recorder.start_next_minute(&sources(depth));
+    }
+
+    let rows = recorder.rows_to_write().unwrap();
+    let series = Vec::from_iter(rows.iter().map(|row| &*row.series));
+    assert_eq!(series, ["", "acme/", "acme/flaky", "", "acme/flaky", ""]);
+
+    let names = ["idle", "flaky", "unmeasured"].map(|name| (name.into(), "acme/work".into()));
+    let chart = Chart::new(recorder.snapshot(&sources(Some(2))).unwrap());
+    let hour = chart.last_hour(Some("acme"), &names.into(), &[]);
+    let waiting = |name: &str| &hour.subscriptions[name].waiting[55..];
+
+    assert_eq!(hour.start, start_of(FIRST + 3 - 59));
+    assert_eq!(waiting("idle"), [None, Some(0), Some(0), Some(0), Some(0)]);
+    assert_eq!(waiting("flaky"), [None, Some(7), None, Some(0), Some(2)]);
+    assert_eq!(waiting("unmeasured"), [None; 5]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rate_is_the_average_of_ten_seconds() {
+    let mut rates = Rates::default();
+    for _ in 0..15 {
+        advance(Duration::from_secs(1)).await;
+        rates.count("orders", 4);
+    }
+    assert_eq!(rates.per_second(), [("orders".to_owned(), 4.0)].into());
+
+    advance(Duration::from_secs(10)).await;
+    assert_eq!(rates.per_second(), BTreeMap::new());
+}

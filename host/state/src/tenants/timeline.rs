@@ -1,0 +1,126 @@
+//! The last hour of a single host. After a restart, it counts as another host.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::timeline::{
+    Counts, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
+    minute_of,
+};
+use rusqlite::{Connection, Result, Row, params};
+use serde_json::json;
+
+use super::TenantDatabase;
+use crate::sqlite::after;
+
+const INSERT: &str = "INSERT OR IGNORE INTO timeline VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
+const DELETE_OLD: [&str; 2] =
+    ["DELETE FROM timeline WHERE minute < ?", "DELETE FROM timeline_deployments WHERE minute < ?"];
+
+/// With a list of minutes instead of a range, SQLite skips the other series.
+const SUM: &str = "
+    SELECT minute, series, sum(handled), sum(deferred), sum(failed), sum(rejected),
+        max(shared_depth), sum(embedded_depth), sum(in_flight)
+    FROM timeline
+    WHERE minute IN (SELECT value FROM json_each(?)) AND series IN (SELECT value FROM json_each(?))
+        AND NOT (host = ? AND minute >= ?)
+    GROUP BY minute, series";
+
+const SET_VERSION: &str = "
+    INSERT INTO timeline_versions VALUES (?, ?)
+    ON CONFLICT (handler) DO UPDATE SET digest = excluded.digest WHERE digest != excluded.digest";
+const INSERT_DEPLOYMENT: &str = "INSERT INTO timeline_deployments VALUES (NULL, ?, ?, ?)";
+const SELECT_DEPLOYMENTS: &str = "
+    SELECT minute, handler, digest FROM timeline_deployments
+    WHERE ?1 IS NULL OR instr(handler, ?1 || '/') = 1 ORDER BY id DESC LIMIT ?2";
+
+impl Timeline for TenantDatabase {
+    fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp> {
+        Box::pin(async move {
+            // The time is also available if the disk is full.
+            if !rows.is_empty() {
+                self.run_if_room(move |sql| add(sql, host, &rows)).await?;
+            }
+            Ok(now())
+        })
+    }
+
+    fn sum(&self, query: SumQuery) -> StoreResult<'_, Vec<MinuteRow>> {
+        let SumQuery { series, minutes, host, unconfirmed_from } = query;
+        let (minutes, series) = (json!(Vec::from_iter(minutes)), json!(series));
+
+        self.run(move |sql| {
+            let values = params![minutes.to_string(), series.to_string(), host, unconfirmed_from];
+            sql.prepare_cached(SUM)?.query_map(values, read_sum)?.collect()
+        })
+    }
+
+    fn report_versions(&self, digests: BTreeMap<String, String>) -> StoreResult<'_, ()> {
+        self.run_if_room(move |sql| {
+            let (transaction, minute) = (sql.transaction()?, minute_of(now()));
+            for (handler, digest) in &digests {
+                if transaction.prepare_cached(SET_VERSION)?.execute([handler, digest])? > 0 {
+                    let mut insert = transaction.prepare_cached(INSERT_DEPLOYMENT)?;
+                    insert.execute(params![minute, handler, digest])?;
+                }
+            }
+            transaction.commit()
+        })
+    }
+
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<VersionChange>> {
+        self.run(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS)?;
+            select.query_map(params![tenant, MAX_DEPLOYMENTS], read_deployment)?.collect()
+        })
+    }
+}
+
+fn now() -> Timestamp {
+    after(Duration::ZERO)
+}
+
+fn add(sql: &mut Connection, host: i64, rows: &[MinuteRow]) -> Result<()> {
+    let transaction = sql.transaction()?;
+    for delete in DELETE_OLD {
+        transaction.execute(delete, [minute_of(now()) - MINUTES])?;
+    }
+
+    for MinuteRow { minute, series, figures } in rows {
+        transaction.prepare_cached(INSERT)?.execute(params![
+            minute,
+            series,
+            host,
+            figures.counts.handled.cast_signed(),
+            figures.counts.deferred.cast_signed(),
+            figures.counts.failed.cast_signed(),
+            figures.counts.rejected.cast_signed(),
+            figures.shared_depth.map(u64::cast_signed),
+            figures.embedded_depth.map(u64::cast_signed),
+            figures.in_flight.cast_signed(),
+        ])?;
+    }
+    transaction.commit()
+}
+
+fn read_sum(row: &Row<'_>) -> Result<MinuteRow> {
+    let count = |column: usize| row.get(column).map(i64::unsigned_abs);
+    let depth = |column: usize| row.get(column).map(|it: Option<i64>| it.map(i64::unsigned_abs));
+
+    let counts =
+        Counts { handled: count(2)?, deferred: count(3)?, failed: count(4)?, rejected: count(5)? };
+    let figures = Figures {
+        counts,
+        shared_depth: depth(6)?,
+        embedded_depth: depth(7)?,
+        in_flight: count(8)?,
+    };
+    Ok(MinuteRow { minute: row.get(0)?, series: row.get(1)?, figures })
+}
+
+fn read_deployment(row: &Row<'_>) -> Result<VersionChange> {
+    let (minute, handler, digest) = row.try_into()?;
+    Ok(VersionChange { minute, handler, digest })
+}
