@@ -126,7 +126,7 @@ pub(crate) fn spawn_for_source(
 
         let sink = OnceCell::new();
         loop {
-            let depth = timeout(TIMEOUT, Box::pin(connections.depth(&source, &sink))).await;
+            let depth = timeout(TIMEOUT, Box::pin(connections.depth_through(&source, &sink))).await;
             state.set_source_depth(depth.ok().flatten());
             sleep(SOURCE_INTERVAL).await;
         }
@@ -152,9 +152,7 @@ pub(crate) async fn of_sources(
         if tenant.is_some_and(|tenant| tenant != tenant_of(&subscription.handler)) {
             depths.remove(&name);
         } else if is_measured_by_request(source) {
-            requests.push(async {
-                Some((name, active.connections.depth(source, &OnceCell::new()).await?))
-            });
+            requests.push(async { Some((name, active.connections.depth(source).await?)) });
         }
     }
 

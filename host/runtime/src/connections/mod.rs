@@ -138,9 +138,13 @@ impl Connections {
         connection.map(|connection| connection.depths()).unwrap_or_default()
     }
 
-    /// Asks the broker for the number of messages in a source's queue. With the same `sink`, later
-    /// calls needn't look the queue up again.
-    pub(crate) async fn depth(
+    /// Asks the broker for the number of messages in a source's queue.
+    pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
+        self.depth_through(source, &OnceCell::new()).await
+    }
+
+    /// Like [`Self::depth`]. With the same `sink`, later calls needn't look the queue up again.
+    pub(crate) async fn depth_through(
         &self,
         source: &SourceConfig,
         sink: &OnceCell<Arc<dyn Sink>>,
