@@ -61,14 +61,14 @@ impl Cluster {
         env.set_var("DATABASE_URL", &self.url);
         env
     }
+}
 
-    /// Starts a host with the subscription [`LOCAL`], and sends it a message.
-    fn start_with_message(&self, env: &TestEnv) -> Host {
-        env.configure(&self.config(LOCAL));
-        let host = env.start();
-        env.publish("local", &done());
-        host
-    }
+/// Starts a host whose configuration includes [`LOCAL`], and sends it a message.
+fn start_with_message(env: &TestEnv, config: &str) -> Host {
+    env.configure(config);
+    let host = env.start();
+    env.publish("local", &done());
+    host
 }
 
 fn run(env: &TestEnv, command: &str, arguments: &[&str]) -> String {
@@ -89,7 +89,7 @@ fn wait_for_gauge(host: &Host, name: &str, value: f64) {
 fn any_host_shows_the_status_of_all_hosts_on_postgres() {
     let cluster = Cluster::new();
     let (a, b) = (cluster.machine(), cluster.machine());
-    let [host_a, host_b] = [&a, &b].map(|env| cluster.start_with_message(env));
+    let [host_a, host_b] = [&a, &b].map(|env| start_with_message(env, &cluster.config(LOCAL)));
 
     for env in [&a, &b] {
         host_a.wait_until(TIMEOUT, "the totals of two equal hosts", || {
@@ -117,10 +117,12 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
 fn the_last_hour_includes_a_host_that_has_stopped_on_postgres() {
     let cluster = Cluster::new();
     let (a, b) = (cluster.machine(), cluster.machine());
-    let [host_a, host_b] = [&a, &b].map(|env| cluster.start_with_message(env));
-    host_a.wait_until(TIMEOUT, "both messages", || {
-        host_a.status_of("subscriptions", "local")["handled"] == 2
-    });
+    let [host_a, host_b] = [&a, &b].map(|env| start_with_message(env, &(handler("10s") + LOCAL)));
+    for host in [&host_a, &host_b] {
+        host.wait_until(TIMEOUT, "the message", || {
+            host.status_of("subscriptions", "local")["handled"] == 1
+        });
+    }
     assert_eq!(host_b.stop(), 0);
 
     let hour = get(&(a.admin() + "/v1/activity?subscriptions=local")).unwrap().json();
