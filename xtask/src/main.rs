@@ -22,6 +22,7 @@ use anyhow::Result;
 const USAGE: &str = "usage: cargo xtask COMMAND
 
   quickstart               build the host without the cloud SDKs and take a tour of it
+  quickstart --ui          the same build, then show the web UI with live messages until Ctrl-C
   test                     install servers and tools, run the tests, and list those that lack a tool
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
@@ -62,6 +63,7 @@ fn main() -> ExitCode {
 fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
     match arguments {
         ["quickstart"] => Some(tour::tour()),
+        ["quickstart", "--ui"] => Some(tour::live::run()),
         ["test"] => Some(test::everything()),
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),

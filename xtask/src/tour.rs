@@ -5,9 +5,9 @@
 #![expect(clippy::indexing_slicing, reason = "a JSON value that is indexed answers null")]
 
 mod host;
+pub(crate) mod live;
 mod steps;
 
-use std::path::PathBuf;
 use std::thread;
 use std::time::Instant;
 
@@ -17,12 +17,15 @@ use crate::guests;
 use crate::run::{cargo, join, run, target};
 use host::Host;
 
+const CONFIGURATION: &str = include_str!("tour/tour.toml");
+
 /// The components of the tour: package and file name.
-const COMPONENTS: [(&str, &str); 7] = [
+const COMPONENTS: [(&str, &str); 8] = [
     ("orders", "orders.wasm"),
     ("checkout", "checkout.wasm"),
     ("shipping", "shipping.wasm"),
-    ("conformance", "conformance.wasm"),
+    ("billing", "billing.wasm"),
+    ("retries", "retries.wasm"),
     ("version-one", "version_one.wasm"),
     ("version-two", "version_two.wasm"),
     ("hostile", "hostile.wasm"),
@@ -32,7 +35,8 @@ pub(crate) fn tour() -> Result<()> {
     build()?;
 
     let started = Instant::now();
-    let mut host = Host::prepare(folder()?, &COMPONENTS.map(|(_, file)| file))?;
+    let mut host = prepare("quickstart", CONFIGURATION)?;
+    host.deploy("version_one.wasm", "greeter.wasm")?;
     steps::all(&mut host)?;
     host.stop()?;
     println!("\nEverything above was as expected; the tour took {:.0?}.", started.elapsed());
@@ -55,15 +59,15 @@ fn build() -> Result<()> {
     })
 }
 
-/// Creates an empty folder for the tour, and deletes the one of the last tour.
-fn folder() -> Result<PathBuf> {
-    let folder = target().join("quickstart");
+/// Creates a host in a folder with this name, and deletes the folder of the last run.
+fn prepare(name: &str, configuration: &str) -> Result<Host> {
+    let folder = target().join(name);
     if folder.exists() {
         std::fs::remove_dir_all(&folder)
             .with_context(|| format!("can't remove {}", folder.display()))?;
     }
     std::fs::create_dir_all(folder.join("handlers"))?;
-    Ok(folder)
+    Host::prepare(folder, configuration, &COMPONENTS.map(|(_, file)| file))
 }
 
 fn what_next(host: &Host) -> String {
@@ -77,6 +81,10 @@ What to try next, with the configuration of the tour:
   {binary} check {folder}/pumphouse.toml
   {binary} run {folder}/pumphouse.toml
   {binary} publish {folder}/pumphouse.toml orders --body '{{\"id\":\"A-1\",\"quantity\":2}}'
-  {binary} new my-handler          # your own handler; see README.md"
+  {binary} new my-handler          # your own handler; see README.md
+
+To see the web UI with live messages:
+
+  cargo xtask quickstart --ui"
     )
 }

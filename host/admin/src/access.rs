@@ -1,4 +1,5 @@
-//! Finds the [`Caller`] of a request by its token. Only the health checks need none.
+//! Finds the [`Caller`] of a request by its token. The health checks, the files of the web UI and
+//! signing in need none.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -11,7 +12,7 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::tokens::{Token, tenant_of};
+use pumphouse_contract::tokens::Token;
 use subtle::ConstantTimeEq;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
@@ -20,9 +21,9 @@ use crate::api::{AdminPorts, ApiError, ApiResult};
 use crate::caller::Caller;
 use crate::stages::{Client, StageTracker};
 use crate::token_cache::{self, StoreUnavailable, TokenCache};
-use crate::tokens;
+use crate::{tokens, ui};
 
-const PUBLIC_PATHS: [&str; 2] = ["/healthz", "/readyz"];
+const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/sign-in"];
 const MAX_NAME_BYTES: usize = 128;
 /// Limits the work that one tenant can queue in the store.
 const MAX_REQUESTS_PER_TENANT: usize = 16;
@@ -45,6 +46,26 @@ impl Access {
             request_limits: Mutex::default(),
             refusals: Arc::default(),
         }
+    }
+
+    /// Returns `None` and logs a refusal if `secret` is no valid token.
+    pub(crate) async fn find_caller(
+        &self,
+        secret: &str,
+        peer: SocketAddr,
+        headers: &HeaderMap,
+    ) -> ApiResult<Option<Caller>> {
+        let address = peer.ip().to_canonical();
+        let sender = format!("{} from {address}", claimed_name(headers));
+        if self.is_operator(secret) {
+            return Ok(Some(Caller::operator(&sender, self.ports.clone())));
+        }
+
+        let Some(token) = self.find_token(secret).await? else {
+            self.refusals.record(address);
+            return Ok(None);
+        };
+        Ok(Some(Caller::with_token(&sender, &token, &self.ports)))
     }
 
     fn is_operator(&self, secret: &str) -> bool {
@@ -93,27 +114,23 @@ pub(crate) async fn check(
     mut request: Request,
     next: Next,
 ) -> ApiResult {
-    if PUBLIC_PATHS.contains(&request.uri().path()) {
+    let path = request.uri().path();
+    if PUBLIC_PATHS.contains(&path) || ui::is_public(path) {
         return Ok(next.run(request).await);
     }
 
-    let address = peer.ip().to_canonical();
-    let sender = format!("{} from {address}", claimed_name(request.headers()));
     let secret = bearer_token(request.headers()).unwrap_or_default().to_owned();
-    if access.is_operator(&secret) {
-        connection.set_client(Client::Operator);
-        request.extensions_mut().insert(Caller::operator(&sender, access.ports.clone()));
-        return Ok(next.run(request).await);
-    }
+    let caller = access.find_caller(&secret, peer, request.headers()).await?;
+    let caller = caller.ok_or_else(ApiError::unauthorized)?;
+    let tenant = caller.tenant.clone();
+    request.extensions_mut().insert(caller);
 
-    let Some(token) = access.find_token(&secret).await? else {
-        access.refusals.record(address);
-        return Err(ApiError::unauthorized());
+    let Some(tenant) = tenant else {
+        connection.set_client(Client::Operator);
+        return Ok(next.run(request).await);
     };
-    let tenant = tenant_of(&token.name);
-    connection.set_client(Client::Tenant(tenant.to_owned()));
-    let _permit = access.acquire_request(tenant)?;
-    request.extensions_mut().insert(Caller::with_token(&sender, &token, &access.ports));
+    connection.set_client(Client::Tenant(tenant.clone()));
+    let _permit = access.acquire_request(&tenant)?;
 
     tokio::select! {
         response = next.run(request) => Ok(response),
@@ -131,7 +148,7 @@ fn claimed_name(headers: &HeaderMap) -> String {
     )
 }
 
-fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = text(headers, header::AUTHORIZATION)?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }

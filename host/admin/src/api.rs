@@ -12,7 +12,7 @@ use pumphouse_contract::logs::Logs;
 use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
-use pumphouse_contract::tokens::Tokens;
+use pumphouse_contract::tokens::{SignInCodes, Tokens};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -81,6 +81,8 @@ pub struct AdminPorts {
     pub token: watch::Receiver<String>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
+    /// The sign-in codes in the shared store. `None` for a single host.
+    pub sign_in_codes: Option<Arc<dyn SignInCodes>>,
     /// The host's version.
     pub version: &'static str,
 }

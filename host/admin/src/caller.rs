@@ -8,9 +8,12 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use axum::response::Response;
 use pumphouse_contract::tokens::{Role, Token, tenant_of};
+use serde::Serialize;
+use utoipa::ToSchema;
 
-use crate::api::{AdminPorts, ApiError, ApiResult};
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 use crate::tenant_view;
 
 /// The name of the operator's token. It can't be a tenant's, because it has no slash.
@@ -24,7 +27,7 @@ pub(crate) struct Caller {
     /// For the audit log: the `From` header, which nobody checks, the address and the token's name.
     pub(crate) description: String,
     /// `None` for the operator.
-    tenant: Option<String>,
+    pub(crate) tenant: Option<String>,
     role: Role,
     /// Shows a tenant only what it owns.
     ports: Arc<AdminPorts>,
@@ -97,4 +100,23 @@ impl<S: Sync> FromRequestParts<S> for Caller {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
         parts.extensions.remove().ok_or_else(ApiError::unauthorized)
     }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Caller)]
+struct JsonCaller {
+    /// The name of the token: `tenant/name`, or `operator`.
+    name: String,
+    /// Null for the operator.
+    #[schema(required)]
+    tenant: Option<String>,
+    role: Role,
+}
+
+/// Shows the name, the tenant and the role of the request's token
+#[utoipa::path(get, path = "/v1/caller",
+    responses((status = OK, description = "The caller", body = JsonCaller), Problem))]
+pub(crate) async fn get_caller(caller: Caller) -> Response {
+    let Caller { name, tenant, role, .. } = caller;
+    json_response(StatusCode::OK, JsonCaller { name, tenant, role })
 }

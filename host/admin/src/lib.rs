@@ -18,7 +18,7 @@
 //!
 //! `routes.rs` lists the endpoints. Their comments and attributes become `/openapi.json`, of which
 //! `docs/openapi.json` is a copy. `access.rs` checks the token, `caller.rs` its role, and
-//! `tenant_view.rs` hides the other tenants.
+//! `tenant_view.rs` hides the other tenants. `ui.rs` serves the web UI from the folder `ui/`.
 
 mod access;
 mod api;
@@ -35,6 +35,7 @@ mod queues;
 mod report;
 mod routes;
 mod server;
+mod sign_in;
 mod stages;
 mod status;
 mod tenant_view;
@@ -43,6 +44,7 @@ mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
+mod ui;
 mod values;
 mod versions;
 
@@ -56,6 +58,7 @@ pub use report::HostReport;
 pub use server::{
     CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
 };
+pub use sign_in::NewSignInCode;
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use values::{

@@ -9,14 +9,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router, middleware};
 use utoipa::OpenApi;
-use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
 use crate::access::Access;
 use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
+use crate::sign_in::{self, Codes};
 use crate::{
-    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values, versions,
+    access, caller, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, ui,
+    values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -51,16 +53,24 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(jobs::wait_for_job, jobs::cancel_job))
         .routes(routes!(tokens::list_tokens))
         .routes(routes!(tokens::create_token, tokens::revoke_token))
+        .routes(routes!(caller::get_caller))
+        .routes(routes!(sign_in::create_sign_in_code))
+        .routes(routes!(sign_in::sign_in).layer(DefaultBodyLimit::max(sign_in::MAX_REQUEST_BYTES)))
         .split_for_parts();
 
+    let readiness = ports.readiness.clone();
+    let codes = Arc::new(Codes::new(ports.sign_in_codes.clone()));
+    let access = Arc::new(Access::new(ports));
     router
+        .merge(ui::router())
         .route("/openapi.json", get(Json(openapi::complete(description))))
         .fallback(not_found)
         .method_not_allowed_fallback(method_not_allowed)
         .layer(middleware::map_response(to_problem))
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
-        .layer(Extension(ports.readiness.clone()))
-        .layer(middleware::from_fn_with_state(Arc::new(Access::new(ports)), access::check))
+        .layer((Extension(readiness), Extension(codes), Extension(access.clone())))
+        .layer(middleware::from_fn_with_state(access, access::check))
+        .layer(middleware::map_response(ui::add_security_headers))
 }
 
 /// Only what monitoring needs, without a token.

@@ -46,6 +46,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         queues: None,
         token: all.token.clone(),
         tokens: all.tokens.clone(),
+        sign_in_codes: None,
     }
 }
 

@@ -15,9 +15,9 @@ use tokio::time::{Instant, timeout};
 pub(crate) const MAX_AGE: Duration = Duration::from_secs(1);
 /// A new token is refused for at most this long.
 const MAX_AGE_FOR_UNKNOWN: Duration = Duration::from_millis(20);
-const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The tokens can't be read, so a revoked one can't be told from a valid one.
+/// The store can't be read, so a valid token or code can't be told from an invalid one.
 pub(crate) struct StoreUnavailable;
 
 type Answer = Result<Option<Token>, StoreUnavailable>;

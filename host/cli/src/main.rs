@@ -39,6 +39,7 @@ fn main() -> ExitCode {
         Command::Publish(publish) => commands::publish(&publish),
         Command::Peek(peek) => commands::peek(&peek),
         Command::Status(status) => commands::status(&status),
+        Command::Ui(ui) => commands::ui(&ui),
         Command::Tail(tail) => commands::tail(&tail),
         Command::DeadLetters(dead_letters) => commands::dead_letters(&dead_letters),
         Command::Pause(pause) => commands::pause(&pause),

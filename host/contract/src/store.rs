@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 use crate::logs::Logs;
-use crate::tokens::Tokens;
+use crate::tokens::{SignInCodes, Tokens};
 use crate::values::Values;
 use crate::versions::Versions;
 
@@ -216,6 +216,9 @@ pub trait Cluster: Send + Sync {
 
     /// The dead-letter jobs of all hosts.
     fn jobs(&self) -> &dyn Jobs;
+
+    /// The sign-in codes of all hosts.
+    fn sign_in_codes(&self) -> Arc<dyn SignInCodes>;
 
     /// Removes this host, so that the others needn't wait for [`HOST_TIMEOUT`].
     fn leave(&self) -> StoreResult<'_, ()>;

@@ -1,5 +1,7 @@
 //! The tokens with which tenants use the admin API.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
@@ -60,6 +62,33 @@ pub trait Tokens: Send + Sync {
 
     /// Removes a token. Returns whether it existed.
     fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool>;
+}
+
+/// What the store knows about a code that signs in to the web UI. It never has the code itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SignInCode {
+    /// The [`hash`] of the code.
+    pub hash: Vec<u8>,
+    /// The name of the token that has created it.
+    pub token_name: String,
+    /// That token's secret. Only the code can decrypt it.
+    pub encrypted_token: Vec<u8>,
+}
+
+impl SignInCode {
+    /// How long a code works.
+    pub const LIFETIME: Duration = Duration::from_mins(2);
+    /// How many codes a token can have.
+    pub const MAX_PER_TOKEN: usize = 16;
+}
+
+/// Remembers the sign-in codes of all hosts.
+pub trait SignInCodes: Send + Sync {
+    /// Adds a code. If its token then has too many, removes that token's oldest.
+    fn add<'a>(&'a self, code: &'a SignInCode) -> StoreResult<'a, ()>;
+
+    /// Removes and returns the codes with these hashes, unless they have expired.
+    fn take(&self, hashes: Vec<Vec<u8>>) -> StoreResult<'_, Vec<SignInCode>>;
 }
 
 /// The SHA-256 of a token's secret. Secrets are long and random, so a fast hash is enough.

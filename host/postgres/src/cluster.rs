@@ -7,11 +7,13 @@ use pumphouse_contract::dead_letters::Jobs;
 use pumphouse_contract::store::{
     Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, StoreResult,
 };
+use pumphouse_contract::tokens::SignInCodes;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 use crate::jobs::PostgresJobs;
+use crate::sign_in_codes::PostgresSignInCodes;
 
 /// Keeps the old value of an unchanged report, so that a large one isn't written again.
 const HEARTBEAT: &str = "
@@ -52,11 +54,16 @@ pub(crate) struct PostgresCluster {
     database: Arc<Database>,
     host_id: i64,
     jobs: PostgresJobs,
+    sign_in_codes: Arc<PostgresSignInCodes>,
 }
 
 impl PostgresCluster {
-    pub(crate) fn new(database: Arc<Database>, jobs: PostgresJobs) -> Self {
-        Self { database, host_id: rand::random(), jobs }
+    pub(crate) fn new(
+        database: Arc<Database>,
+        jobs: PostgresJobs,
+        codes: PostgresSignInCodes,
+    ) -> Self {
+        Self { database, host_id: rand::random(), jobs, sign_in_codes: Arc::new(codes) }
     }
 
     fn read_pause(&self, row: &Row) -> Result<PauseState> {
@@ -115,6 +122,10 @@ impl Cluster for PostgresCluster {
 
     fn jobs(&self) -> &dyn Jobs {
         &self.jobs
+    }
+
+    fn sign_in_codes(&self) -> Arc<dyn SignInCodes> {
+        self.sign_in_codes.clone()
     }
 
     fn leave(&self) -> StoreResult<'_, ()> {

@@ -28,6 +28,7 @@ mod logs;
 mod prepared;
 mod purge;
 mod schema;
+mod sign_in_codes;
 mod state;
 mod tokens;
 mod url;
@@ -46,6 +47,7 @@ use crate::dead_letters::PostgresIndex;
 pub use crate::handlers::databases;
 use crate::jobs::PostgresJobs;
 use crate::logs::PostgresLogs;
+use crate::sign_in_codes::PostgresSignInCodes;
 use crate::state::PostgresState;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
@@ -60,6 +62,7 @@ const SUSPECT_CONNECTIONS: usize = 1;
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
 const TOKEN_CONNECTIONS: usize = 1;
+const SIGN_IN_CONNECTIONS: usize = 1;
 const VALUE_CONNECTIONS: usize = 1;
 /// For writing log lines, and as many for reading them.
 const LOG_CONNECTIONS: usize = 1;
@@ -106,7 +109,8 @@ pub async fn open(
     // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
     let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
     let jobs = PostgresJobs::new(pool(JOB_CONNECTIONS));
-    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs));
+    let codes = PostgresSignInCodes(pool(SIGN_IN_CONNECTIONS));
+    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs, codes));
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),

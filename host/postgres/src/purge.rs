@@ -26,6 +26,11 @@ const PURGE: &str = "
             SELECT key FROM pumphouse.unfinished_calls WHERE expires_at < now()
             LIMIT $1 FOR UPDATE SKIP LOCKED
         )
+    ), codes AS (
+        DELETE FROM pumphouse.sign_in_codes WHERE hash IN (
+            SELECT hash FROM pumphouse.sign_in_codes WHERE expires_at < now()
+            FOR UPDATE SKIP LOCKED
+        )
     ), hosts AS (
         DELETE FROM pumphouse.hosts WHERE id IN (
             SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 minute'

@@ -35,10 +35,14 @@ struct AdminListener {
 }
 
 impl Listeners {
-    pub(crate) async fn bind(host: &Host) -> Result<Self> {
+    /// Uses `admin`, if given, instead of binding `host.admin.listen`.
+    pub(crate) async fn bind(host: &Host, admin: Option<TcpListener>) -> Result<Self> {
         let mut listeners = Self { admin: None, metrics: None };
         if let Some(address) = host.admin_listen {
-            let listener = bind(address, "host.admin.listen").await?;
+            let listener = match admin {
+                Some(listener) => listener,
+                None => bind(address, "host.admin.listen").await?,
+            };
             let tls = host.admin_tls.as_ref().map(|tls| Tls::open(&tls.cert_file, &tls.key_file));
             let (tls, token) = (tls.transpose()?, AdminToken::open(host, address)?);
             listeners.admin = Some(AdminListener { listener, tls, token });
@@ -95,6 +99,7 @@ impl AdminListener {
             readiness,
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
+            sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),

@@ -11,6 +11,7 @@ use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{CompileMode, CompileWorker, LoadedHandler, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
+use tokio::net::TcpListener;
 
 use crate::active::{ActiveConfig, Customize, Services};
 use crate::admin::Listeners;
@@ -41,6 +42,7 @@ pub struct Builder {
     sts: Option<Arc<dyn Sts>>,
     databases: Option<Arc<dyn Databases>>,
     customize: Option<Customize>,
+    admin_listener: Option<TcpListener>,
     is_paused: bool,
 }
 
@@ -56,6 +58,7 @@ impl Host {
             sts: None,
             databases: None,
             customize: None,
+            admin_listener: None,
             is_paused: false,
         }
     }
@@ -104,6 +107,13 @@ impl Builder {
         self
     }
 
+    /// Serves the admin API on this listener, which must be bound to `host.admin.listen`. With a
+    /// duplicate of one socket, a host can replace another without a gap.
+    pub fn admin_listener(mut self, listener: TcpListener) -> Self {
+        self.admin_listener = Some(listener);
+        self
+    }
+
     /// Whether all subscriptions start paused. The default is `false`.
     pub fn paused(mut self, is_paused: bool) -> Self {
         self.is_paused = is_paused;
@@ -135,7 +145,7 @@ impl Builder {
 
         let lock = StateLock::acquire(&config.host.state).await?;
         // Bind before any message is received, so that a port in use costs no deliveries.
-        let listeners = Listeners::bind(&config.host).await?;
+        let listeners = Listeners::bind(&config.host, self.admin_listener).await?;
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;

@@ -94,6 +94,13 @@ pub fn request(method: &str, url: &str, token: &str, body: &Value) -> Response {
     Response { status: response.status().as_u16(), text }
 }
 
+/// Sends the code in a link of `pumphouse ui`, as the web UI does.
+#[must_use]
+pub fn sign_in(link: &str) -> Response {
+    let (base, code) = link.split_once("/#code=").unwrap_or_else(|| panic!("no link: {link}"));
+    request("POST", &format!("{base}/v1/sign-in"), "", &json!({ "code": code }))
+}
+
 /// Publishes to an embedded queue over HTTP and returns the message's id. Doesn't need the
 /// configuration file, which the command `publish` reads.
 #[must_use]

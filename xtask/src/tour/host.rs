@@ -14,7 +14,6 @@ use crate::run::{output, root, target};
 
 /// Time limit for each expected event.
 const TIMEOUT: Duration = Duration::from_secs(30);
-const CONFIGURATION: &str = include_str!("tour.toml");
 
 pub(crate) struct Host {
     folder: PathBuf,
@@ -23,12 +22,15 @@ pub(crate) struct Host {
 
 impl Host {
     /// Writes the configuration and the components into the folder.
-    pub(crate) fn prepare(folder: PathBuf, components: &[&str]) -> Result<Self> {
+    pub(crate) fn prepare(
+        folder: PathBuf,
+        configuration: &str,
+        components: &[&str],
+    ) -> Result<Self> {
         let host = Self { folder, process: None };
         components.iter().try_for_each(|file| host.deploy(file, file))?;
-        host.deploy("version_one.wasm", "greeter.wasm")?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        let configuration = CONFIGURATION.replace("127.0.0.1:9180", &format!("127.0.0.1:{port}"));
+        let configuration = configuration.replace("127.0.0.1:9180", &format!("127.0.0.1:{port}"));
         std::fs::write(host.configuration(), configuration)?;
         Ok(host)
     }
@@ -56,8 +58,20 @@ impl Host {
         Ok(())
     }
 
+    /// Deploys one of the folder's components to a handler that takes uploads.
+    pub(crate) fn upload(&self, file: &str, handler: &str) -> Result<()> {
+        let mut command = Command::new(self.binary());
+        command.arg("deploy").arg(self.folder.join("handlers").join(file));
+        output(command.args(["--handler", handler, "--config"]).arg(self.configuration())).map(drop)
+    }
+
     /// Starts the host and waits until it is ready.
     pub(crate) fn start(&mut self) -> Result<()> {
+        self.spawn()?;
+        self.wait_until_ready()
+    }
+
+    pub(crate) fn spawn(&mut self) -> Result<()> {
         let log = File::options().create(true).append(true).open(self.log())?;
         let child = Command::new(self.binary())
             .arg("run")
@@ -68,6 +82,10 @@ impl Host {
             .spawn()
             .context("the host could not be started")?;
         self.process = Some(child);
+        Ok(())
+    }
+
+    pub(crate) fn wait_until_ready(&self) -> Result<()> {
         self.wait_for("the host to be ready", |host| {
             let status = host.status()?;
             let subscriptions = status["subscriptions"].as_array().cloned().unwrap_or_default();
@@ -111,7 +129,7 @@ impl Host {
     }
 
     /// Prepares a command of the binary with the configuration of this host.
-    fn command(&self, verb: &str, arguments: &[&str]) -> Command {
+    pub(crate) fn command(&self, verb: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(self.binary());
         command.arg(verb).arg(self.configuration()).args(arguments);
         command

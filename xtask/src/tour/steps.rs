@@ -59,7 +59,7 @@ fn pipeline(host: &Host) -> Result<()> {
 
 fn deferral(host: &Host) -> Result<()> {
     title("a message that is deferred: it comes back until it reaches max_deliveries = 3");
-    host.publish("retries", r#"{"do":"defer"}"#)?;
+    host.publish("retries", "always")?;
     host.wait_for("the message to be dead-lettered", |host| {
         Ok(host.peek("retries-dead-letter")?.len() == 1)
     })?;
@@ -144,14 +144,8 @@ fn swap(host: &Host) -> Result<()> {
 
 fn kill(host: &mut Host) -> Result<()> {
     title("the host is killed (SIGKILL) with messages in progress, and started again");
-    let commands = |n: usize| {
-        (0..n).fold(String::new(), |mut lines, _| {
-            lines.push_str("{\"do\":\"sequence\",\"steps\":[{\"do\":\"defer\",\"ms\":2000},{\"do\":\"ack\"}]}\n");
-            lines
-        })
-    };
     let before: BTreeSet<String> = ids(host)?;
-    host.publish_lines("retries", &commands(KILLED))?;
+    host.publish_lines("retries", &"once\n".repeat(KILLED))?;
     host.kill()?;
     println!(
         "     {KILLED} messages were published, some deferred, some not yet delivered; the host was killed"

@@ -5,6 +5,7 @@
 mod hosts;
 mod server;
 mod tenants;
+mod ui;
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -301,6 +302,7 @@ impl Admin {
             }),
             token: watch::channel(TOKEN.to_owned()).1,
             tokens: host.clone(),
+            sign_in_codes: None,
             deployments: host.clone(),
             dead_letters: host.clone(),
             version: "1.2.3",
@@ -350,6 +352,8 @@ struct Response {
     status: u16,
     head: String,
     body: String,
+    /// The exact body, which may be compressed.
+    bytes: Vec<u8>,
 }
 
 impl Response {
@@ -357,10 +361,16 @@ impl Response {
     async fn read(stream: &mut TcpStream) -> Self {
         let mut bytes = Vec::new();
         stream.read_to_end(&mut bytes).await.unwrap();
-        let text = String::from_utf8(bytes).unwrap();
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
+        let bytes = bytes.split_off(head.len() + 4);
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        Self { status, head: head.to_lowercase(), body: body.into() }
+        Self { status, head: head.to_lowercase(), body: body.into(), bytes }
+    }
+
+    /// The value, in lowercase.
+    fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
     fn json(&self) -> Value {

@@ -79,7 +79,7 @@ async fn readiness_is_one_word_and_ignores_what_tenants_break() {
 }
 
 #[tokio::test]
-async fn every_operation_needs_the_token_except_the_health_checks() {
+async fn every_operation_needs_the_token_except_the_health_checks_and_signing_in() {
     let admin = Admin::start().await;
     let (_, api) = admin.get_json("/openapi.json").await;
 
@@ -94,7 +94,7 @@ async fn every_operation_needs_the_token_except_the_health_checks() {
         }
     }
     public.sort();
-    assert_eq!(public, ["/healthz", "/readyz"]);
+    assert_eq!(public, ["/healthz", "/readyz", "/v1/sign-in"]);
 }
 
 #[tokio::test]
@@ -166,7 +166,7 @@ async fn each_scrape_returns_fresh_and_complete_metrics() {
 #[tokio::test]
 async fn unknown_paths_and_methods_get_a_json_error() {
     let admin = Admin::start().await;
-    for path in ["/", "/healthz/", "/Metrics", "/status/../x", "/%00"] {
+    for path in ["/ui", "/healthz/", "/Metrics", "/status/../x", "/%00"] {
         let response = admin.get(path).await;
         assert_eq!(response.status, 404, "{path}");
         assert!(response.json()["detail"].as_str().unwrap().contains("/openapi.json"), "{path}");
@@ -212,6 +212,7 @@ async fn slow_clients_do_not_delay_health_checks() {
         "",
         "GET /healthz HTTP/1.1\r\nx",
         &(head("POST", "/v1/queues/orders/messages") + "content-length: 99\r\n\r\n{"),
+        "POST /v1/sign-in HTTP/1.1\r\ncontent-type: application/json\r\ncontent-length: 99\r\n\r\n{",
         &(head("GET", "/metrics") + "\r\n"),
     ] {
         with_stopped_clock(async {

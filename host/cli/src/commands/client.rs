@@ -35,7 +35,10 @@ pub(crate) struct Client {
 impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
-        let Target { url, token, is_configured } = Target::find(options)?;
+        Target::find(options).map(Self::new)
+    }
+
+    pub(super) fn new(Target { url, token, is_configured }: Target) -> Self {
         let is_encrypted = url.starts_with("https:");
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
@@ -47,7 +50,12 @@ impl Client {
             .max_redirects(0)
             .build()
             .into();
-        Ok(Self { agent, base: url, token, is_configured })
+        Self { agent, base: url, token, is_configured }
+    }
+
+    /// `SCHEME://HOST:PORT`.
+    pub(crate) fn url(&self) -> &str {
+        &self.base
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -61,6 +69,11 @@ impl Client {
 
     pub(crate) fn post(&self, path: &str, body: &impl Serialize) -> Result<Value> {
         parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
+    }
+
+    /// Sends a request that has no body.
+    pub(crate) fn post_empty<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        parse(&read(self.request(Method::POST, path, "")?)?)
     }
 
     /// Sends a request that gets no body.

@@ -96,7 +96,7 @@ impl Target {
         Self::plain(name, None)
     }
 
-    fn plain(address: &str, token: Option<String>) -> Self {
+    pub(super) fn plain(address: &str, token: Option<String>) -> Self {
         Self { url: format!("http://{address}"), token, is_configured: false }
     }
 }

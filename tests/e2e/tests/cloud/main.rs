@@ -17,6 +17,7 @@ mod hosts;
 mod lifecycle;
 mod postgres_deploy_soak;
 mod postgres_ledger_soak;
+mod postgres_sign_in;
 mod postgres_soak;
 mod pubsub;
 mod rocketmq;
@@ -45,6 +46,7 @@ fn main() -> std::process::ExitCode {
             pubsub::TESTS,
             sqs::TESTS,
             tls::TESTS,
+            postgres_sign_in::TESTS,
         ],
     )
 }

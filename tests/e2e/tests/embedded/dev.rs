@@ -6,12 +6,15 @@ use std::os::unix::fs::{MetadataExt, symlink};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use pumphouse_e2e::{Signal, TIMEOUT, TestEnv, root, run_within, wait_until};
+use pumphouse_e2e::{
+    Signal, TIMEOUT, TestEnv, get_with_token, root, run_within, sign_in, wait_until,
+};
 use rustix::process::{Pid, kill_process};
 
 pumphouse_e2e::tests! {
     saving_replaces_the_handler_and_sends_the_last_message_again,
     messages_come_from_lines_files_and_http_and_never_reach_a_running_host,
+    the_web_ui_stays_signed_in_after_a_build,
     dev_and_invoke_compile_a_component_once,
     a_handler_publishes_without_a_grant_and_gets_hints,
 }
@@ -117,6 +120,26 @@ fn messages_come_from_lines_files_and_http_and_never_reach_a_running_host() {
     assert_eq!(host.stop(), 0);
 }
 
+fn the_web_ui_stays_signed_in_after_a_build() {
+    let env = project();
+    let mut dev = Dev::start(&env);
+    let link = dev.wait_for_link(0);
+    let token = sign_in(&link).json()["token"].as_str().unwrap().to_owned();
+    let status_url = link.split('#').next().unwrap().to_owned() + "status";
+    let status = || get_with_token(&status_url, &token).map(|it| it.json()).unwrap_or_default();
+    let first_version = status()["handlers"][0]["digest"].as_str().unwrap().to_owned();
+
+    save(&env, "handler.c", &HANDLER.replace("version 1", "version 2"));
+    wait_until(TIMEOUT, "the new version", || {
+        status()["handlers"][0]["digest"].as_str().is_some_and(|it| it != first_version)
+    });
+    dev.type_line("a");
+    wait_until(TIMEOUT, "the message", || status()["subscriptions"][0]["handled"] == 1);
+
+    dev.type_line("!ui");
+    assert_eq!(sign_in(&dev.wait_for_link(1)).json()["token"], token);
+}
+
 fn dev_and_invoke_compile_a_component_once() {
     let env = project();
     let run =
@@ -208,6 +231,16 @@ impl<'a> Dev<'a> {
     fn url(&self) -> String {
         let output = self.output();
         output.split_whitespace().find(|word| word.starts_with("http://")).unwrap().to_owned()
+    }
+
+    /// The link to the web UI with this index.
+    fn wait_for_link(&self, index: usize) -> String {
+        let find = || {
+            let output = self.output();
+            output.split(' ').filter(|word| word.contains("#code=")).nth(index).map(str::to_owned)
+        };
+        wait_until(TIMEOUT, "a link", || find().is_some());
+        find().unwrap()
     }
 
     fn type_line(&mut self, line: &str) {

@@ -33,6 +33,7 @@ mod sandbox;
 mod secrets;
 mod session;
 mod shutdown;
+mod sign_in;
 mod soak;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
@@ -79,6 +80,7 @@ fn main() -> std::process::ExitCode {
             secrets::TESTS,
             session::TESTS,
             shutdown::TESTS,
+            sign_in::TESTS,
             status::TESTS,
             stored_logs::TESTS,
             tenants::TESTS,

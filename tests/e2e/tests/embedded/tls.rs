@@ -92,5 +92,5 @@ fn the_metrics_listener_needs_no_token_and_has_nothing_else() {
     let get = |path: &str, token: &str| get_with_token(&format!("http://{address}{path}"), token);
     assert!(get("/metrics", "").unwrap().text.contains("acme/work"));
     assert_eq!(["/healthz", "/readyz"].map(|path| get(path, "").unwrap().status), [200, 200]);
-    assert_eq!(get("/status", &env.token()).unwrap().status, 404);
+    assert_eq!(["/status", "/"].map(|path| get(path, &env.token()).unwrap().status), [404, 404]);
 }

@@ -124,17 +124,21 @@ impl Names {
             "publish" => bodies(&[json!({ "body": "" })]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
+            "sign_in" => bodies(&[json!({ "code": tenant })]),
             name if operation.get("requestBody").is_some() => panic!("no body for {name}"),
             _ => queries(&[""]),
         }
     }
 
-    /// The answer without the names that the request had, and without its own job's id.
+    /// The answer without the names that the request had, and without its own job's id or code.
     fn anonymize(&self, response: &Response) -> String {
         let Self { tenant, dead_letter, job } = self;
         let mut text = response.text.replace(dead_letter, "ID").replace(job, "JOB");
         if let Some(own_job) = response.json()["id"].as_str() {
             text = text.replace(own_job, "OWN JOB");
+        }
+        if let Some(own_code) = response.json()["code"].as_str() {
+            text = text.replace(own_code, "OWN CODE");
         }
         format!("{} {}", response.status, text.replace(tenant, "TENANT"))
     }
@@ -216,6 +220,8 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     assert_eq!(state_of_victim(&env), before);
 
     // The same requests reach something with the victim's own token. Reads come first, and jobs last.
+    // Signing in takes a code instead of a token.
+    operations.retain(|(_, path, _)| path != "/v1/sign-in");
     operations.sort_by_key(|(method, ..)| ["GET", "DELETE"].map(|first| method != first));
     for operation in &operations {
         for answer in answers(&victim, &own_token, operation) {

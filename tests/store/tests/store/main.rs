@@ -30,6 +30,7 @@ mod leases;
 mod logs;
 mod pauses;
 mod shared;
+mod sign_in_codes;
 mod tokens;
 mod transfer;
 mod values;

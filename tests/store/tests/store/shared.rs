@@ -99,11 +99,13 @@ async fn expired_rows_are_deleted() {
     let old_rows = "
         INSERT INTO pumphouse.keys SELECT int4send(n), NULL, now() FROM generate_series(1, 12000) n;
         INSERT INTO pumphouse.unfinished_calls VALUES ('old', 1, now());
+        INSERT INTO pumphouse.sign_in_codes VALUES ('old', 'operator', '', now());
         INSERT INTO pumphouse.hosts VALUES (1, '', now() - interval '1 hour')";
     execute(&url, old_rows).await;
 
     let store = try_open(&url).await.unwrap();
     let rows = "(SELECT FROM pumphouse.keys UNION ALL SELECT FROM pumphouse.unfinished_calls
+        UNION ALL SELECT FROM pumphouse.sign_in_codes
         UNION ALL SELECT FROM pumphouse.hosts) AS all_rows";
     eventually("one row is left", async || (count(&url, rows).await == 1).then_some(())).await;
     assert!(is_handled(&store, &key("valid")).await);

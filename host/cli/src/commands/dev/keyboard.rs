@@ -38,6 +38,7 @@ fn parse(line: &[u8], reply: &Reply) -> Result<Vec<Input>> {
 
     match line {
         [b'@', path @ ..] => Ok(read_file(&text(path))?.into_iter().map(send).collect()),
+        [b'!', word @ ..] if text(word) == "ui" => Ok(vec![Input::OpenUi]),
         [b'!', number @ ..] => Ok(vec![Input::Again(parse_number(&text(number))?, reply.clone())]),
         [b'\\', body @ ..] | body => {
             Ok(vec![send(Outgoing { body: body.to_vec().into(), ..Outgoing::default() })])
@@ -49,7 +50,8 @@ fn parse_number(text: &str) -> Result<Option<u64>> {
     if text.is_empty() {
         return Ok(None);
     }
-    let number = text.parse().context(r"expected `!` or `!NUMBER`; start a body with `\!`")?;
+    let number =
+        text.parse().context(r"expected `!`, `!NUMBER` or `!ui`; start a body with `\!`")?;
     Ok(Some(number))
 }
 

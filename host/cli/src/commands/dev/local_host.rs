@@ -19,6 +19,7 @@ use tempfile::TempDir;
 use tokio::process::Command;
 use tokio::time::timeout;
 
+use super::admin::Admin;
 use super::deliveries::Deliveries;
 use super::{Reply, screen};
 use crate::args::Dev;
@@ -40,7 +41,7 @@ pub(super) struct LocalHost {
 }
 
 impl LocalHost {
-    pub(super) async fn build(arguments: &Dev) -> Result<Self> {
+    pub(super) async fn build(arguments: &Dev, admin: &Admin) -> Result<Self> {
         let folder = tempfile::tempdir().context("can't create a temporary folder")?;
         let component = folder.path().join("handler.wasm");
 
@@ -53,7 +54,8 @@ impl LocalHost {
         let subscription = project.as_ref().and_then(|config| {
             config.subscriptions.iter().find(|subscription| subscription.handler == spec.name)
         });
-        let config = local_config(folder.path(), &spec, subscription)?;
+        let mut config = local_config(folder.path(), &spec, subscription)?;
+        admin.configure(&mut config.host);
 
         // Never the one in `grants.database`, which may be the real one.
         let database = match arguments.database.url_reader() {
@@ -72,7 +74,7 @@ impl LocalHost {
         let shown = Arc::new(deliveries.clone());
         let source: Arc<str> = subscription.map_or(QUEUE, |it| &it.source.endpoint.name).into();
         let builder = Host::builder(config).sandbox(sandbox).handler(loaded);
-        let builder = builder.customize(move |subscription| {
+        let builder = builder.admin_listener(admin.listener()?).customize(move |subscription| {
             subscription.source_name = source.clone();
             subscription.handler = shown.clone();
             subscription.observer = shown.clone();
@@ -125,7 +127,6 @@ fn local_config(
 ) -> Result<Config> {
     let text = format!(
         r#"
-        host.admin.listen = "off"
         embedded.store = "memory"
         tenants.{tables} = {{}}
 

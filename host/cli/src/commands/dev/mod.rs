@@ -2,8 +2,9 @@
 //!
 //! `keyboard` and `http` turn what the user sends into [`Input`]s. This file publishes them to a
 //! `local_host`, which it replaces after each build. `deliveries` follows each message through that
-//! host, and `screen` has all output.
+//! host, `admin` keeps the web UI at one address, and `screen` has all output.
 
+mod admin;
 mod deliveries;
 mod http;
 mod keyboard;
@@ -19,11 +20,13 @@ use anyhow::{Context, Result};
 use pumphouse_contract::Outgoing;
 use tokio::sync::mpsc;
 
+use self::admin::Admin;
 use self::local_host::LocalHost;
 use self::watch::Watcher;
 use crate::args::Dev;
 use crate::commands::build::Sources;
 use crate::commands::run::StopSignals;
+use crate::commands::ui::Link;
 use crate::exit::Exit;
 
 /// How many messages can be sent again.
@@ -36,6 +39,7 @@ enum Input {
     Message(Box<Outgoing>, Reply),
     /// The message with this number, or the last one.
     Again(Option<u64>, Reply),
+    OpenUi,
     End,
 }
 
@@ -63,11 +67,12 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
     let (sender, mut inputs) = mpsc::channel(1);
     let address = http::listen(arguments.port, sender.clone()).await?;
     let mut watcher = Watcher::new(sources);
-    let mut session = Session { arguments, host: None, history: VecDeque::new() };
+    let admin = Admin::bind()?;
+    let mut session = Session { arguments, admin, host: None, history: VecDeque::new() };
 
     screen::status("building");
     let mut is_current = session.rebuild().await;
-    screen::help(address);
+    screen::help(address, session.create_link().await.ok().as_ref());
     keyboard::start(sender)?;
 
     loop {
@@ -79,6 +84,7 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
             input = inputs.recv() => match input {
                 Some(Input::Message(message, reply)) => session.send(*message, Some(reply)).await,
                 Some(Input::Again(number, reply)) => session.send_again(number, reply).await,
+                Some(Input::OpenUi) => session.open_ui().await,
                 Some(Input::End) | None => {
                     return Ok(if is_current { Exit::Done } else { Exit::Failed });
                 }
@@ -89,6 +95,7 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
 
 struct Session<'a> {
     arguments: &'a Dev,
+    admin: Admin,
     /// `None` until a build has succeeded.
     host: Option<LocalHost>,
     /// The last messages with their numbers, oldest first.
@@ -99,7 +106,7 @@ impl Session<'_> {
     /// Replaces the handler, and sends the last message again. Returns whether that succeeded.
     async fn rebuild(&mut self) -> bool {
         let started = Instant::now();
-        match LocalHost::build(self.arguments).await {
+        match LocalHost::build(self.arguments, &self.admin).await {
             Ok(host) => self.host = Some(host),
             Err(error) => {
                 screen::not_replaced(&error, self.host.is_some());
@@ -139,7 +146,26 @@ impl Session<'_> {
     }
 
     async fn publish(&self, number: u64, message: Outgoing, reply: Option<Reply>) -> Result<()> {
-        let host = self.host.as_ref().context("no build has succeeded yet")?;
-        host.publish(number, message, reply).await
+        self.host()?.publish(number, message, reply).await
+    }
+
+    async fn open_ui(&self) {
+        match self.create_link().await {
+            Ok(link) => {
+                screen::link(&link);
+                link.open();
+            }
+            Err(error) => screen::error(&format!("no web UI: {error:#}")),
+        }
+    }
+
+    async fn create_link(&self) -> Result<Link> {
+        // Without a host, nothing would answer.
+        self.host()?;
+        self.admin.create_link().await
+    }
+
+    fn host(&self) -> Result<&LocalHost> {
+        self.host.as_ref().context("no build has succeeded yet")
     }
 }

@@ -14,6 +14,7 @@ use tracing::Level;
 use crate::commands::effects::show::address;
 use crate::commands::effects::{LocalCall, is_missing_database};
 use crate::commands::render::{before_value_advice, count, first_messages};
+use crate::commands::ui::Link;
 use crate::exit::print;
 use crate::host::is_terminal;
 
@@ -35,14 +36,24 @@ fn paint(style: Style, text: &str) -> String {
     if has_colors { format!("\x1b[{}m{text}\x1b[0m", style as u8) } else { text.to_owned() }
 }
 
-pub(super) fn help(address: SocketAddr) {
+pub(super) fn help(address: SocketAddr, ui: Option<&Link>) {
     print(format!(
         "
 Type a line to send it as a message. Save a file to rebuild. Ctrl-C stops.
   @FILE   sends the messages in a file, such as message.json
   !       sends the last message again, and !3 sends #3
+  !ui     opens the web UI with a new link
   From another terminal: curl -d 'BODY' http://{address}"
     ));
+    if let Some(ui) = ui {
+        link(ui);
+    }
+}
+
+/// Each build replaces the host, and with it the codes in its memory.
+pub(super) fn link(link: &Link) {
+    let limits = format!("(works once, for {} or until you save)", link.lifetime());
+    print(format!("  Web UI: {} {}", link.url, paint(Style::Dim, &limits)));
 }
 
 pub(super) fn status(text: &str) {

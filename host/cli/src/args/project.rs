@@ -1,0 +1,116 @@
+//! The arguments of the commands that work on a handler project.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+
+use super::DatabaseOption;
+
+#[derive(Debug, Args)]
+pub(crate) struct New {
+    /// Name of the project and its folder
+    pub(crate) name: String,
+    /// Where to create the folder
+    #[arg(long, default_value = ".")]
+    pub(crate) directory: PathBuf,
+    /// The handler's language
+    #[arg(long, value_enum, default_value_t = Language::Rust)]
+    pub(crate) lang: Language,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Language {
+    Rust,
+    /// JavaScript
+    Js,
+    /// TypeScript
+    Ts,
+    Python,
+    C,
+    Go,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Dev {
+    /// The project's folder
+    #[arg(default_value = ".")]
+    pub(crate) folder: PathBuf,
+    /// The function to call in Python or JavaScript, as for `build`
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// The handler in the project's pumphouse.toml whose grants and limits apply, if it has several
+    #[arg(long, value_name = "TENANT/NAME")]
+    pub(crate) handler: Option<String>,
+    /// The port on 127.0.0.1 that takes messages over HTTP [default: 9190, or any free one]
+    #[arg(long)]
+    pub(crate) port: Option<u16>,
+    #[command(flatten)]
+    pub(crate) database: DatabaseOption,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Build {
+    /// The project's folder
+    #[arg(default_value = ".")]
+    pub(crate) folder: PathBuf,
+    /// The function to call in Python or JavaScript, written as for Lambda: `index.handler`
+    /// [default: the only one with a usual name]
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// Where to write the component [default: the folder's name with `.wasm`, inside it]
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each .toml file in the project's folder `test-cases` is a case:
+
+  [message]
+  body = '{\"quantity\": 2}'
+
+  [expect]
+  outcome = \"ack\"    # or defer, reject, fault
+
+  [[expect.published]]    # optional, like all that follows
+  destination = \"shipping\"
+  body = '{\"parcels\": 1}'
+
+  [secrets]          # or [settings]
+  token = \"test-token\"
+
+  [[http]]
+  url = \"https://api.example.com/price\"
+  response.body = '{\"cents\": 250}'")]
+pub(crate) struct Test {
+    /// Run only the cases that have this text in their name
+    #[arg(value_name = "NAME")]
+    pub(crate) filter: Option<String>,
+    /// Also write the results to this file, as JUnit XML
+    #[arg(long, value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
+    /// The project's folder
+    #[arg(long, default_value = ".")]
+    pub(crate) directory: PathBuf,
+    /// The function to call in Python or JavaScript, as for `build`
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// Test this component instead of building the project
+    #[arg(long, value_name = "FILE", conflicts_with = "entry")]
+    pub(crate) component: Option<PathBuf>,
+    /// The handler in the project's pumphouse.toml whose grants and limits apply [default: the one
+    /// with this component]
+    #[arg(long, value_name = "TENANT/NAME")]
+    pub(crate) handler: Option<String>,
+    #[command(flatten)]
+    pub(crate) database: DatabaseOption,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Wrap {
+    /// The module; `-` reads standard input
+    pub(crate) module: PathBuf,
+    /// Where to write the component
+    #[arg(long, short)]
+    pub(crate) output: PathBuf,
+}

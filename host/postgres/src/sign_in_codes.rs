@@ -1,0 +1,57 @@
+//! The sign-in codes of all hosts.
+
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::tokens::{SignInCode, SignInCodes};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Result};
+
+/// Concurrent statements don't see each other's codes. The next one removes the excess.
+const INSERT: &str = "
+    WITH oldest AS (
+        DELETE FROM pumphouse.sign_in_codes WHERE hash IN (
+            SELECT hash FROM pumphouse.sign_in_codes WHERE token_name = $2
+            ORDER BY expires_at DESC OFFSET $5 - 1 FOR UPDATE SKIP LOCKED
+        )
+    )
+    INSERT INTO pumphouse.sign_in_codes VALUES ($1, $2, $3, now() + make_interval(secs => $4))";
+
+const TAKE: &str =
+    "DELETE FROM pumphouse.sign_in_codes WHERE hash = ANY ($1) AND expires_at > now() RETURNING *";
+
+pub(crate) struct PostgresSignInCodes(pub(crate) Database);
+
+impl PostgresSignInCodes {
+    fn read(&self, row: &Row) -> Result<SignInCode> {
+        Ok(SignInCode {
+            hash: self.0.get(row, "hash")?,
+            token_name: self.0.get(row, "token_name")?,
+            encrypted_token: self.0.get(row, "encrypted_token")?,
+        })
+    }
+}
+
+impl SignInCodes for PostgresSignInCodes {
+    fn add<'a>(&'a self, code: &'a SignInCode) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            let seconds = SignInCode::LIFETIME.as_secs_f64();
+            let max_codes = SignInCode::MAX_PER_TOKEN as i64;
+            let parameters = [
+                (&code.hash as _, Type::BYTEA),
+                (&code.token_name as _, Type::TEXT),
+                (&code.encrypted_token as _, Type::BYTEA),
+                (&seconds as _, Type::FLOAT8),
+                (&max_codes as _, Type::INT8),
+            ];
+            self.0.query(INSERT, &parameters).await.map(drop)
+        })
+    }
+
+    fn take(&self, hashes: Vec<Vec<u8>>) -> StoreResult<'_, Vec<SignInCode>> {
+        Box::pin(async move {
+            let rows = self.0.query(TAKE, &[(&hashes, Type::BYTEA_ARRAY)]).await?;
+            rows.iter().map(|row| self.read(row)).collect()
+        })
+    }
+}
