@@ -1,0 +1,190 @@
+// Decides what needs attention. An item has a `key`, a `level`, a `subject` and a `text`, maybe a
+// `detail`, and one action: a `link`, a `command`, or a subscription to `resume`.
+
+import { command } from "./commands.js";
+import { count, deadLetters, duration, number, sum } from "./format.js";
+import { links } from "./router.js";
+
+/** A backlog must grow by this many messages to need attention. */
+const MIN_GROWTH = 100;
+
+/** A backlog must grow in two periods of this length in a row, so that a burst doesn't count. */
+const GROWTH_MINUTES = 3;
+
+/** The limit of `GET /v1/activity`. */
+const MAX_BACKLOGS = 100;
+
+const EXPLANATIONS = new Map([
+  ["starting", "its broker hasn't answered yet"],
+  ["held", "its handler has asked for a hold"],
+  ["probing", "nearly every message failed, so the circuit breaker is open"],
+  ["stalled", "no message was completed for a minute"],
+  ["waiting", "something that it needs is unavailable"],
+  ["draining", "it finishes its last messages"],
+]);
+
+/** The items, errors first. `summary` and `activity` may be missing. */
+export function findAttention(status, summary, activity) {
+  const handlers = new Map(status.handlers.map((handler) => [handler.name, handler]));
+  const items = [
+    ...installationItems(status),
+    ...(status.hosts ?? []).flatMap((host) => hostItems(host, status)),
+    ...status.handlers.flatMap(handlerItems),
+    ...(summary ? [...groupItems(summary), ...summary.destinations.flatMap(unknownItems)] : []),
+    ...status.subscriptions.flatMap((it) => subscriptionItems(it, handlers.get(it.handler))),
+    ...status.subscriptions.flatMap((it) => backlogItems(it, seriesOf(activity, it.name))),
+    ...status.unread_queues.flatMap(queueItems),
+  ];
+  return items.sort((a, b) => (b.level === "error") - (a.level === "error"));
+}
+
+/** The subscriptions whose activity `findAttention` needs. */
+export function largestBacklogs(subscriptions) {
+  const candidates = subscriptions.filter((it) => it.waiting >= MIN_GROWTH && isRunning(it));
+  const largest = candidates.sort((a, b) => b.waiting - a.waiting).slice(0, MAX_BACKLOGS);
+  return largest.map((it) => it.name).sort();
+}
+
+/** A subscription may have a name such as `constructor`. */
+export function seriesOf(activity, name) {
+  return activity && Object.hasOwn(activity.subscriptions, name)
+    ? activity.subscriptions[name]
+    : null;
+}
+
+export function isRunning(subscription) {
+  return subscription.healthy && subscription.condition === "running";
+}
+
+export function canResume(subscription) {
+  return ["paused", "probing"].includes(subscription.condition);
+}
+
+export function isUndeployed({ digest, component, compiling, problem }) {
+  return !(digest || component || compiling || problem);
+}
+
+function item(level, kind, subject, text, rest) {
+  return { key: `${kind} ${subject}`, level, subject, text, ...rest };
+}
+
+function showHandler(name) {
+  return { href: links.handler(name), label: "Show handler" };
+}
+
+function showDeadLetters(href) {
+  return { href, label: "Show dead letters" };
+}
+
+function* installationItems({ store_problem, configuration_problem }) {
+  if (store_problem) {
+    yield item("error", "store", "The shared store", "is unavailable, so only this host is shown", {
+      detail: store_problem,
+      command: command("status"),
+    });
+  }
+  if (configuration_problem) {
+    const text = "has errors, and an earlier one is in use";
+    yield item("error", "configuration", "The configuration file", text, {
+      detail: configuration_problem,
+      command: command("check"),
+    });
+  }
+}
+
+function* hostItems(host, { subscriptions, handlers }) {
+  const action = { command: command("status") };
+  if (host.is_silent) {
+    const text = `has been silent for ${duration(host.last_seen_seconds)}, and isn't in the totals`;
+    yield item("error", "silent", host.name, text, action);
+  }
+
+  // Subscriptions and handlers with a problem have their own items.
+  const hasItem = ({ about }) =>
+    subscriptions.some((it) => it.name === about && !it.healthy) ||
+    handlers.some((it) => it.name === about && it.problem);
+  const problems = host.problems.filter((problem) => !hasItem(problem));
+  if (problems.length > 0) {
+    const text = `has ${problems.length === 1 ? "a problem" : count(problems.length, "problem")}`;
+    yield item("warning", "host", host.name, text, { detail: problems[0].text, ...action });
+  }
+}
+
+function* handlerItems({ name, problem, canary_error }) {
+  const link = showHandler(name);
+  if (problem) yield item("error", "handler", name, "has a problem", { detail: problem, link });
+  if (canary_error) {
+    const text = "had a canary that was rolled back";
+    yield item("warning", "canary", name, text, { detail: canary_error, link });
+  }
+}
+
+/** One item for each handler. The summary has only the largest groups, and those come first. */
+function* groupItems({ groups, total }) {
+  const others = total - sum(groups.map((group) => group.count));
+
+  for (const [owner, own] of Map.groupBy(groups, (it) => it.handler ?? it.destination)) {
+    const [{ id, handler, cause }] = own;
+    const amount = (others > 0 ? "at least " : "") + deadLetters(sum(own.map((it) => it.count)));
+    const isOnlyGroup = own.length === 1;
+
+    const text = isOnlyGroup ? `has ${amount}` : `has ${amount}, most often`;
+    const link = showDeadLetters(
+      isOnlyGroup ? links.list({ group: id }) : links.groups({ handler }),
+    );
+    yield item("error", "dead letters", owner, text, { detail: cause, link });
+  }
+
+  if (others > 0) {
+    const link = showDeadLetters(links.groups());
+    yield item("error", "dead letters", "Smaller groups", `have ${deadLetters(others)}`, { link });
+  }
+}
+
+function* unknownItems({ name, depth, indexed }) {
+  if (depth > indexed) {
+    const text = `has ${deadLetters(depth - indexed)} that the host hasn't read`;
+    yield item("warning", "destination", name, text, { link: showDeadLetters(links.groups()) });
+  }
+}
+
+function* subscriptionItems(subscription, handler) {
+  if (isRunning(subscription)) return;
+
+  const { name, condition, problem, waiting, healthy } = subscription;
+  const state = condition === "running" ? "has a problem" : `is ${condition}`;
+  const backlog = waiting > 0 ? `, and ${count(waiting, "message waits", "messages wait")}` : "";
+  const details = { detail: problem ?? EXPLANATIONS.get(condition) };
+
+  if (canResume(subscription)) {
+    details.resume = subscription;
+  } else if (condition === "held" && handler && isUndeployed(handler)) {
+    details.detail = "its handler has no version yet";
+    details.command = command("deploy", { handler: handler.name });
+  } else {
+    details.link = showHandler(subscription.handler);
+  }
+  yield item(healthy ? "warning" : "error", "subscription", name, state + backlog, details);
+}
+
+function* backlogItems(subscription, series) {
+  if (!series || !isRunning(subscription)) return;
+
+  const { name, handler, waiting } = subscription;
+  const [first, middle] = [2, 1].map((periods) => series.waiting.at(-1 - periods * GROWTH_MINUTES));
+  if (first !== null && first < middle && middle < waiting && waiting - first >= MIN_GROWTH) {
+    const before = `${number(first)} about ${2 * GROWTH_MINUTES} minutes ago`;
+    yield item("warning", "backlog", name, "has a growing backlog", {
+      detail: `${number(waiting)} messages wait, up from ${before}`,
+      link: showHandler(handler),
+    });
+  }
+}
+
+/** The summary covers the queues that are destinations. */
+function* queueItems({ name, waiting, is_destination }) {
+  if (!is_destination) {
+    const text = `has ${count(waiting, "message")}, but no subscription reads this queue`;
+    yield item("warning", "queue", name, text, { command: command("peek", {}, [name]) });
+  }
+}

@@ -1,0 +1,46 @@
+// The commands that do the same as the page. People paste them into a shell, and a link can
+// choose their values, so every value is quoted.
+
+import { hexByte, INVISIBLE, utf8 } from "./bytes.js";
+
+/** Such as `command("rollback", { handler: "acme/billing" }, ["7"])`. Skips empty options. */
+export function command(name, options = {}, values = []) {
+  const flags = Object.entries(options)
+    .filter(([, value]) => value)
+    .map(flag);
+  const words = values.map(quote);
+
+  const looksLikeFlag = values.some((value) => value.startsWith("-"));
+  const rest = looksLikeFlag ? [...flags, "--", ...words] : [...words, ...flags];
+  return ["pumphouse", name, ...rest].join(" ");
+}
+
+/** A subcommand of `dead-letters`, for a filter in the API's format. */
+export function deadLetterCommand(name, { ids, ...filter }, options = {}) {
+  const all = !ids && selectsAll(filter);
+  return command(`dead-letters ${name}`, { ...filter, all, ...options }, ids);
+}
+
+/** Whether a filter has no condition. `missing` only chooses the set that it applies to. */
+export function selectsAll(filter) {
+  return Object.keys(filter).every((name) => name === "missing");
+}
+
+function flag([name, value]) {
+  if (value === true) return `--${name}`;
+
+  const text = String(value);
+  return `--${name}${text.startsWith("-") ? "=" : " "}${quote(text)}`;
+}
+
+function quote(text) {
+  if (/^[\w./:-]+$/.test(text)) return text;
+
+  // A terminal acts on pasted control characters, even between quotes.
+  if (INVISIBLE.test(text) || /[\n\t]/.test(text)) {
+    return `$'${Array.from(utf8(text), (byte) => `\\x${hexByte(byte)}`).join("")}'`;
+  }
+
+  // Backslashes go outside the quotes too, because fish reads them inside.
+  return `'${text.replace(/['\\]/g, "'\\$&'")}'`;
+}

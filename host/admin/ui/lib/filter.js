@@ -1,0 +1,30 @@
+// The filter of dead letters: as the address has it, and as the API needs it.
+
+const NAMES = ["group", "handler", "subscription", "reason", "text", "since", "missing"];
+
+/** The values of `since` in the address, with their labels and hours. */
+export const PERIODS = new Map([
+  ["1h", { label: "Last hour", hours: 1 }],
+  ["24h", { label: "Last 24 hours", hours: 24 }],
+  ["7d", { label: "Last 7 days", hours: 168 }],
+]);
+
+/** Has no empty or unknown values. */
+export function readFilter(query) {
+  const filter = Object.fromEntries(
+    NAMES.filter((name) => query.get(name)).map((name) => [name, query.get(name)]),
+  );
+
+  if (!PERIODS.has(filter.since)) delete filter.since;
+  if (filter.missing === "true") filter.missing = true;
+  else delete filter.missing;
+  return filter;
+}
+
+/** Turns the period into a time. */
+export function toApiFilter(filter) {
+  if (!filter.since) return filter;
+
+  const since = new Date(Date.now() - PERIODS.get(filter.since).hours * 3_600_000);
+  return { ...filter, since: since.toISOString() };
+}

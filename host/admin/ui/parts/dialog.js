@@ -1,0 +1,24 @@
+// A modal dialog. The browser keeps the focus inside it, and closes it on Escape.
+
+import { useLayoutEffect, useRef } from "../vendor/preact.js";
+import { focusHeading } from "../lib/focus.js";
+import { html } from "../lib/html.js";
+
+/** It is open as long as it is rendered. */
+export function Dialog({ title, onClose, children }) {
+  const dialog = useRef();
+
+  useLayoutEffect(() => {
+    const opener = document.activeElement;
+    dialog.current.showModal();
+    focusHeading();
+
+    // The rest of the page can't get the focus until the dialog is removed.
+    return () => queueMicrotask(() => (opener.isConnected ? opener.focus() : focusHeading()));
+  }, []);
+
+  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClose}>
+    <h2 id="dialog-title" tabindex="-1">${title}</h2>
+    ${children}
+  </dialog>`;
+}

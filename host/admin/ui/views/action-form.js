@@ -1,0 +1,78 @@
+// Asks for what a redrive needs before its preview: a corrected body, or a subscription.
+
+import { useState } from "../vendor/preact.js";
+import { isJson, toBase64, utf8 } from "../lib/bytes.js";
+import { size } from "../lib/format.js";
+import { html } from "../lib/html.js";
+import { Button, ErrorNotice } from "../parts/basics.js";
+
+const MAX_EDITED_LENGTH = 256 * 1024;
+const MAX_FILE_BYTES = 16 * 1024 * 1024;
+
+/** Calls `onSubmit` with fields for the redrive's request. */
+export function ActionForm({ action: { message, needsTarget }, status, onSubmit, onClose }) {
+  const [error, setError] = useState(null);
+
+  async function submit(event) {
+    event.preventDefault();
+    const { body, to } = event.target.elements;
+
+    try {
+      onSubmit({ to: to?.value || undefined, body_base64: body && toBase64(await readBody(body)) });
+    } catch (error) {
+      setError(error);
+    }
+  }
+
+  return html`<form class="stack" onSubmit=${submit}>
+    ${message && html`<${BodyField} original=${message.body} />`}
+    ${
+      needsTarget &&
+      html`<label class="field">
+      Subscription for dead letters that name none
+      <select name="to">
+        <option value="">Leave them out</option>
+        ${status.subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+      </select>
+    </label>`
+    }
+    <${ErrorNotice} error=${error} />
+    <div class="dialog-actions">
+      <${Button} onClick=${onClose}>Cancel<//>
+      <${Button} type="submit" kind="primary">Preview<//>
+    </div>
+  </form>`;
+}
+
+function BodyField({ original }) {
+  const [text, setText] = useState(original);
+
+  // A text area would change every carriage return, also in lines that nobody edits.
+  if (original == null || original.length > MAX_EDITED_LENGTH || original.includes("\r")) {
+    return html`
+      <p>
+        This body is binary, is large, or has carriage returns, so the page can't edit it exactly.
+        Download it, correct it, and choose the file.
+      </p>
+      <label class="field">Corrected body<input name="body" type="file" required /></label>
+    `;
+  }
+
+  const isBroken = isJson(original) && !isJson(text);
+  return html`
+    <label class="field" for="corrected-body">Corrected body</label>
+    <textarea id="corrected-body" name="body" rows="10" spellcheck=${false} value=${text} onInput=${(event) => setText(event.target.value)} />
+    <p class="note" role="status">
+      ${isBroken ? "The original was valid JSON, but this isn't." : "The headers stay the same."}
+    </p>
+  `;
+}
+
+async function readBody(field) {
+  if (!field.files) return utf8(field.value);
+
+  const [file] = field.files;
+  if (file.size > MAX_FILE_BYTES)
+    throw new Error(`the file is larger than ${size(MAX_FILE_BYTES)}`);
+  return new Uint8Array(await file.arrayBuffer());
+}

@@ -1,0 +1,222 @@
+// The dialog of an action on dead letters. Its steps are form, preview, progress and result.
+// An action gets the ids that its preview planned, so it never touches any others.
+
+import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
+import { command, deadLetterCommand, selectsAll } from "../lib/commands.js";
+import { capitalize, deadLetters, number } from "../lib/format.js";
+import { html } from "../lib/html.js";
+import { followJob, listIds, MAX_IDS, newProgress, runJob, saveMessages } from "../lib/jobs.js";
+import { refresh } from "../lib/poll.js";
+import { Button, Command, ErrorNotice, Notice } from "../parts/basics.js";
+import { Dialog } from "../parts/dialog.js";
+import { ActionForm } from "./action-form.js";
+import { Problems, Progress, Reports, Result } from "./action-results.js";
+
+const MAX_RATE = 1_000_000;
+
+const ACTIONS = {
+  redrive: {
+    title: "Redrive dead letters",
+    verb: "redrive",
+    effect: "Each goes back to its handler, and is removed once the handler has confirmed it.",
+  },
+  correct: {
+    title: "Correct and redrive",
+    verb: "redrive",
+    effect:
+      "The handler gets the corrected body. If it confirms the message, the dead letter is removed.",
+  },
+  discard: {
+    title: "Discard dead letters",
+    verb: "discard",
+    effect: "Discarding removes them permanently. You can't undo it.",
+  },
+  save: {
+    title: "Save dead letters",
+    verb: "save",
+    effect:
+      "They stay where they are. The file has one message a line, like the output of the command.",
+  },
+  scan: { title: "Scan the destinations" },
+};
+
+/**
+ * An action has a `name` and a `filter`. `needsTarget` asks for a subscription, `message` is the one
+ * to correct, and `jobId` follows a job that already runs.
+ */
+export function ActionDialog({ action, status, onClose }) {
+  const needsForm = action.name === "correct" || (action.name === "redrive" && action.needsTarget);
+  const [options, setOptions] = useState(needsForm ? null : {});
+
+  const close = () => {
+    onClose();
+    refresh();
+  };
+
+  let step = html`<${ActionForm} action=${action} status=${status} onSubmit=${setOptions} onClose=${close} />`;
+  if (action.jobId || action.name === "scan")
+    step = html`<${Watch} action=${action} onClose=${close} />`;
+  else if (options) step = html`<${Steps} action=${action} options=${options} onClose=${close} />`;
+
+  return html`<${Dialog} title=${ACTIONS[action.name].title} onClose=${close}>${step}<//>`;
+}
+
+/**
+ * Runs a function of `jobs.js`, and has its `progress`, `error` and `isDone`. Work that changes
+ * nothing ends with the dialog. Other work `continues` on the host.
+ */
+function useTask() {
+  const [state, setState] = useState(null);
+  const leave = useRef();
+  useEffect(() => () => leave.current?.abort(), []);
+
+  async function start(work, { continues = false } = {}) {
+    const cancel = new AbortController();
+    leave.current = new AbortController();
+    const { signal } = leave.current;
+    if (!continues) signal.onabort = () => cancel.abort();
+
+    const update = (change) => signal.aborted || setState((old) => ({ ...old, ...change }));
+    const onCancel = () => {
+      cancel.abort();
+      update({ isCancelling: true });
+    };
+    setState({ progress: newProgress(), continues, onCancel });
+
+    try {
+      const onProgress = (progress) => update({ progress });
+      update({
+        progress: await work({ onProgress, cancel: cancel.signal, leave: signal }),
+        isDone: true,
+      });
+    } catch (error) {
+      update({ error, isDone: true });
+    }
+    if (continues) refresh();
+  }
+
+  return [state, start];
+}
+
+/** A job without a preview: a scan, or one that was started earlier. */
+function Watch({ action: { name, jobId }, onClose }) {
+  const [task, start] = useTask();
+
+  useLayoutEffect(() => {
+    const work = (task) => (jobId ? followJob({ id: jobId }, task) : runJob("scan", {}, task));
+    start(work, { continues: true });
+  }, []);
+
+  const equivalent = name === "scan" && command("dead-letters", { scan: true });
+  return (
+    task &&
+    html`<${Running} task=${task} name=${name} equivalent=${equivalent} onClose=${onClose} />`
+  );
+}
+
+function Steps({ action: { name, filter }, options, onClose }) {
+  const [preview, startPreview] = useTask();
+  const [run, startRun] = useTask();
+  const [rate, setRate] = useState("");
+  const { verb } = ACTIONS[name];
+
+  useLayoutEffect(() => {
+    const body = { filter, all: selectsAll(filter), dry_run: true, ...options };
+    startPreview((task) => (verb === "save" ? listIds(filter, task) : runJob(verb, body, task)));
+  }, []);
+
+  function confirm(ids) {
+    if (verb === "save") return startRun((task) => saveMessages(ids, task));
+
+    const body = { filter: { ...filter, ids }, ...options, ...(rate && { rate: Number(rate) }) };
+    startRun((task) => runJob(verb, body, task), { continues: true });
+  }
+
+  const equivalent = deadLetterCommand(verb === "save" ? "export" : verb, filter, {
+    to: options.to,
+    rate: rate && Number(rate),
+    "with-body": name === "correct" && "corrected.json",
+  });
+  const shared = { name, equivalent, onClose };
+
+  if (run) return html`<${Running} task=${run} ...${shared} />`;
+  if (preview?.isDone && !preview.error && !preview.progress.isCancelled) {
+    return html`<${Preview} progress=${preview.progress} rate=${rate} onRate=${setRate} onConfirm=${confirm} ...${shared} />`;
+  }
+
+  return html`
+    <${ErrorNotice} error=${preview?.error} title="The preview failed" />
+    ${preview?.progress.isCancelled && html`<${Notice}>The preview was cancelled.<//>`}
+    ${preview && !preview.isDone && html`<${Progress} label="Preparing the preview" progress=${preview.progress} />`}
+    <p class="muted">Nothing changes until you confirm.</p>
+    <div class="dialog-actions"><${Button} onClick=${onClose}>Cancel<//></div>
+  `;
+}
+
+function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose }) {
+  const [copy, startCopy] = useTask();
+  const { verb, effect } = ACTIONS[name];
+  const planned = progress.planned.slice(0, MAX_IDS);
+  const ids = planned.map((report) => report.id);
+  const isSaving = copy && !copy.isDone;
+
+  if (ids.length === 0) {
+    return html`
+      <p class="lead" role="status">There is nothing to ${verb}.</p>
+      <${Problems} progress=${progress} />
+      <div class="dialog-actions"><${Button} onClick=${onClose}>Close<//></div>
+    `;
+  }
+
+  const submit = (event) => {
+    event.preventDefault();
+    onConfirm(ids);
+  };
+  const saveCopy = () => startCopy((task) => saveMessages(ids, task));
+
+  return html`<form class="stack" onSubmit=${submit}>
+    <div role="status">
+      <p class="lead">This will ${verb} ${deadLetters(ids.length)}.</p>
+      <p class="muted">${effect}</p>
+    </div>
+    ${
+      progress.planned.length > MAX_IDS &&
+      html`<${Notice}>More match. One action takes ${number(MAX_IDS)}; repeat it for the rest.<//>`
+    }
+    <${Reports} label="planned dead letters" reports=${planned} />
+    <${Problems} progress=${progress} title="Left out" />
+    ${name === "redrive" && ids.length > 1 && html`<${RateField} rate=${rate} onRate=${onRate} />`}
+    ${isSaving && html`<${Progress} label="Saving" progress=${copy.progress} />`}
+    ${copy?.isDone && html`<${Result} task=${copy} name="save" />`}
+    <${Command} text=${equivalent} />
+    <div class="dialog-actions">
+      <${Button} onClick=${onClose}>Cancel<//>
+      ${verb === "discard" && html`<${Button} isDisabled=${isSaving} onClick=${saveCopy}>Save a copy<//>`}
+      <${Button} type="submit" kind=${verb === "discard" ? "primary danger" : "primary"} isDisabled=${isSaving}>
+        ${capitalize(verb)} ${deadLetters(ids.length)}
+      <//>
+    </div>
+  </form>`;
+}
+
+function RateField({ rate, onRate }) {
+  return html`<label class="field inline">
+    Maximum rate per second
+    <input type="number" min="1" max=${MAX_RATE} placeholder="No limit" value=${rate} onInput=${(event) => onRate(event.target.value)} />
+  </label>`;
+}
+
+function Running({ task, name, equivalent, onClose }) {
+  const { progress, isDone, isCancelling, continues, onCancel } = task;
+  const label = isCancelling ? "Finishing the messages in progress" : "In progress";
+
+  return html`
+    ${isDone ? html`<${Result} task=${task} name=${name} />` : html`<${Progress} label=${label} progress=${progress} />`}
+    ${!isDone && continues && html`<p class="muted">The job continues if you close this dialog or the tab.</p>`}
+    ${equivalent && html`<${Command} text=${equivalent} />`}
+    <div class="dialog-actions">
+      ${!isDone && html`<${Button} isDisabled=${isCancelling} onClick=${onCancel}>${continues ? "Cancel job" : "Cancel"}<//>`}
+      ${(isDone || continues) && html`<${Button} onClick=${onClose}>Close<//>`}
+    </div>
+  `;
+}

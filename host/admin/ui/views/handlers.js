@@ -1,0 +1,67 @@
+// The list of handlers.
+
+import { isUndeployed } from "../lib/attention.js";
+import { html } from "../lib/html.js";
+import {
+  Badge,
+  Empty,
+  HandlerLink,
+  PageHeader,
+  Search,
+  Text,
+  Time,
+  Version,
+} from "../parts/basics.js";
+import { Table, useSearch } from "../parts/table.js";
+
+const COLUMNS = [
+  { title: "Handler", kind: "main", cell: ({ name }) => html`<${HandlerLink} name=${name} />` },
+  { title: "State", cell: (handler) => html`<${HandlerState} handler=${handler} />` },
+  {
+    title: "Version",
+    cell: ({ digest }) => (digest ? html`<${Version} digest=${digest} />` : "–"),
+  },
+  { title: "Problem or last error", kind: "long", cell: (it) => html`<${LastProblem} ...${it} />` },
+];
+
+export function Handlers({ status: { handlers } }) {
+  const urgency = (it) => (it.problem ? 2 : it.canary_error || it.canary ? 1 : 0);
+  const sorted = handlers.toSorted((a, b) => urgency(b) - urgency(a));
+  const { rows, pager, search } = useSearch(sorted, "handlers", (it) => [it.name, it.digest]);
+
+  return html`
+    <${PageHeader} title="Handlers">${handlers.length > 0 && html`<${Search} ...${search} />`}<//>
+    <div class="card">
+      ${
+        rows.length > 0
+          ? html`<${Table} label="Handlers" columns=${COLUMNS} rows=${rows} rowKey=${(it) => it.name} />`
+          : handlers.length > 0
+            ? html`<${Empty} title="No handler matches" />`
+            : html`<${Empty} title="No handlers">The operator adds them to the configuration file.<//>`
+      }
+      ${pager}
+    </div>
+  `;
+}
+
+export function HandlerState({ handler }) {
+  const [level, text] = describeState(handler);
+  return html`<${Badge} level=${level}>${text}<//>`;
+}
+
+function describeState(handler) {
+  if (handler.problem) return ["error", "has a problem"];
+  if (handler.compiling) return ["info", "compiling"];
+  if (handler.canary) return ["info", `canary at ${handler.canary.percent}%`];
+  if (handler.canary_error) return ["warning", "canary rolled back"];
+  return isUndeployed(handler) ? ["warning", "no version yet"] : ["ok", "ready"];
+}
+
+function LastProblem({ problem, canary_error, last_error }) {
+  const text = problem ?? canary_error;
+  if (text) return html`<${Text} value=${text} max=${200} />`;
+  if (!last_error) return html`<span class="muted">none</span>`;
+
+  return html`<${Text} value=${last_error.detail} max=${200} />
+    <div class="secondary"><${Time} value=${last_error.at} /></div>`;
+}

@@ -1,0 +1,140 @@
+// Answers "is everything all right, and if not, what do I do?"
+
+import { useMemo, useState } from "../vendor/preact.js";
+import { findAttention, largestBacklogs } from "../lib/attention.js";
+import { count, duration, number, rate, sum } from "../lib/format.js";
+import { html } from "../lib/html.js";
+import { isFresh, useClock } from "../lib/poll.js";
+import {
+  Badge,
+  Button,
+  Card,
+  Command,
+  ErrorNotice,
+  Icon,
+  Loaded,
+  Text,
+  useTitle,
+  Version,
+} from "../parts/basics.js";
+import { ActivityChart } from "../parts/charts.js";
+import { Table, usePages } from "../parts/table.js";
+import { PauseButton, Subscriptions, useActivity } from "./subscriptions.js";
+
+const FIRST_ITEMS = 5;
+const MORE_ITEMS = 25;
+
+const HOST_COLUMNS = [
+  { title: "Host", kind: "main", cell: (host) => html`<${Text} value=${host.name} />` },
+  { title: "State", cell: (host) => html`<${HostState} host=${host} />` },
+  { title: "Version", cell: (host) => html`<${Text} value=${host.version} />` },
+  {
+    title: "Configuration",
+    cell: (host) => html`<${Version} digest=${host.configuration_digest} />`,
+  },
+  { title: "Problems", kind: "long", cell: (host) => html`<${HostProblems} host=${host} />` },
+];
+
+export function Overview({ status, summary }) {
+  const { subscriptions, hosts = [] } = status.data;
+  const activity = useActivity(largestBacklogs(subscriptions));
+  const items = useMemo(
+    () => findAttention(status.data, summary.data, activity.data),
+    [status.data, summary.data, activity.data],
+  );
+
+  const living = Math.max(1, hosts.filter((host) => !host.is_silent).length);
+  const perSecond = sum(subscriptions.map((it) => it.messages_per_second));
+  const now = html`<span class="muted">${count(living, "host")} · ${rate(perSecond)}</span>`;
+
+  return html`
+    <${Verdict} total=${items.length} level=${items[0]?.level} sources=${[status, summary, activity]} />
+    ${!status.error && html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`}
+    ${items.length > 0 && html`<${Attention} items=${items} />`}
+    <${Card} title="Last hour" tools=${now}>
+      <${Loaded} result=${activity} what="the last hour">
+        ${({ start, total }) => html`<${ActivityChart} start=${start} series=${total} />`}
+      <//>
+    <//>
+    <${Subscriptions} subscriptions=${subscriptions} />
+    ${hosts.length > 1 && html`<${Hosts} hosts=${hosts} />`}
+  `;
+}
+
+function Verdict({ total, level, sources }) {
+  useClock();
+  const verdict = decide(total, level, sources);
+  useTitle(total > 0 ? `(${number(total)}) Overview` : "Overview");
+
+  return html`<div class="verdict ${verdict.level}" aria-live="polite">
+    <${Icon} level=${verdict.level} />
+    <h1 tabindex="-1">${verdict.text}</h1>
+  </div>`;
+}
+
+/** Finding nothing is good news only if every source has just answered. */
+function decide(total, level, sources) {
+  if (total > 0) return { level, text: `${count(total, "thing needs", "things need")} attention` };
+  if (sources.every(isFresh)) return { level: "ok", text: "Everything is all right" };
+
+  const hasFailed = sources.some((source) => source.error);
+  return { level: "unknown", text: hasFailed ? "The current state is unknown" : "Checking…" };
+}
+
+function Attention({ items }) {
+  const [limit, setLimit] = useState(FIRST_ITEMS);
+  const hidden = items.length - limit;
+
+  return html`<section class="card" aria-label="Needs attention">
+    <ul class="rows">
+      ${items.slice(0, limit).map((item) => html`<${Item} key=${item.key} item=${item} />`)}
+    </ul>
+    ${
+      hidden > 0 &&
+      html`<div class="pager">
+      <span class="grow muted">and ${number(hidden)} more</span>
+      <${Button} kind="small" onClick=${() => setLimit(limit + MORE_ITEMS)}>Show more<//>
+    </div>`
+    }
+  </section>`;
+}
+
+function Item({ item: { level, subject, text, detail, link, command, resume } }) {
+  return html`<li>
+    <${Icon} level=${level} />
+    <p class="grow">
+      <strong><${Text} value=${subject} max=${140} /></strong> ${text}
+      ${detail && html`: <span class="muted"><${Text} value=${detail} max=${300} /></span>`}
+    </p>
+    ${link && html`<a class="button small" href=${link.href}>${link.label}</a>`}
+    ${command && html`<${Command} text=${command} />`}
+    ${resume && html`<${PauseButton} subscription=${resume} />`}
+  </li>`;
+}
+
+function Hosts({ hosts }) {
+  const { rows, pager } = usePages(hosts, "hosts");
+  const rowKey = (host) => hosts.indexOf(host);
+
+  return html`<${Card} title="Hosts">
+    <${Table} label="Hosts" columns=${HOST_COLUMNS} rows=${rows} rowKey=${rowKey} />
+    ${pager}
+  <//>`;
+}
+
+function HostState({ host }) {
+  if (host.is_silent) {
+    return html`<${Badge} level="error">silent for ${duration(host.last_seen_seconds)}<//>`;
+  }
+  return html`<${Badge} level="ok">running<//> ${host.is_this_host && html`<span class="muted">this host</span>`}`;
+}
+
+function HostProblems({ host: { problems } }) {
+  if (problems.length === 0) return html`<span class="muted">none</span>`;
+
+  const hidden = problems.length - FIRST_ITEMS;
+  return html`
+    ${problems.slice(0, FIRST_ITEMS).map(({ text }) => html`<p><${Text} value=${text} max=${300} /></p>`)}
+    ${hidden > 0 && html`<p class="muted">and ${number(hidden)} more</p>`}
+  `;
+}

@@ -1,0 +1,130 @@
+// The table of subscriptions, and pausing them.
+
+import { useState } from "../vendor/preact.js";
+import { path, request, withQuery } from "../lib/api.js";
+import { canResume, isRunning, seriesOf } from "../lib/attention.js";
+import { command } from "../lib/commands.js";
+import { capitalize, rate } from "../lib/format.js";
+import { html } from "../lib/html.js";
+import { refresh, usePoll } from "../lib/poll.js";
+import {
+  Badge,
+  Button,
+  Card,
+  Command,
+  Count,
+  Empty,
+  ErrorNotice,
+  HandlerLink,
+  RoleNote,
+  Search,
+  Text,
+} from "../parts/basics.js";
+import { OUTCOMES, Sparkline } from "../parts/charts.js";
+import { Dialog } from "../parts/dialog.js";
+import { Table, useSearch } from "../parts/table.js";
+
+const ACTIVITY_INTERVAL_MS = 10_000;
+
+/** Polls the last hour of these subscriptions, and of all together. Null requests nothing. */
+export function useActivity(names) {
+  const address = names && withQuery("v1/activity", { subscriptions: names.join(",") });
+  return usePoll(address, { intervalMs: ACTIVITY_INTERVAL_MS, keepsData: true });
+}
+
+export function Subscriptions({ subscriptions }) {
+  const urgency = (it) => !it.healthy + !isRunning(it);
+  const sorted = subscriptions.toSorted((a, b) => urgency(b) - urgency(a));
+  const names = (it) => [it.name, it.handler, it.condition];
+  const { rows, pager, search } = useSearch(sorted, "subscriptions", names);
+  const activity = useActivity(rows.length > 0 ? rows.map((it) => it.name).sort() : null);
+
+  if (subscriptions.length === 0) {
+    return html`<${Card} title="Subscriptions">
+      <${Empty} title="No subscriptions">The operator adds them to the configuration file.<//>
+    <//>`;
+  }
+
+  const tools = (subscriptions.length > 1 || search.value) && html`<${Search} ...${search} />`;
+  return html`<${Card} title="Subscriptions" tools=${tools}>
+    ${
+      rows.length === 0
+        ? html`<${Empty} title="No subscription matches" />`
+        : html`<${Table} label="Subscriptions" columns=${columns(activity.data)} rows=${rows} rowKey=${(it) => it.name} />`
+    }
+    ${pager}
+    <div class="card-footer">
+      <p class="note">The counts start at 0 when a host starts. Waiting is measured about once a minute.</p>
+      <${RoleNote} needs="operate" action="Pausing and resuming" />
+    </div>
+  <//>`;
+}
+
+function columns(activity) {
+  const counter = (name) => ({
+    title: capitalize(name),
+    kind: "number",
+    cell: (it) => html`<${Count} value=${it[name]} />`,
+  });
+
+  return [
+    { title: "Subscription", kind: "main", cell: (it) => html`<${Name} subscription=${it} />` },
+    { title: "State", cell: (it) => html`<${State} subscription=${it} />` },
+    { title: "Rate", kind: "number", cell: (it) => rate(it.messages_per_second) },
+    ...[...OUTCOMES, "waiting"].map(counter),
+    {
+      title: "Last hour",
+      kind: "trend",
+      cell: (it) => html`<${Sparkline} series=${seriesOf(activity, it.name)} />`,
+    },
+    { title: "Action", kind: "control", cell: (it) => html`<${PauseButton} subscription=${it} />` },
+  ];
+}
+
+function Name({ subscription: { name, handler } }) {
+  return html`<${Text} value=${name} max=${140} />
+    <div class="secondary"><${HandlerLink} name=${handler} /></div>`;
+}
+
+function State({ subscription }) {
+  const { healthy, condition, problem } = subscription;
+  const level = isRunning(subscription) ? "ok" : healthy ? "warning" : "error";
+
+  return html`<${Badge} level=${level}>${condition}<//>
+    ${problem && html`<div class="secondary problem"><${Text} value=${problem} max=${120} /></div>`}`;
+}
+
+/** Pauses or resumes. Both are easy to undo, so it doesn't ask first. */
+export function PauseButton({ subscription }) {
+  const [{ isBusy, failure }, setState] = useState({});
+  const { name } = subscription;
+  const [verb, method] = canResume(subscription) ? ["resume", "DELETE"] : ["pause", "PUT"];
+  const label = `${capitalize(verb)} ${name}`;
+  const equivalent = command(verb, {}, [name]);
+
+  async function send() {
+    setState({ isBusy: true });
+    try {
+      await request(method, path`v1/subscriptions/${name}/pause`);
+      setState({});
+    } catch (error) {
+      setState({ failure: { error, title: `Can't ${verb} ${name}`, equivalent } });
+    }
+    refresh();
+  }
+
+  const close = () => setState({});
+  return html`
+    <${Button} kind="small" needs="operate" label=${label} hint=${equivalent} isDisabled=${isBusy} onClick=${send}>
+      ${capitalize(verb)}
+    <//>
+    ${
+      failure &&
+      html`<${Dialog} title=${failure.title} onClose=${close}>
+      <${ErrorNotice} error=${failure.error} />
+      <${Command} text=${failure.equivalent} />
+      <div class="dialog-actions"><${Button} onClick=${close}>Close<//></div>
+    <//>`
+    }
+  `;
+}

@@ -1,0 +1,215 @@
+// A handler's history, its canary, and rollbacks.
+
+import { useState } from "../vendor/preact.js";
+import { handlerPath, request } from "../lib/api.js";
+import { command } from "../lib/commands.js";
+import { count, duration, number, shortDigest } from "../lib/format.js";
+import { html } from "../lib/html.js";
+import { refresh, usePoll } from "../lib/poll.js";
+import {
+  Badge,
+  Button,
+  Card,
+  Command,
+  Empty,
+  ErrorNotice,
+  Facts,
+  Icon,
+  Loaded,
+  Notice,
+  RoleNote,
+  Text,
+  Time,
+  Version,
+} from "../parts/basics.js";
+import { Dialog } from "../parts/dialog.js";
+import { Table, usePages } from "../parts/table.js";
+
+/** The kinds of changes that make their version the active one. */
+const ACTIVATIONS = ["deploy", "rollback", "canary-promoted"];
+
+const ENTRIES_PER_PAGE = 10;
+
+/** The host may have to compile the version again. */
+const ROLLBACK_TIMEOUT_MS = 600_000;
+
+export function Versions({ name }) {
+  const history = usePoll(`${handlerPath(name)}/versions`);
+  const rollout = usePoll(`${handlerPath(name)}/rollout`);
+  const [target, setTarget] = useState(null);
+  const { desired, entries } = history.data ?? {};
+
+  return html`
+    ${
+      desired?.canary &&
+      html`<${Canary} desired=${desired} entries=${entries} counts=${rollout.data?.canary} onEnd=${() => setTarget(desired.active)} />`
+    }
+    <${Card} title="Versions" tools=${desired?.active && html`<${HostCount} rollout=${rollout} />`}>
+      <${HostsBehind} rollout=${rollout.data} />
+      <${Loaded} result=${history} what="the versions">
+        ${(data) => html`<${History} name=${name} ...${data} onRollBack=${setTarget} />`}
+      <//>
+    <//>
+    ${
+      target &&
+      html`<${RollbackDialog} name=${name} digest=${target} history=${history.data} onClose=${() => setTarget(null)} />`
+    }
+  `;
+}
+
+function lastActivation(entries) {
+  return entries.findLast((entry) => ACTIVATIONS.includes(entry.kind));
+}
+
+function HostCount({ rollout: { data, error } }) {
+  if (!data || error) return error && html`<span class="muted">The rollout is unknown</span>`;
+
+  const running = data.hosts.filter((host) => host.state === "running").length;
+  const note = data.has_all_hosts ? "" : "; other hosts may be missing";
+  return html`<span class="muted">Runs on ${running} of ${count(data.hosts.length, "host")}${note}</span>`;
+}
+
+function HostsBehind({ rollout }) {
+  if (!rollout?.desired.active) return null;
+
+  const behind = rollout.hosts.filter((host) => host.state !== "running");
+  const lines = [
+    ...behind.map(({ name, problem }) => `${name}: ${problem ?? "hasn't loaded it yet"}`),
+    ...rollout.silent_hosts.map((name) => `${name} is silent, and may run an earlier version`),
+  ];
+  if (lines.length === 0) return null;
+
+  return html`<${Notice} level=${behind.some((host) => host.state === "failed") ? "error" : "info"}>
+    ${lines.map((line) => html`<p><${Text} value=${line} max=${300} /></p>`)}
+  <//>`;
+}
+
+function History({ name, desired, entries, onRollBack }) {
+  const { rows, pager } = usePages(entries.toReversed(), "versions", ENTRIES_PER_PAGE);
+  if (entries.length === 0) {
+    return html`<${Empty} title="No versions yet">Its messages wait for the first deployment.<//>
+      <div class="card-footer"><${Command} text=${command("deploy", { handler: name })} /></div>`;
+  }
+
+  const action = (entry) => {
+    if (entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
+    if (desired.canary && entry.number === desired.number)
+      return html`<${Badge} level="info">canary<//>`;
+    if (entry.digest === desired.active || entry.digest === desired.canary?.digest) return null;
+
+    const label = `Roll back to ${shortDigest(entry.digest)}`;
+    return html`<${Button} kind="small" needs="deploy" label=${label} onClick=${() => onRollBack(entry.digest)}>Roll back<//>`;
+  };
+  const change = ({ kind, error }) => html`${kind.replaceAll("-", " ")}
+    ${error && html`<div class="secondary"><${Text} value=${error.split("\n")[0]} max=${200} /></div>`}`;
+
+  const columns = [
+    { title: "Version", kind: "main id", cell: (it) => html`<${Version} digest=${it.digest} />` },
+    { title: "Number", kind: "number", cell: (it) => it.number },
+    { title: "Time", cell: (it) => html`<${Time} value=${it.at} />` },
+    { title: "Author", kind: "name", cell: (it) => html`<${Text} value=${it.author} />` },
+    { title: "Change", kind: "long", cell: change },
+    { title: "State or action", kind: "control", cell: action },
+  ];
+
+  return html`
+    <${Table} label="Versions" columns=${columns} rows=${rows} rowKey=${(it) => it.number} />
+    ${pager}
+    <div class="card-footer"><${RoleNote} needs="deploy" action="Rolling back" /></div>
+  `;
+}
+
+function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
+  const { percent, min_messages, min_seconds } = canary.plan;
+  const { succeeded = 0, failed = 0, inconclusive = 0, first_failure } = counts ?? {};
+  const age = (Date.now() - Date.parse(canary.started_at)) / 1_000;
+  const activation = lastActivation(entries);
+
+  const stats = [
+    ["handled", number(succeeded)],
+    ["failed", number(failed)],
+    ["inconclusive", number(inconclusive)],
+  ];
+  const goal = (text, value, max) =>
+    html`<label class="goal">${text}<progress max=${max || 1} value=${max ? value : 1} /></label>`;
+  const end = html`<${Button} kind="small" needs="deploy" onClick=${onEnd}>End canary<//>`;
+
+  return html`<${Card} title="Canary" tools=${end}>
+    <div class="comparison">
+      <div class="stack tight">
+        <h3>Active version <${Version} digest=${active} /></h3>
+        <p>Gets ${100 - percent}% of the messages, and each one that the canary doesn't acknowledge.</p>
+        ${
+          activation &&
+          html`<p class="muted">Since <${Time} value=${activation.at} />, by <${Text} value=${activation.author} /></p>`
+        }
+      </div>
+      <div class="stack tight">
+        <h3>Canary <${Version} digest=${canary.digest} /></h3>
+        <p>Gets ${percent}% of the messages. It is promoted when it has reached both goals.</p>
+        ${counts && html`<${Facts} kind="stats" rows=${stats} />`}
+        ${counts && goal(`${number(succeeded)} of ${count(min_messages, "message")}`, succeeded, min_messages)}
+        ${goal(`${duration(age)} of ${duration(min_seconds)}`, age, min_seconds)}
+        ${
+          first_failure &&
+          html`<${Notice} level="warning">
+          <strong>First failure:</strong> <${Text} value=${first_failure.error} max=${600} />
+        <//>`
+        }
+      </div>
+    </div>
+  <//>`;
+}
+
+/** Sends the digest that it shows, because "the previous version" can change meanwhile. */
+function RollbackDialog({ name, digest, history: { desired, entries }, onClose }) {
+  const [{ isBusy, isDone, error }, setState] = useState({});
+  const [endsCanary] = useState(digest === desired.active);
+  const lastError = entries.findLast((entry) => entry.digest === digest)?.error;
+  const verb = endsCanary ? "End canary" : "Roll back";
+
+  async function send() {
+    setState({ isBusy: true });
+    try {
+      const options = { body: { version: digest }, timeoutMs: ROLLBACK_TIMEOUT_MS };
+      await request("POST", `${handlerPath(name)}/rollback`, options);
+      setState({ isDone: true });
+    } catch (error) {
+      setState({ error });
+    }
+    refresh();
+  }
+
+  const version = html`<${Version} digest=${digest} />`;
+  const title = endsCanary ? `End the canary of ${name}` : `Roll back ${name}`;
+  if (isDone) {
+    return html`<${Dialog} title=${title} onClose=${onClose}>
+      <p class="lead" role="status"><${Icon} level="ok" /><span>Version ${version} is active.</span></p>
+      <p class="muted">The list of versions shows how many hosts run it.</p>
+      <div class="dialog-actions"><${Button} onClick=${onClose}>Close<//></div>
+    <//>`;
+  }
+
+  return html`<${Dialog} title=${title} onClose=${onClose}>
+    <p>
+      ${
+        digest === desired.active
+          ? html`Version ${version} gets all messages.`
+          : html`Version ${version} replaces <${Version} digest=${desired.active} /> on all hosts.`
+      }
+      ${desired.canary && " The canary ends."}
+      ${" Running calls finish first. Settings and secrets stay the same."}
+    </p>
+    ${
+      lastError &&
+      html`<${Notice} level="warning">This version failed as a canary: <${Text} value=${lastError} max=${300} /><//>`
+    }
+    <${ErrorNotice} error=${error} title=${error?.isTemporary ? "Not confirmed; check the list of versions" : "The host refused it"} />
+    ${isBusy && html`<p role="status">The host checks the version…</p>`}
+    <${Command} text=${command("rollback", { handler: name }, [shortDigest(digest)])} />
+    <div class="dialog-actions">
+      <${Button} onClick=${onClose}>${isBusy ? "Close" : "Cancel"}<//>
+      <${Button} kind="primary" isDisabled=${isBusy} onClick=${send}>${verb}<//>
+    </div>
+  <//>`;
+}
