@@ -26,14 +26,17 @@ const EXPLANATIONS = new Map([
 /** The items, errors first. `summary` and `activity` may be missing. */
 export function findAttention(status, summary, activity) {
   const handlers = new Map(status.handlers.map((handler) => [handler.name, handler]));
+  const each = (list, findItems) => (list ?? []).flatMap((entry) => [...findItems(entry)]);
+
   const items = [
     ...installationItems(status),
-    ...(status.hosts ?? []).flatMap((host) => hostItems(host, status)),
-    ...status.handlers.flatMap(handlerItems),
-    ...(summary ? [...groupItems(summary), ...summary.destinations.flatMap(unknownItems)] : []),
-    ...status.subscriptions.flatMap((it) => subscriptionItems(it, handlers.get(it.handler))),
-    ...status.subscriptions.flatMap((it) => backlogItems(it, seriesOf(activity, it.name))),
-    ...status.unread_queues.flatMap(queueItems),
+    ...each(status.hosts, (host) => hostItems(host, status)),
+    ...each(status.handlers, handlerItems),
+    ...(summary ? groupItems(summary) : []),
+    ...each(summary?.destinations, unknownItems),
+    ...each(status.subscriptions, (it) => subscriptionItems(it, handlers.get(it.handler))),
+    ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
+    ...each(status.unread_queues, queueItems),
   ];
   return items.sort((a, b) => (b.level === "error") - (a.level === "error"));
 }

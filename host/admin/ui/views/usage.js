@@ -22,7 +22,7 @@ export function Usage({ name, isShared }) {
   return html`<${Card} title="Usage and limits" tools=${html`<span class="muted">${scope}</span>`}>
     ${
       tenant.data?.throttled &&
-      html`<${Notice} level="warning">The tenant is throttled: its calls wait for a processor.<//>`
+      html`<${Notice} level="warning">The tenant is throttled, because its calls wait too long.<//>`
     }
     <${Loaded} result=${handler} what="the usage">
       ${(data) => html`<${Content} handler=${data} tenant=${tenant.data} />`}
