@@ -100,7 +100,9 @@ function Header({ caller, section, total }) {
   };
 
   return html`<header>
-    <a class="skip button" href=${location.hash || links.overview} onClick=${skip}>Skip to content</a>
+    <a class="skip button" href=${location.hash || links.overview} onClick=${skip}>
+      Skip to content
+    </a>
     <span class="brand"><img src="ui/icon.svg" alt="" width="22" height="22" />Pumphouse</span>
     <nav aria-label="Main">
       <a href=${links.overview} aria-current=${current(undefined)}>Overview</a>
@@ -121,7 +123,9 @@ function ConnectionBanner({ status: { error, updatedAt } }) {
   // The age is outside the alert, or a screen reader would announce every second.
   return html`<div class="banner">
     <${Notice} level="warning">
-      <span role="alert"><strong>Connection lost:</strong> <${Text} value=${error.message} />.</span>
+      <span role="alert">
+        <strong>Connection lost:</strong> <${Text} value=${error.message} />.
+      </span>
       ${` The data is ${age} old. The page keeps trying.`}
     <//>
   </div>`;
@@ -133,17 +137,22 @@ function View({ route, status, summary }) {
 
   if (error) {
     return html`<${PageHeader} title="This view has failed" />
-      <${ErrorNotice} error=${error} title="Reload the page, or use the commands. The error was" />`;
+      <${ErrorNotice}
+        error=${error}
+        title="Reload the page, or use the commands. The error was"
+      />`;
   }
 
   if (!section) return html`<${Overview} status=${status} summary=${summary} />`;
   if (section === "dead-letters" && rest.length <= 1) {
     return html`<${DeadLetters} page=${rest[0]} query=${route.query} status=${status.data} />`;
   }
-  if (section === "handlers" && rest.length === 0)
+  if (section === "handlers" && rest.length === 0) {
     return html`<${Handlers} status=${status.data} />`;
-  if (section === "handlers")
+  }
+  if (section === "handlers") {
     return html`<${Handler} name=${rest.join("/")} status=${status.data} />`;
+  }
 
   return html`<${PageHeader} title="Page not found" />
     <p><a href=${links.overview}>Go to the overview</a></p>`;

@@ -119,7 +119,9 @@ export function ErrorNotice({ error, title }) {
 }
 
 export function Empty({ title, children }) {
-  return html`<div class="empty"><strong>${title}</strong>${children && html`<p>${children}</p>`}</div>`;
+  return html`<div class="empty">
+    <strong>${title}</strong>${children && html`<p>${children}</p>`}
+  </div>`;
 }
 
 /** Shows the error of a `usePoll` result, and calls its child with the data once there is some. */
@@ -134,7 +136,7 @@ export function Loaded({ result: { data, error }, what, children }) {
 }
 
 /** The heading of a view. `parents` are `[label, href]` pairs. */
-export function PageHeader({ title, heading = title, parents = [], children }) {
+export function PageHeader({ title, heading = title, parents = [], subtitle, children }) {
   useTitle(title);
 
   return html`<div class="page-header">
@@ -142,10 +144,11 @@ export function PageHeader({ title, heading = title, parents = [], children }) {
       ${
         parents.length > 0 &&
         html`<nav class="breadcrumbs" aria-label="Breadcrumbs">
-        ${parents.map(([label, href]) => html`<a href=${href}>${label}</a>`)}
-      </nav>`
+          ${parents.map(([label, href]) => html`<a href=${href}>${label}</a>`)}
+        </nav>`
       }
       <h1 tabindex="-1">${heading}</h1>
+      ${subtitle && html`<p class="subtitle">${subtitle}</p>`}
     </div>
     <div class="actions">${children}</div>
   </div>`;
@@ -170,10 +173,11 @@ export function Card({ title, tools, children }) {
 /** `rows` are `[name, value]` pairs. Those without a value are left out. */
 export function Facts({ rows, kind = "facts" }) {
   const show = (value) => (typeof value === "string" ? html`<${Text} value=${value} />` : value);
+  const fact = ([name, value]) => html`<div><dt>${show(name)}</dt><dd>${show(value)}</dd></div>`;
   const present = rows.filter(([, value]) => value != null && value !== false);
 
   return html`<dl class=${kind}>
-    ${present.map(([name, value]) => html`<div><dt>${show(name)}</dt><dd>${show(value)}</dd></div>`)}
+    ${present.map(fact)}
   </dl>`;
 }
 

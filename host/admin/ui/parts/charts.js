@@ -89,7 +89,8 @@ function Deployments({ deployments, timeOf }) {
     ${latest.map(
       ({ minute, handler, version }) => html`<li>
         <span class="swatch deployment" />
-        ${timeOfDay(timeOf(minute))} <${HandlerLink} name=${handler} /> <${Version} digest=${version} />
+        <${HandlerLink} name=${handler} /> <${Version} digest=${version} />
+        ${` deployed at ${timeOfDay(timeOf(minute))}`}
       </li>`,
     )}
     ${earlier > 0 && html`<li>and ${count(earlier, "earlier deployment")}</li>`}

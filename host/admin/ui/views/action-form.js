@@ -29,12 +29,12 @@ export function ActionForm({ action: { message, needsTarget }, status, onSubmit,
     ${
       needsTarget &&
       html`<label class="field">
-      Subscription for dead letters that name none
-      <select name="to">
-        <option value="">Leave them out</option>
-        ${status.subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
-      </select>
-    </label>`
+        Subscription for dead letters that name none
+        <select name="to">
+          <option value="">Leave them out</option>
+          ${status.subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+        </select>
+      </label>`
     }
     <${ErrorNotice} error=${error} />
     <div class="dialog-actions">
@@ -61,7 +61,14 @@ function BodyField({ original }) {
   const isBroken = isJson(original) && !isJson(text);
   return html`
     <label class="field" for="corrected-body">Corrected body</label>
-    <textarea id="corrected-body" name="body" rows="10" spellcheck=${false} value=${text} onInput=${(event) => setText(event.target.value)} />
+    <textarea
+      id="corrected-body"
+      name="body"
+      rows="10"
+      spellcheck=${false}
+      value=${text}
+      onInput=${(event) => setText(event.target.value)}
+    />
     <p class="note" role="status">
       ${isBroken ? "The original was valid JSON, but this isn't." : "The headers stay the same."}
     </p>
@@ -72,7 +79,8 @@ async function readBody(field) {
   if (!field.files) return utf8(field.value);
 
   const [file] = field.files;
-  if (file.size > MAX_FILE_BYTES)
+  if (file.size > MAX_FILE_BYTES) {
     throw new Error(`the file is larger than ${size(MAX_FILE_BYTES)}`);
+  }
   return new Uint8Array(await file.arrayBuffer());
 }

@@ -23,7 +23,9 @@ export function Progress({ label, progress }) {
     <p class="muted"><${Text} value=${facts.filter(Boolean).join(" · ") || "Starting"} /></p>
     ${
       interruption &&
-      html`<${Notice} level="warning"><${Text} value="No news: ${interruption}. The page keeps trying." /><//>`
+      html`<${Notice} level="warning">
+        <${Text} value="No news: ${interruption}. The page keeps trying." />
+      <//>`
     }
   </div>`;
 }
@@ -44,7 +46,10 @@ export function Result({ task: { progress, error, continues }, name }) {
   if (error) {
     const isUnknown = continues && (error.status === 0 || error.status >= 500 || progress.jobId);
     return html`
-      <${ErrorNotice} error=${error} title=${isUnknown ? "The result is unknown" : "The host refused it"} />
+      <${ErrorNotice}
+        error=${error}
+        title=${isUnknown ? "The result is unknown" : "The host refused it"}
+      />
       ${parts.length > 0 && html`<p>Until then: ${outcome}.</p>`}
       ${isUnknown && html`<p>The job may still run. It is safe to repeat the action.</p>`}
       <${Problems} progress=${progress} />

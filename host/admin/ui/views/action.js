@@ -23,8 +23,7 @@ const ACTIONS = {
   correct: {
     title: "Correct and redrive",
     verb: "redrive",
-    effect:
-      "The handler gets the corrected body. If it confirms the message, the dead letter is removed.",
+    effect: "The handler gets the corrected body. If it confirms it, the dead letter is removed.",
   },
   discard: {
     title: "Discard dead letters",
@@ -41,8 +40,8 @@ const ACTIONS = {
 };
 
 /**
- * An action has a `name` and a `filter`. `needsTarget` asks for a subscription, `message` is the one
- * to correct, and `jobId` follows a job that already runs.
+ * An action has a `name` and a `filter`. `needsTarget` asks for a subscription, `message` is the
+ * one to correct, and `jobId` follows a job that already runs.
  */
 export function ActionDialog({ action, status, onClose }) {
   const needsForm = action.name === "correct" || (action.name === "redrive" && action.needsTarget);
@@ -53,10 +52,16 @@ export function ActionDialog({ action, status, onClose }) {
     refresh();
   };
 
-  let step = html`<${ActionForm} action=${action} status=${status} onSubmit=${setOptions} onClose=${close} />`;
-  if (action.jobId || action.name === "scan")
+  let step = html`<${ActionForm}
+    action=${action}
+    status=${status}
+    onSubmit=${setOptions}
+    onClose=${close}
+  />`;
+  if (action.jobId || action.name === "scan") {
     step = html`<${Watch} action=${action} onClose=${close} />`;
-  else if (options) step = html`<${Steps} action=${action} options=${options} onClose=${close} />`;
+  } else if (options)
+    step = html`<${Steps} action=${action} options=${options} onClose=${close} />`;
 
   return html`<${Dialog} title=${ACTIONS[action.name].title} onClose=${close}>${step}<//>`;
 }
@@ -141,13 +146,23 @@ function Steps({ action: { name, filter }, options, onClose }) {
 
   if (run) return html`<${Running} task=${run} ...${shared} />`;
   if (preview?.isDone && !preview.error && !preview.progress.isCancelled) {
-    return html`<${Preview} progress=${preview.progress} rate=${rate} onRate=${setRate} onConfirm=${confirm} ...${shared} />`;
+    return html`<${Preview}
+      progress=${preview.progress}
+      rate=${rate}
+      onRate=${setRate}
+      onConfirm=${confirm}
+      ...${shared}
+    />`;
   }
 
   return html`
     <${ErrorNotice} error=${preview?.error} title="The preview failed" />
     ${preview?.progress.isCancelled && html`<${Notice}>The preview was cancelled.<//>`}
-    ${preview && !preview.isDone && html`<${Progress} label="Preparing the preview" progress=${preview.progress} />`}
+    ${
+      preview &&
+      !preview.isDone &&
+      html`<${Progress} label="Preparing the preview" progress=${preview.progress} />`
+    }
     <p class="muted">Nothing changes until you confirm.</p>
     <div class="dialog-actions"><${Button} onClick=${onClose}>Cancel<//></div>
   `;
@@ -191,8 +206,15 @@ function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose 
     <${Command} text=${equivalent} />
     <div class="dialog-actions">
       <${Button} onClick=${onClose}>Cancel<//>
-      ${verb === "discard" && html`<${Button} isDisabled=${isSaving} onClick=${saveCopy}>Save a copy<//>`}
-      <${Button} type="submit" kind=${verb === "discard" ? "primary danger" : "primary"} isDisabled=${isSaving}>
+      ${
+        verb === "discard" &&
+        html`<${Button} isDisabled=${isSaving} onClick=${saveCopy}>Save a copy<//>`
+      }
+      <${Button}
+        type="submit"
+        kind=${verb === "discard" ? "primary danger" : "primary"}
+        isDisabled=${isSaving}
+      >
         ${capitalize(verb)} ${deadLetters(ids.length)}
       <//>
     </div>
@@ -202,7 +224,14 @@ function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose 
 function RateField({ rate, onRate }) {
   return html`<label class="field inline">
     Maximum rate per second
-    <input type="number" min="1" max=${MAX_RATE} placeholder="No limit" value=${rate} onInput=${(event) => onRate(event.target.value)} />
+    <input
+      type="number"
+      min="1"
+      max=${MAX_RATE}
+      placeholder="No limit"
+      value=${rate}
+      onInput=${(event) => onRate(event.target.value)}
+    />
   </label>`;
 }
 
@@ -211,11 +240,21 @@ function Running({ task, name, equivalent, onClose }) {
   const label = isCancelling ? "Finishing the messages in progress" : "In progress";
 
   return html`
-    ${isDone ? html`<${Result} task=${task} name=${name} />` : html`<${Progress} label=${label} progress=${progress} />`}
-    ${!isDone && continues && html`<p class="muted">The job continues if you close this dialog or the tab.</p>`}
+    ${isDone && html`<${Result} task=${task} name=${name} />`}
+    ${!isDone && html`<${Progress} label=${label} progress=${progress} />`}
+    ${
+      !isDone &&
+      continues &&
+      html`<p class="muted">The job continues if you close this dialog or the tab.</p>`
+    }
     ${equivalent && html`<${Command} text=${equivalent} />`}
     <div class="dialog-actions">
-      ${!isDone && html`<${Button} isDisabled=${isCancelling} onClick=${onCancel}>${continues ? "Cancel job" : "Cancel"}<//>`}
+      ${
+        !isDone &&
+        html`<${Button} isDisabled=${isCancelling} onClick=${onCancel}>
+          ${continues ? "Cancel job" : "Cancel"}
+        <//>`
+      }
       ${(isDone || continues) && html`<${Button} onClick=${onClose}>Close<//>`}
     </div>
   `;

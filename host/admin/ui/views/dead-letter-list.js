@@ -19,24 +19,27 @@ export function DeadLetterList({ filter, status, jobs, onAction }) {
 
   const title = filter.group ? "Group of dead letters" : "List of dead letters";
   const heading = group?.cause ? html`<${Text} value=${group.cause} max=${200} />` : title;
+  const subtitle = group && html`${deadLetters(total)} · <${Owner} ...${group} />`;
   const parents = [["Dead letters", links.groups({ ...filter, group: null })]];
 
   return html`
-    <${PageHeader} title=${title} heading=${heading} parents=${parents}>
-      ${total > 0 && html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`}
+    <${PageHeader} title=${title} heading=${heading} parents=${parents} subtitle=${subtitle}>
+      ${
+        total > 0 &&
+        html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`
+      }
     <//>
-    ${
-      group &&
-      html`<p class="subtitle">
-      ${deadLetters(total)} · <${Owner} ...${group} /> · last on <${Time} value=${group.last} />
-    </p>`
-    }
     <${RoleNote} needs="operate" action="Scanning, redriving and discarding" />
     ${jobs}
     <${IndexNotices} summary=${summary.data} filter=${filter} onAction=${onAction} />
     <section class="card" aria-label="List">
       <${Filters} filter=${filter} link=${links.list} status=${status} />
-      <${Pages} key=${links.list(filter)} filter=${filter} summary=${summary.data} onAction=${onAction} />
+      <${Pages}
+        key=${links.list(filter)}
+        filter=${filter}
+        summary=${summary.data}
+        onAction=${onAction}
+      />
     </section>
   `;
 }
@@ -100,7 +103,12 @@ function Entries({ entries, filter, onAction }) {
   const toggle = (id) =>
     setChecked(ids.includes(id) ? ids.filter((it) => it !== id) : [...ids, id]);
   const checkbox = ({ id }) =>
-    html`<input type="checkbox" aria-label="Select ${id}" checked=${ids.includes(id)} onChange=${() => toggle(id)} />`;
+    html`<input
+      type="checkbox"
+      aria-label="Select ${id}"
+      checked=${ids.includes(id)}
+      onChange=${() => toggle(id)}
+    />`;
 
   const columns = [
     { title: "Selected", kind: "control check", cell: checkbox },
@@ -126,16 +134,30 @@ function Entries({ entries, filter, onAction }) {
   return html`
     <div class="selection">
       <label class="grow">
-        <input type="checkbox" checked=${isAll} indeterminate=${ids.length > 0 && !isAll} onChange=${toggleAll} />
+        <input
+          type="checkbox"
+          checked=${isAll}
+          indeterminate=${ids.length > 0 && !isAll}
+          onChange=${toggleAll}
+        />
         Select this page
       </label>
       ${
         ids.length > 0 &&
         html`<div class="actions">
-        <${ActionButtons} scope="${ids.length} selected" selection=${selection} onAction=${onAction} />
-      </div>`
+          <${ActionButtons}
+            scope="${ids.length} selected"
+            selection=${selection}
+            onAction=${onAction}
+          />
+        </div>`
       }
     </div>
-    <${Table} label="Dead letters" columns=${columns} rows=${entries} rowKey=${(entry) => entry.id} />
+    <${Table}
+      label="Dead letters"
+      columns=${columns}
+      rows=${entries}
+      rowKey=${(entry) => entry.id}
+    />
   `;
 }

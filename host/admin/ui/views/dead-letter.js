@@ -55,24 +55,30 @@ export function DeadLetter({ id, filter, jobs, onAction }) {
   const letter = !isGone && result.data;
 
   const parents = [["Dead letters", links.groups()]];
-  if (Object.keys(filter).length > 0)
+  if (Object.keys(filter).length > 0) {
     parents.push([filter.group ? "Group" : "List", links.list(filter)]);
+  }
   const heading = html`Dead letter <code><${Text} value=${id} max=${64} /></code>`;
 
   return html`
     <${PageHeader} title="Dead letter" heading=${heading} parents=${parents}>
-      ${letter && html`<${Actions} letter=${letter} isMissing=${filter.missing} onAction=${onAction} />`}
+      ${
+        letter &&
+        html`<${Actions} letter=${letter} isMissing=${filter.missing} onAction=${onAction} />`
+      }
     <//>
     <${RoleNote} needs="operate" action="Correcting, redriving and discarding" />
     ${jobs}
     ${
       isGone
         ? html`<div class="card">
-          <${Empty} title="The host doesn't know this dead letter">
-            It may have been redriven or discarded. <a href=${parents.at(-1)[1]}>Show the others</a>
-          <//>
-        </div>`
-        : html`<${Loaded} result=${result} what="the dead letter">${(data) => html`<${Content} ...${data} />`}<//>`
+            <${Empty} title="The host doesn't know this dead letter">
+              It may have been redriven or discarded. <a href=${parents.at(-1)[1]}>Show the others</a>
+            <//>
+          </div>`
+        : html`<${Loaded} result=${result} what="the dead letter">
+            ${(data) => html`<${Content} ...${data} />`}
+          <//>`
     }
   `;
 }
@@ -96,7 +102,9 @@ function Content({ entry, message }) {
   ];
   const error = ([title, text]) =>
     text &&
-    html`<${Card} title=${title}><pre class="error-text"><${Text} value=${text} max=${PART_LENGTH} /></pre><//>`;
+    html`<${Card} title=${title}>
+      <pre class="error-text"><${Text} value=${text} max=${PART_LENGTH} /></pre>
+    <//>`;
 
   return html`<div class="columns">
     <div class="stack">
@@ -126,7 +134,9 @@ function Details({ entry, message }) {
 
   return html`<${Card} title="Details">
     <${Facts} rows=${rows} />
-    <div class="card-footer"><${Command} text=${deadLetterCommand("show", { ids: [entry.id] })} /></div>
+    <div class="card-footer">
+      <${Command} text=${deadLetterCommand("show", { ids: [entry.id] })} />
+    </div>
   <//>`;
 }
 
@@ -138,7 +148,8 @@ function Headers({ headers }) {
   );
 
   return html`<${Card} title="Headers">
-    ${rows.length > 0 ? html`<${Facts} kind="facts headers" rows=${rows} />` : html`<p class="empty">The sender set no headers.</p>`}
+    ${rows.length > 0 && html`<${Facts} kind="facts headers" rows=${rows} />`}
+    ${rows.length === 0 && html`<p class="empty">The sender set no headers.</p>`}
     ${pager}
   <//>`;
 }
@@ -149,7 +160,9 @@ function Body({ id, message }) {
   const [format, setFormat] = useState(formats[0]);
 
   const choice = (name) =>
-    html`<button type="button" aria-pressed=${name === format} onClick=${() => setFormat(name)}>${name}</button>`;
+    html`<button type="button" aria-pressed=${name === format} onClick=${() => setFormat(name)}>
+      ${name}
+    </button>`;
   const tools = html`
     <span class="muted">${size(bytes.length)}</span>
     <div class="segments" role="group" aria-label="Format">${formats.map(choice)}</div>
@@ -185,7 +198,12 @@ function BodyParts({ format, text, bytes }) {
       : whole.slice(characterStart(whole, start), characterStart(whole, end));
 
   return html`
-    <pre class="body ${format.toLowerCase()}" tabindex="0" role="group" aria-label="Content of the body">
+    <pre
+      class="body ${format.toLowerCase()}"
+      tabindex="0"
+      role="group"
+      aria-label="Content of the body"
+    >
       <${Text} value=${shown} max=${Infinity} />
     </pre>
     <${Pager}

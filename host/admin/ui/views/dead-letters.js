@@ -22,6 +22,9 @@ export function DeadLetters({ page, query, status }) {
 
   return html`
     <${View} id=${page} filter=${filter} status=${status} jobs=${jobs} onAction=${onAction} />
-    ${action && html`<${ActionDialog} action=${action} status=${status} onClose=${() => setAction(null)} />`}
+    ${
+      action &&
+      html`<${ActionDialog} action=${action} status=${status} onClose=${() => setAction(null)} />`
+    }
   `;
 }

@@ -23,7 +23,10 @@ export function Groups({ filter, status, jobs, onAction }) {
 
   return html`
     <${PageHeader} title="Dead letters">
-      ${total > 0 && html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`}
+      ${
+        total > 0 &&
+        html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`
+      }
     <//>
     <${RoleNote} needs="operate" action="Scanning, redriving and discarding" />
     ${jobs}
@@ -75,7 +78,9 @@ export function Owner({ handler, destination }) {
 
 export function NoDeadLetters({ summary, filter }) {
   if (Object.keys(filter).length > 0) {
-    return html`<${Empty} title="No dead letter matches"><a href=${links.groups()}>Show all groups</a><//>`;
+    return html`<${Empty} title="No dead letter matches">
+      <a href=${links.groups()}>Show all groups</a>
+    <//>`;
   }
   if (!summary || !isComplete(summary)) {
     return html`<${Empty} title="The host knows no dead letters">There may still be some.<//>`;

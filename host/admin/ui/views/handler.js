@@ -14,42 +14,57 @@ export function Handler({ name, status }) {
   const heading = html`<${Text} value=${name} max=${140} />`;
 
   return html`
-    <${PageHeader} title=${handler ? name : "Unknown handler"} heading=${heading} parents=${[["Handlers", links.handlers]]}>
-      ${handler && html`<a class="button" href=${links.groups({ handler: name })}>Show dead letters</a>`}
+    <${PageHeader}
+      title=${handler ? name : "Unknown handler"}
+      heading=${heading}
+      parents=${[["Handlers", links.handlers]]}
+      subtitle=${handler && html`<${Subtitle} handler=${handler} />`}
+    >
+      ${
+        handler &&
+        html`<a class="button" href=${links.groups({ handler: name })}>Show dead letters</a>`
+      }
     <//>
     ${
       handler
         ? html`<${Content} handler=${handler} status=${status} />`
         : html`<div class="card">
-          <${Empty} title="Unknown handler">This host doesn't have it, or your token can't see it.<//>
-        </div>`
+            <${Empty} title="Unknown handler">
+              This host doesn't have it, or your token can't see it.
+            <//>
+          </div>`
     }
   `;
 }
 
+function Subtitle({ handler }) {
+  const { digest, compiling } = handler;
+
+  return html`
+    <${HandlerState} handler=${handler} />
+    ${digest && html` Version <${Version} digest=${digest} />`}
+    ${compiling && html` · compiling <${Version} digest=${compiling} />`}
+  `;
+}
+
 function Content({ handler, status }) {
-  const { name, digest, compiling, component, problem, canary_error } = handler;
+  const { name, component, problem, canary_error } = handler;
   const subscriptions = status.subscriptions.filter((it) => it.handler === name);
 
   return html`
-    <p class="subtitle">
-      <${HandlerState} handler=${handler} />
-      ${digest && html` Version <${Version} digest=${digest} />`}
-      ${compiling && html` · compiling <${Version} digest=${compiling} />`}
-    </p>
     ${problem && html`<${Notice} level="error"><${Text} value=${problem} /><//>`}
     ${
       canary_error &&
       html`<${Notice} level="warning">
-      <strong>The canary was rolled back:</strong> <${Text} value=${canary_error} />
-    <//>`
+        <strong>The canary was rolled back:</strong> <${Text} value=${canary_error} />
+      <//>`
     }
     ${
       component
         ? html`<${Notice}>
-          This handler runs the file <code><${Text} value=${component} /></code>, so it has no
-          history. To deploy or roll back, the operator replaces that file.
-        <//>`
+            This handler runs the file <code><${Text} value=${component} /></code>, so it has no
+            history. To deploy or roll back, the operator replaces that file.
+          <//>`
         : html`<${Versions} name=${name} />`
     }
     ${subscriptions.length > 0 && html`<${Subscriptions} subscriptions=${subscriptions} />`}

@@ -34,10 +34,17 @@ export function Handlers({ status: { handlers } }) {
     <div class="card">
       ${
         rows.length > 0
-          ? html`<${Table} label="Handlers" columns=${COLUMNS} rows=${rows} rowKey=${(it) => it.name} />`
+          ? html`<${Table}
+              label="Handlers"
+              columns=${COLUMNS}
+              rows=${rows}
+              rowKey=${(it) => it.name}
+            />`
           : handlers.length > 0
             ? html`<${Empty} title="No handler matches" />`
-            : html`<${Empty} title="No handlers">The operator adds them to the configuration file.<//>`
+            : html`<${Empty} title="No handlers">
+                The operator adds them to the configuration file.
+              <//>`
       }
       ${pager}
     </div>

@@ -48,8 +48,13 @@ export function Logs({ handler: { name, last_error } }) {
     ${
       errors.length > 0 &&
       html`<${Card} title="Last errors">
-      <${Table} label="Last errors" columns=${ERROR_COLUMNS} rows=${errors} rowKey=${(it) => it.detail} />
-    <//>`
+        <${Table}
+          label="Last errors"
+          columns=${ERROR_COLUMNS}
+          rows=${errors}
+          rowKey=${(it) => it.detail}
+        />
+      <//>`
     }
     <${LiveLog} name=${name} log=${log} />
   `;
@@ -70,7 +75,7 @@ async function loadLines(address, signal, previous = { lines: [], total: 0 }) {
   return { lines, next: page.next, total: previous.total + added.length };
 }
 
-/** The faults in the log, newest first. The status counts the very last one beyond the log's end. */
+/** The faults in the log, newest first. The status may know more about the latest one. */
 function lastErrors(lines, lastError) {
   const errors = new Map();
   for (const { fault, text, at } of lines.filter((line) => line.fault)) {
@@ -97,7 +102,9 @@ function LiveLog({ name, log }) {
     <${Loaded} result=${log} what="the logs">
       ${({ lines }) => html`<${Lines} lines=${frozen ?? lines} query=${query} />`}
     <//>
-    <div class="card-footer"><${Command} text=${command("logs", { handler: name, follow: true })} /></div>
+    <div class="card-footer">
+      <${Command} text=${command("logs", { handler: name, follow: true })} />
+    </div>
   <//>`;
 }
 
@@ -123,12 +130,24 @@ function Lines({ lines, query }) {
     isAtEnd.current = target.scrollHeight - target.scrollTop - target.clientHeight < 8;
   };
 
-  if (lines.length === 0)
+  if (lines.length === 0) {
     return html`<${Empty} title="No lines yet">New ones take a second or two.<//>`;
+  }
   if (rows.length === 0) return html`<${Empty} title="No line matches" />`;
 
-  return html`<div class="log" ref=${element} onScroll=${onScroll} tabindex="0" role="log" aria-live="off" aria-label="Log lines">
-    ${rows.length === MAX_SHOWN_LINES && html`<p class="muted">The search also finds earlier lines.</p>`}
+  return html`<div
+    class="log"
+    ref=${element}
+    onScroll=${onScroll}
+    tabindex="0"
+    role="log"
+    aria-live="off"
+    aria-label="Log lines"
+  >
+    ${
+      rows.length === MAX_SHOWN_LINES &&
+      html`<p class="muted">The search also finds earlier lines.</p>`
+    }
     ${rows}
   </div>`;
 }

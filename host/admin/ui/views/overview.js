@@ -48,8 +48,15 @@ export function Overview({ status, summary }) {
   const now = html`<span class="muted">${count(living, "host")} · ${rate(perSecond)}</span>`;
 
   return html`
-    <${Verdict} total=${items.length} level=${items[0]?.level} sources=${[status, summary, activity]} />
-    ${!status.error && html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`}
+    <${Verdict}
+      total=${items.length}
+      level=${items[0]?.level}
+      sources=${[status, summary, activity]}
+    />
+    ${
+      !status.error &&
+      html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`
+    }
     ${items.length > 0 && html`<${Attention} items=${items} />`}
     <${Card} title="Last hour" tools=${now}>
       <${Loaded} result=${activity} what="the last hour">
@@ -92,9 +99,9 @@ function Attention({ items }) {
     ${
       hidden > 0 &&
       html`<div class="pager">
-      <span class="grow muted">and ${number(hidden)} more</span>
-      <${Button} kind="small" onClick=${() => setLimit(limit + MORE_ITEMS)}>Show more<//>
-    </div>`
+        <span class="grow muted">and ${number(hidden)} more</span>
+        <${Button} kind="small" onClick=${() => setLimit(limit + MORE_ITEMS)}>Show more<//>
+      </div>`
     }
   </section>`;
 }
@@ -126,15 +133,17 @@ function HostState({ host }) {
   if (host.is_silent) {
     return html`<${Badge} level="error">silent for ${duration(host.last_seen_seconds)}<//>`;
   }
-  return html`<${Badge} level="ok">running<//> ${host.is_this_host && html`<span class="muted">this host</span>`}`;
+  return html`<${Badge} level="ok">running<//>
+    ${host.is_this_host && html` <span class="muted">this host</span>`}`;
 }
 
 function HostProblems({ host: { problems } }) {
   if (problems.length === 0) return html`<span class="muted">none</span>`;
 
+  const line = ({ text }) => html`<p><${Text} value=${text} max=${300} /></p>`;
   const hidden = problems.length - FIRST_ITEMS;
   return html`
-    ${problems.slice(0, FIRST_ITEMS).map(({ text }) => html`<p><${Text} value=${text} max=${300} /></p>`)}
+    ${problems.slice(0, FIRST_ITEMS).map(line)}
     ${hidden > 0 && html`<p class="muted">and ${number(hidden)} more</p>`}
   `;
 }

@@ -16,12 +16,17 @@ export function RunningJobs({ onAction }) {
   const jobs = data.filter((job) => !reportedJobs.has(job.id));
 
   return html`
-    ${error?.status !== 0 && html`<${ErrorNotice} error=${error} title="Can't load the running jobs" />`}
+    ${
+      error?.status !== 0 &&
+      html`<${ErrorNotice} error=${error} title="Can't load the running jobs" />`
+    }
     ${
       jobs.length > 0 &&
       html`<${Card} title="Jobs">
-      <ul class="rows">${jobs.map((job) => html`<${Job} key=${job.id} job=${job} onAction=${onAction} />`)}</ul>
-    <//>`
+        <ul class="rows">
+          ${jobs.map((job) => html`<${Job} key=${job.id} job=${job} onAction=${onAction} />`)}
+        </ul>
+      <//>`
     }
   `;
 }
@@ -52,13 +57,26 @@ function Job({ job, onAction }) {
   return html`<li>
     <div class="grow stack tight">
       <p><strong>${name}</strong> · ${state}</p>
-      ${!hasEnded && html`<${ProgressBar} label=${name} finished=${finished} selected=${selected} />`}
+      ${
+        !hasEnded &&
+        html`<${ProgressBar} label=${name} finished=${finished} selected=${selected} />`
+      }
       <p class="note">Started by <${Text} value=${started_by} max=${200} /></p>
       <${ErrorNotice} error=${error} title="Can't cancel it" />
     </div>
     <div class="actions">
-      ${!dry_run && html`<${Button} kind="small" needs="operate" onClick=${show}>${hasEnded ? "Show result" : "Show progress"}<//>`}
-      ${!hasEnded && html`<${Button} kind="small" needs="operate" isDisabled=${isCancelling} onClick=${cancel}>Cancel job<//>`}
+      ${
+        !dry_run &&
+        html`<${Button} kind="small" needs="operate" onClick=${show}>
+          ${hasEnded ? "Show result" : "Show progress"}
+        <//>`
+      }
+      ${
+        !hasEnded &&
+        html`<${Button} kind="small" needs="operate" isDisabled=${isCancelling} onClick=${cancel}>
+          Cancel job
+        <//>`
+      }
     </div>
   </li>`;
 }

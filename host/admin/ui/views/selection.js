@@ -36,7 +36,11 @@ export function Filters({ filter, link, status }) {
   // A removed subscription may still have dead letters.
   const choices = (name, values) => [...new Set([...values, filter[name]])].filter(Boolean);
   const select = (name, label, any, values, describe = (value) => value) =>
-    html`<select aria-label=${label} value=${filter[name] ?? ""} onChange=${(event) => change({ [name]: event.target.value })}>
+    html`<select
+      aria-label=${label}
+      value=${filter[name] ?? ""}
+      onChange=${(event) => change({ [name]: event.target.value })}
+    >
       <option value="">${any}</option>
       ${choices(name, values).map((it) => html`<option value=${it}>${describe(it)}</option>`)}
     </select>`;
@@ -55,7 +59,7 @@ export function Filters({ filter, link, status }) {
       status.subscriptions.map((it) => it.name),
     )}
     ${select("reason", "Reason", "Any reason", REASONS)}
-    ${select("since", "Time of rejection", "Any time", PERIODS.keys(), (it) => PERIODS.get(it).label)}
+    ${select("since", "Time of rejection", "Any time", PERIODS.keys(), describePeriod)}
     ${chip("group", `Group ${filter.group}`)}
     ${chip("handler", `Handler ${filter.handler}`)}
     ${chip("missing", "Only in the index")}
@@ -96,33 +100,46 @@ export function IndexNotices({ summary, filter, onAction }) {
   );
   const missing = summary.destinations.filter((it) => it.missing > 0);
   const level = differing.some((it) => it.depth > it.indexed) ? "warning" : "info";
-  const scan = html`<${Button} kind="small" needs="operate" onClick=${() => onAction({ name: "scan" })}>Scan<//>`;
-  const show = html`<a class="button small" href=${links.groups({ missing: true })}>Show copies</a>`;
+  const scan = html`<${Button}
+    kind="small"
+    needs="operate"
+    onClick=${() => onAction({ name: "scan" })}
+  >
+    Scan
+  <//>`;
+  const show = html`<a class="button small" href=${links.groups({ missing: true })}>
+    Show copies
+  </a>`;
 
   return html`
     ${
       differing.length > 0 &&
       html`<${Notice} level=${level} action=${scan}>
-      <strong>This list may be incomplete.</strong> A scan reads the destinations.
-      <${Lines} destinations=${differing} describe=${describeDifference} />
-    <//>`
+        <strong>This list may be incomplete.</strong> A scan reads the destinations.
+        <${Lines} destinations=${differing} describe=${describeDifference} />
+      <//>`
     }
     ${
       missing.length > 0 &&
       html`<${Notice} action=${show}>
-      <strong>The index has copies that aren't in this list.</strong>
-      <${Lines} destinations=${missing} describe=${describeMissing} />
-    <//>`
+        <strong>The index has copies that aren't in this list.</strong>
+        <${Lines} destinations=${missing} describe=${describeMissing} />
+      <//>`
     }
   `;
 }
 
 function Lines({ destinations, describe }) {
+  const line = (destination) => html`<p><${Text} value=${describe(destination)} /></p>`;
   const hidden = destinations.length - MAX_NOTICE_LINES;
   return html`
-    ${destinations.slice(0, MAX_NOTICE_LINES).map((it) => html`<p><${Text} value=${describe(it)} /></p>`)}
+    ${destinations.slice(0, MAX_NOTICE_LINES).map(line)}
     ${hidden > 0 && html`<p>and ${number(hidden)} more</p>`}
   `;
+}
+
+function describePeriod(name) {
+  return PERIODS.get(name).label;
 }
 
 function describeDifference({ name, depth, indexed }) {

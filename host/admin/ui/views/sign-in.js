@@ -30,7 +30,7 @@ export function SignIn({ reason }) {
 
   return html`<${Panel} title="Sign in">
     <${ErrorNotice} error=${problem && { message: problem }} />
-    <p>This command opens the page, already signed in:</p>
+    <p>Run this command to sign in:</p>
     <${Command} text="pumphouse ui" />
     <form onSubmit=${submit}>
       <p>Or paste a token. Only this tab keeps it.</p>

@@ -50,11 +50,18 @@ export function Subscriptions({ subscriptions }) {
     ${
       rows.length === 0
         ? html`<${Empty} title="No subscription matches" />`
-        : html`<${Table} label="Subscriptions" columns=${columns(activity.data)} rows=${rows} rowKey=${(it) => it.name} />`
+        : html`<${Table}
+            label="Subscriptions"
+            columns=${columns(activity.data)}
+            rows=${rows}
+            rowKey=${(it) => it.name}
+          />`
     }
     ${pager}
     <div class="card-footer">
-      <p class="note">The counts start at 0 when a host starts. Waiting is measured about once a minute.</p>
+      <p class="note">
+        The counts start at 0 when a host starts. Waiting is measured about once a minute.
+      </p>
       <${RoleNote} needs="operate" action="Pausing and resuming" />
     </div>
   <//>`;
@@ -91,7 +98,12 @@ function State({ subscription }) {
   const level = isRunning(subscription) ? "ok" : healthy ? "warning" : "error";
 
   return html`<${Badge} level=${level}>${condition}<//>
-    ${problem && html`<div class="secondary problem"><${Text} value=${problem} max=${120} /></div>`}`;
+    ${
+      problem &&
+      html`<div class="secondary problem">
+        <${Text} value=${problem} max=${120} />
+      </div>`
+    }`;
 }
 
 /** Pauses or resumes. Both are easy to undo, so it doesn't ask first. */
@@ -115,16 +127,23 @@ export function PauseButton({ subscription }) {
 
   const close = () => setState({});
   return html`
-    <${Button} kind="small" needs="operate" label=${label} hint=${equivalent} isDisabled=${isBusy} onClick=${send}>
+    <${Button}
+      kind="small"
+      needs="operate"
+      label=${label}
+      hint=${equivalent}
+      isDisabled=${isBusy}
+      onClick=${send}
+    >
       ${capitalize(verb)}
     <//>
     ${
       failure &&
       html`<${Dialog} title=${failure.title} onClose=${close}>
-      <${ErrorNotice} error=${failure.error} />
-      <${Command} text=${failure.equivalent} />
-      <div class="dialog-actions"><${Button} onClick=${close}>Close<//></div>
-    <//>`
+        <${ErrorNotice} error=${failure.error} />
+        <${Command} text=${failure.equivalent} />
+        <div class="dialog-actions"><${Button} onClick=${close}>Close<//></div>
+      <//>`
     }
   `;
 }

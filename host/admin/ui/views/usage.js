@@ -9,7 +9,7 @@ import { Table } from "../parts/table.js";
 
 const COLUMNS = [
   { title: "Limit", kind: "main", cell: (row) => row.name },
-  { title: "Allowed", cell: (row) => row.allowed },
+  { title: "Allowed", cell: ({ allowed }) => (allowed === "none" ? "no limit" : allowed) },
   { title: "Used", kind: "long", cell: (row) => html`<${Used} ...${row} />` },
   { title: "Times exceeded", kind: "number", cell: (row) => html`<${Count} value=${row.trips} />` },
 ];
@@ -93,7 +93,10 @@ function Used({ name, used, share }) {
   if (!used) return html`<${Count} />`;
 
   return html`<div class="used">
-    ${Number.isFinite(share) && html`<progress class=${share >= 0.9 ? "high" : ""} aria-label=${name} value=${share} />`}
+    ${
+      Number.isFinite(share) &&
+      html`<progress class=${share >= 0.9 ? "high" : ""} aria-label=${name} value=${share} />`
+    }
     ${used}
   </div>`;
 }

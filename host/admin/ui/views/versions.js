@@ -42,7 +42,12 @@ export function Versions({ name }) {
   return html`
     ${
       desired?.canary &&
-      html`<${Canary} desired=${desired} entries=${entries} counts=${rollout.data?.canary} onEnd=${() => setTarget(desired.active)} />`
+      html`<${Canary}
+        desired=${desired}
+        entries=${entries}
+        counts=${rollout.data?.canary}
+        onEnd=${() => setTarget(desired.active)}
+      />`
     }
     <${Card} title="Versions" tools=${desired?.active && html`<${HostCount} rollout=${rollout} />`}>
       <${HostsBehind} rollout=${rollout.data} />
@@ -52,7 +57,12 @@ export function Versions({ name }) {
     <//>
     ${
       target &&
-      html`<${RollbackDialog} name=${name} digest=${target} history=${history.data} onClose=${() => setTarget(null)} />`
+      html`<${RollbackDialog}
+        name=${name}
+        digest=${target}
+        history=${history.data}
+        onClose=${() => setTarget(null)}
+      />`
     }
   `;
 }
@@ -66,7 +76,9 @@ function HostCount({ rollout: { data, error } }) {
 
   const running = data.hosts.filter((host) => host.state === "running").length;
   const note = data.has_all_hosts ? "" : "; other hosts may be missing";
-  return html`<span class="muted">Runs on ${running} of ${count(data.hosts.length, "host")}${note}</span>`;
+  return html`<span class="muted">
+    Runs on ${running} of ${count(data.hosts.length, "host")}${note}
+  </span>`;
 }
 
 function HostsBehind({ rollout }) {
@@ -93,15 +105,28 @@ function History({ name, desired, entries, onRollBack }) {
 
   const action = (entry) => {
     if (entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
-    if (desired.canary && entry.number === desired.number)
+    if (desired.canary && entry.number === desired.number) {
       return html`<${Badge} level="info">canary<//>`;
+    }
     if (entry.digest === desired.active || entry.digest === desired.canary?.digest) return null;
 
     const label = `Roll back to ${shortDigest(entry.digest)}`;
-    return html`<${Button} kind="small" needs="deploy" label=${label} onClick=${() => onRollBack(entry.digest)}>Roll back<//>`;
+    return html`<${Button}
+      kind="small"
+      needs="deploy"
+      label=${label}
+      onClick=${() => onRollBack(entry.digest)}
+    >
+      Roll back
+    <//>`;
   };
   const change = ({ kind, error }) => html`${kind.replaceAll("-", " ")}
-    ${error && html`<div class="secondary"><${Text} value=${error.split("\n")[0]} max=${200} /></div>`}`;
+    ${
+      error &&
+      html`<div class="secondary">
+        <${Text} value=${error.split("\n")[0]} max=${200} />
+      </div>`
+    }`;
 
   const columns = [
     { title: "Version", kind: "main id", cell: (it) => html`<${Version} digest=${it.digest} />` },
@@ -130,6 +155,7 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
     ["failed", number(failed)],
     ["inconclusive", number(inconclusive)],
   ];
+  const handled = `${number(succeeded)} of ${count(min_messages, "message")}`;
   const goal = (text, value, max) =>
     html`<label class="goal">${text}<progress max=${max || 1} value=${max ? value : 1} /></label>`;
   const end = html`<${Button} kind="small" needs="deploy" onClick=${onEnd}>End canary<//>`;
@@ -138,23 +164,27 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
     <div class="comparison">
       <div class="stack tight">
         <h3>Active version <${Version} digest=${active} /></h3>
-        <p>Gets ${100 - percent}% of the messages, and each one that the canary doesn't acknowledge.</p>
+        <p>
+          Gets ${100 - percent}% of the messages, and each one that the canary doesn't acknowledge.
+        </p>
         ${
           activation &&
-          html`<p class="muted">Since <${Time} value=${activation.at} />, by <${Text} value=${activation.author} /></p>`
+          html`<p class="muted">
+            Since <${Time} value=${activation.at} />, by <${Text} value=${activation.author} />
+          </p>`
         }
       </div>
       <div class="stack tight">
         <h3>Canary <${Version} digest=${canary.digest} /></h3>
         <p>Gets ${percent}% of the messages. It is promoted when it has reached both goals.</p>
         ${counts && html`<${Facts} kind="stats" rows=${stats} />`}
-        ${counts && goal(`${number(succeeded)} of ${count(min_messages, "message")}`, succeeded, min_messages)}
+        ${counts && goal(handled, succeeded, min_messages)}
         ${goal(`${duration(age)} of ${duration(min_seconds)}`, age, min_seconds)}
         ${
           first_failure &&
           html`<${Notice} level="warning">
-          <strong>First failure:</strong> <${Text} value=${first_failure.error} max=${600} />
-        <//>`
+            <strong>First failure:</strong> <${Text} value=${first_failure.error} max=${600} />
+          <//>`
         }
       </div>
     </div>
@@ -166,6 +196,7 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
   const [{ isBusy, isDone, error }, setState] = useState({});
   const [endsCanary] = useState(digest === desired.active);
   const lastError = entries.findLast((entry) => entry.digest === digest)?.error;
+  const failure = error?.isTemporary ? "Not confirmed; check the versions" : "The host refused it";
   const verb = endsCanary ? "End canary" : "Roll back";
 
   async function send() {
@@ -184,7 +215,9 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
   const title = endsCanary ? `End the canary of ${name}` : `Roll back ${name}`;
   if (isDone) {
     return html`<${Dialog} title=${title} onClose=${onClose}>
-      <p class="lead" role="status"><${Icon} level="ok" /><span>Version ${version} is active.</span></p>
+      <p class="lead" role="status">
+        <${Icon} level="ok" /><span>Version ${version} is active.</span>
+      </p>
       <p class="muted">The list of versions shows how many hosts run it.</p>
       <div class="dialog-actions"><${Button} onClick=${onClose}>Close<//></div>
     <//>`;
@@ -202,9 +235,11 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
     </p>
     ${
       lastError &&
-      html`<${Notice} level="warning">This version failed as a canary: <${Text} value=${lastError} max=${300} /><//>`
+      html`<${Notice} level="warning">
+        This version failed as a canary: <${Text} value=${lastError} max=${300} />
+      <//>`
     }
-    <${ErrorNotice} error=${error} title=${error?.isTemporary ? "Not confirmed; check the list of versions" : "The host refused it"} />
+    <${ErrorNotice} error=${error} title=${failure} />
     ${isBusy && html`<p role="status">The host checks the version…</p>`}
     <${Command} text=${command("rollback", { handler: name }, [shortDigest(digest)])} />
     <div class="dialog-actions">
