@@ -56,7 +56,9 @@ export async function request(method, address, options = {}) {
 
 async function send(method, address, { token, body, signal, timeoutMs = TIMEOUT_MS }) {
   const timeout = AbortSignal.timeout(timeoutMs);
-  const headers = {};
+
+  // The audit log and the list of jobs show this name next to the token's.
+  const headers = { From: "web-ui" };
   if (token) headers.Authorization = `Bearer ${token}`;
   if (body) headers["Content-Type"] = "application/json";
 

@@ -73,7 +73,8 @@ export function DeadLetter({ id, filter, jobs, onAction }) {
       isGone
         ? html`<div class="card">
             <${Empty} title="The host doesn't know this dead letter">
-              It may have been redriven or discarded. <a href=${parents.at(-1)[1]}>Show the others</a>
+              ${"It may have been redriven or discarded. "}
+              <a href=${parents.at(-1)[1]}>Show the others</a>
             <//>
           </div>`
         : html`<${Loaded} result=${result} what="the dead letter">

@@ -101,7 +101,7 @@ function State({ subscription }) {
     ${
       problem &&
       html`<div class="secondary problem">
-        <${Text} value=${problem} max=${120} />
+        <${Text} value=${problem} max=${80} />
       </div>`
     }`;
 }
