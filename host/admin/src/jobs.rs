@@ -10,10 +10,12 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::dead_letters::{Filter, JobRequest, JobStatus, Operation, Redrive, Via};
+use pumphouse_contract::dead_letters::{
+    Filter, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via,
+};
 use pumphouse_contract::tokens::Role;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
@@ -104,6 +106,40 @@ pub(crate) struct DiscardRequest {
     dry_run: bool,
 }
 
+/// The jobs that are running.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct JobList {
+    /// Sorted by id.
+    pub jobs: Vec<RunningJob>,
+}
+
+/// A job that is running.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RunningJob {
+    /// The job's id.
+    pub id: String,
+    /// What it does.
+    pub operation: OperationKind,
+    /// Whether it only reports what it would do.
+    pub dry_run: bool,
+    /// Who started it, as in the audit log.
+    pub started_by: String,
+    /// The number of dead letters that it has selected so far.
+    pub selected: u64,
+    /// The number of results so far.
+    pub finished: u64,
+    /// The number of results that are `failed`, `not-found` or `not-removed`.
+    pub failures: u64,
+}
+
+impl From<JobStatus> for RunningJob {
+    fn from(status: JobStatus) -> Self {
+        let JobStatus { id, operation, dry_run, started_by, selected, finished, failures, .. } =
+            status;
+        Self { id, operation, dry_run, started_by, selected, finished, failures }
+    }
+}
+
 /// Reads the destinations, and updates the host's index
 #[utoipa::path(post, path = "/v1/dead-letters/scan", params(WaitQuery), request_body = ScanRequest,
     responses(JobResponse, Problem))]
@@ -113,9 +149,8 @@ pub(crate) async fn scan(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let started_by = caller.description.clone();
     let ScanRequest { filter } = parse(body)?;
-    let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, started_by };
+    let request = job_request(&caller, Operation::Scan, filter, false);
     start(ports, request, query?.0).await
 }
 
@@ -130,7 +165,6 @@ pub(crate) async fn redrive(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let started_by = caller.description.clone();
     let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
@@ -151,7 +185,7 @@ pub(crate) async fn redrive(
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
     let via = via.unwrap_or_default();
     let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
-    start(ports, JobRequest { operation, filter, dry_run, started_by }, query?.0).await
+    start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
 }
 
 /// Removes dead letters permanently
@@ -166,17 +200,24 @@ pub(crate) async fn discard(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let started_by = caller.description.clone();
     let DiscardRequest { filter, all, dry_run } = parse(body)?;
     check_selection(&filter, all)?;
-    let request = JobRequest { operation: Operation::Discard, filter, dry_run, started_by };
+    let request = job_request(&caller, Operation::Discard, filter, dry_run);
     start(ports, request, query?.0).await
+}
+
+/// Lists the running jobs of all hosts
+#[utoipa::path(get, path = "/v1/jobs",
+    responses((status = OK, description = "The jobs that the caller may see", body = JobList), Problem))]
+pub(crate) async fn list_jobs(caller: Caller) -> ApiResult {
+    let jobs = caller.ports(Role::Read)?.dead_letters.running_jobs().await?;
+    let jobs = jobs.into_iter().map(RunningJob::from).collect();
+    Ok(json_response(StatusCode::OK, JobList { jobs }))
 }
 
 /// Waits for a job, and returns its next results
 ///
-/// A job begins further dead letters only while a request waits for it. After 30 seconds without
-/// one, it stops.
+/// A job runs until it ends or is cancelled, whether or not a request waits for it.
 #[utoipa::path(get, path = "/v1/jobs/{id}", params(WaitQuery), responses(JobResponse, Problem))]
 pub(crate) async fn wait_for_job(
     caller: Caller,
@@ -187,13 +228,23 @@ pub(crate) async fn wait_for_job(
     wait(ports, &id, query?.0).await
 }
 
-/// Stops a job after the dead letters that it has begun
+/// Cancels a job after the dead letters that it has begun
 #[utoipa::path(delete, path = "/v1/jobs/{id}",
     responses((status = NO_CONTENT, description = "The job is stopping"), Problem))]
 pub(crate) async fn cancel_job(caller: Caller, Path(id): Path<String>) -> ApiResult<StatusCode> {
     let ports = caller.ports(Role::Operate)?;
     let exists = ports.dead_letters.cancel(&id).await?;
-    exists.then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
+    if !exists {
+        return Err(unknown(&id));
+    }
+
+    tracing::info!(
+        target: "pumphouse::audit",
+        job = id,
+        caller = caller.description,
+        "dead-letter job cancelled"
+    );
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Refuses null and empty values in the filter. They usually come from a script's unset variable,
@@ -228,13 +279,18 @@ fn invalid(error: String) -> ApiError {
     ApiError(StatusCode::BAD_REQUEST, error)
 }
 
+fn job_request(caller: &Caller, operation: Operation, filter: Filter, dry_run: bool) -> JobRequest {
+    let token = (!caller.is_operator()).then(|| caller.name.clone());
+    JobRequest { operation, filter, dry_run, started_by: caller.description.clone(), token }
+}
+
 async fn start(
     ports: &AdminPorts,
     request: JobRequest,
     query: WaitQuery,
 ) -> ApiResult<JobResponse> {
     let Some(id) = ports.dead_letters.start(request).await? else {
-        let error = "too many jobs are running, or the host is stopping; try again";
+        let error = "too many jobs are running, or the host is stopping; `pumphouse dead-letters jobs` lists them";
         return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
     wait(ports, &id, query).await

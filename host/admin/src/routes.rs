@@ -48,6 +48,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(jobs::scan))
         .routes(routes!(jobs::redrive))
         .routes(routes!(jobs::discard))
+        .routes(routes!(jobs::list_jobs))
         .routes(routes!(jobs::wait_for_job, jobs::cancel_job))
         .routes(routes!(tokens::list_tokens))
         .routes(routes!(tokens::create_token, tokens::revoke_token))

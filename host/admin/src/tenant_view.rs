@@ -147,6 +147,14 @@ impl DeadLetters for TenantView {
         self.all.dead_letters.start(JobRequest { filter: self.restrict(request.filter), ..request })
     }
 
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+        Box::pin(async {
+            let mut jobs = self.all.dead_letters.running_jobs().await?;
+            jobs.retain(|job| self.has_job(&job.id));
+            Ok(jobs)
+        })
+    }
+
     fn wait<'a>(
         &'a self,
         job: &'a str,

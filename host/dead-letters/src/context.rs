@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index};
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
 use pumphouse_contract::store::{State, StateError, Store};
+use pumphouse_contract::tokens::{Tokens, tenant_of};
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
@@ -30,12 +31,32 @@ pub(crate) struct Context {
     pub(crate) clock: Arc<dyn Clock>,
     /// Has the leases of the destinations.
     pub(crate) state: Arc<dyn State>,
+    pub(crate) tokens: Arc<dyn Tokens>,
 }
 
 impl Context {
     pub(crate) fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
         let (index, state) = (store.dead_letters.clone(), store.state.clone());
-        Self { index, overflow: Mutex::default(), catalog, clock, state }
+        Self {
+            index,
+            overflow: Mutex::default(),
+            catalog,
+            clock,
+            state,
+            tokens: store.tokens.clone(),
+        }
+    }
+
+    /// The destinations that only this tenant's subscriptions use.
+    pub(crate) fn owner(&self, tenant: &str) -> Owner {
+        let is_own = |subscription: &String| {
+            self.catalog.target(subscription).is_some_and(|it| tenant_of(&it.handler) == tenant)
+        };
+
+        let mut destinations = self.catalog.destinations();
+        destinations.retain(|it| !it.has_several_tenants && it.subscriptions.iter().any(is_own));
+        let destinations = destinations.into_iter().map(|it| it.name).collect();
+        Owner { tenant: tenant.to_owned(), destinations }
     }
 
     /// The dead letter with this id, if the host has its message. Never matches a message's id.

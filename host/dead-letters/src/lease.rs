@@ -1,7 +1,11 @@
 //! Lets only one job read a destination, on any host. Two would hide messages from each other.
+//!
+//! Jobs take turns. A job leases a second key while it waits. That tells the reader that somebody
+//! waits, and keeps the reader from taking the destination back first.
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use pumphouse_contract::dead_letters::LEASE_LOST;
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State};
 use tokio::time::{Instant, sleep};
@@ -12,23 +16,40 @@ use crate::context::JobResult;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// An older answer proves nothing: the host may have been frozen while it waited.
 const MAX_ANSWER_AGE: Duration = Duration::from_secs(10);
+/// How long a redrive works before it lets a waiting job read the destination.
+const TURN: Duration = Duration::from_secs(5);
 
 /// The right to read a destination. It ends when it's dropped, or when its host dies.
 pub(crate) struct DestinationLease<'a> {
     state: &'a dyn State,
     lease: KeyLease,
+    /// The job that reads the destination next holds this key.
+    next_key: Key,
+    turn_ends_at: Mutex<Option<Instant>>,
 }
 
 impl<'a> DestinationLease<'a> {
     /// Waits until no other job reads the destination.
     pub(crate) async fn acquire(state: &'a dyn State, destination: &str) -> JobResult<Self> {
         let key = Key { kind: KeyKind::Destination, scope: "".into(), name: destination.into() };
-        loop {
-            if let LeaseResult::Granted(lease) = state.lease(&key).await? {
-                return Ok(Self { state, lease });
-            }
-            sleep(BUSY_PAUSE).await;
+        let next_key = Key { scope: "next".into(), ..key.clone() };
+
+        let _is_next = wait_for_lease(state, &next_key).await?;
+        let lease = wait_for_lease(state, &key).await?;
+        Ok(Self { state, lease, next_key, turn_ends_at: Mutex::default() })
+    }
+
+    /// Whether the job has had its turn, and another one waits. The first call begins the turn, so
+    /// that each turn gets some work done, however long the destination takes to read.
+    pub(crate) async fn is_turn_over(&self) -> JobResult<bool> {
+        let now = Instant::now();
+        let ends_at = *self.turn_ends_at.lock().get_or_insert(now + TURN);
+        if now < ends_at {
+            return Ok(false);
         }
+
+        *self.turn_ends_at.lock() = Some(now + TURN);
+        Ok(!matches!(self.state.lease(&self.next_key).await?, LeaseResult::Granted(_)))
     }
 
     /// For writes to the index, which checks the lease itself.
@@ -48,5 +69,14 @@ impl<'a> DestinationLease<'a> {
                 return Ok(());
             }
         }
+    }
+}
+
+async fn wait_for_lease(state: &dyn State, key: &Key) -> JobResult<KeyLease> {
+    loop {
+        if let LeaseResult::Granted(lease) = state.lease(key).await? {
+            return Ok(lease);
+        }
+        sleep(BUSY_PAUSE).await;
     }
 }

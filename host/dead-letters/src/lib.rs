@@ -18,10 +18,10 @@
 //!         filter: Filter { subscription: Some("billing".into()), ..Filter::default() },
 //!         dry_run: false,
 //!         started_by: "alice".into(),
+//!         token: None,
 //!     };
 //!     let Some(job) = service.start(request).await? else { return Ok(()) };
 //!
-//!     // A job works only while somebody waits for it.
 //!     let mut seen = 0;
 //!     while let Some(status) = service.wait(&job, seen, Duration::from_secs(1)).await? {
 //!         for report in &status.results {
@@ -38,7 +38,8 @@
 //!
 //! # The way of a redrive
 //!
-//! 1. `service.rs` starts a job. `job.rs` has its progress, its rate and its audit log.
+//! 1. `service.rs` starts a job. `job.rs` has its rate and its audit log, and `progress.rs` its
+//!    results. `job_list.rs` limits the jobs, and `access.rs` watches their tokens.
 //! 2. `plan.rs` chooses the destinations, and `selection.rs` says which dead letters are meant.
 //! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
 //! 4. `pass/state.rs` decides what happens to each, and in which order. It does no I/O.
@@ -54,15 +55,18 @@
 //! [`IndexingSink`] adds the host's own rejections to the index, and `query.rs` answers summaries
 //! and lists. The crate learns about brokers and subscriptions only through a [`Catalog`].
 
+mod access;
 mod catalog;
 mod context;
 mod depth;
 mod job;
+mod job_list;
 mod lease;
 mod overflow;
 mod owner;
 mod pass;
 mod plan;
+mod progress;
 mod query;
 mod redrive;
 mod selection;

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use pumphouse_contract::dead_letters::{Entry, EntryState, Filter};
+use pumphouse_contract::dead_letters::{Entry, EntryState, Filter, Stored};
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult, PAGE_SIZE};
@@ -30,6 +30,9 @@ impl<'a> Plan<'a> {
         if *filter != Filter::default() {
             context.for_each_entry(|entry| matches.add(filter, entry)).await?;
         }
+        let has_found_all =
+            filter.ids.as_ref().is_some_and(|ids| ids.len() == matches.known_ids.len());
+        matches.add_removed_ids(context, filter).await?;
         if !request.is_scan()
             && let Some(id) = matches.ambiguous_message_id()
         {
@@ -38,7 +41,7 @@ impl<'a> Plan<'a> {
         }
 
         let mut destinations = context.destinations_for(filter, &matches.destinations);
-        if filter.ids.as_ref().is_some_and(|ids| ids.len() == matches.known_ids.len()) {
+        if has_found_all {
             destinations.retain(|destination| matches.destinations.contains(&destination.name));
         }
         Ok(Self { selection: selection(matches.known_ids), destinations })
@@ -94,6 +97,23 @@ impl Matches {
         } else if is_match {
             *self.by_message_id.entry(entry.message_id).or_default() += 1;
         }
+    }
+
+    /// Another job may have removed a dead letter since a dry run showed its id. That id must not
+    /// select a message whose sender has chosen the same one.
+    async fn add_removed_ids(&mut self, context: &Context, filter: &Filter) -> JobResult {
+        let mut unknown = Vec::from_iter(filter.ids.iter().flatten().cloned());
+        unknown.retain(|id| !self.known_ids.contains(id));
+
+        for ids in unknown.chunks(PAGE_SIZE) {
+            let stored = context.index.stored(ids.to_vec()).await?;
+            for (id, stored) in ids.iter().zip(stored) {
+                if stored != Stored::Nothing {
+                    self.known_ids.insert(id.clone());
+                }
+            }
+        }
+        Ok(())
     }
 
     fn ambiguous_message_id(&self) -> Option<&String> {

@@ -1,38 +1,32 @@
 //! The entry point: starts and stops jobs, and forwards queries.
 
-use std::collections::VecDeque;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
-    tenant_of_job,
 };
 use pumphouse_contract::store::{Cluster, Store};
-use pumphouse_contract::tokens::tenant_of;
 use tokio_util::task::TaskTracker;
 
 use crate::catalog::Catalog;
 use crate::context::{Context, MAX_CONCURRENT_DESTINATIONS};
-use crate::job::{CANCELLED, Job};
+use crate::job::Job;
+use crate::job_list::JobList;
 use crate::plan::Plan;
-use crate::{pass, query, sharing};
-
-/// The maximum number of the operator's jobs. A new job replaces the oldest one that has ended.
-const MAX_JOBS: usize = 16;
-/// The same for each tenant, so that none can use up the jobs of the others.
-const MAX_TENANT_JOBS: usize = 4;
+use crate::progress::Progress;
+use crate::{access, pass, query, sharing};
 
 /// The dead letters of a host. Use it through the trait [`DeadLetters`].
 pub struct DeadLetterService {
     context: Arc<Context>,
     /// `None` unless the store is shared.
     cluster: Option<Arc<dyn Cluster>>,
-    /// The jobs that this host has started.
-    jobs: Mutex<VecDeque<Arc<Job>>>,
+    jobs: Arc<Mutex<JobList>>,
     tasks: TaskTracker,
 }
 
@@ -43,7 +37,7 @@ impl DeadLetterService {
         Self {
             context: Arc::new(Context::new(store, catalog, clock)),
             cluster: store.cluster.clone(),
-            jobs: Mutex::default(),
+            jobs: Arc::default(),
             tasks: TaskTracker::new(),
         }
     }
@@ -58,51 +52,41 @@ impl DeadLetterService {
     /// Like [`stop`](Self::stop), without waiting.
     pub fn cancel_all(&self) {
         self.tasks.close();
-        for job in self.jobs.lock().iter() {
+        for job in self.jobs.lock().running() {
             job.stop("the host is stopping");
         }
     }
 
-    /// Runs a job and returns its id, unless too many are running or the host is stopping.
-    fn spawn(&self, job: Arc<Job>) -> Option<String> {
+    /// Runs a job, unless too many are running or the host is stopping. Returns whether it runs.
+    fn spawn(&self, job: Job) -> bool {
         let mut jobs = self.jobs.lock();
-        if self.tasks.is_closed() {
-            return None;
-        }
-        let tenant = tenant_of_job(&job.id);
-        let is_own = |other: &Job| tenant_of_job(&other.id) == tenant;
-        let max_jobs = if tenant.is_some() { MAX_TENANT_JOBS } else { MAX_JOBS };
-        if jobs.iter().filter(|other| is_own(other)).count() >= max_jobs {
-            let oldest = jobs.iter().position(|other| is_own(other) && other.has_ended())?;
-            jobs.remove(oldest);
+        if self.tasks.is_closed() || !jobs.try_add(&job.progress) {
+            return false;
         }
 
-        self.tasks.spawn(run(self.context.clone(), job.clone()));
         if let Some(cluster) = self.cluster.clone() {
-            self.tasks.spawn(sharing::keep_saving(cluster, job.clone(), self.tasks.clone()));
+            let progress = job.progress.clone();
+            self.tasks.spawn(sharing::keep_saving(cluster, progress, self.tasks.clone()));
         }
 
-        let id = job.id.clone();
-        jobs.push_back(job);
-        Some(id)
+        let (context, cluster) = (self.context.clone(), self.cluster.clone());
+        let jobs = self.jobs.clone();
+        self.tasks.spawn(async move {
+            run(&context, &job).await;
+            let forgotten = jobs.lock().finish(&job.progress);
+            sharing::forget(cluster.as_deref(), &forgotten).await;
+        });
+        true
     }
 
-    fn job(&self, id: &str) -> Option<Arc<Job>> {
-        self.jobs.lock().iter().find(|job| job.id == id).cloned()
+    fn job(&self, id: &str) -> Option<Arc<Progress>> {
+        self.jobs.lock().get(id)
     }
 }
 
 impl DeadLetters for DeadLetterService {
     fn owner(&self, tenant: &str) -> Owner {
-        let catalog = &self.context.catalog;
-        let is_own = |subscription: &String| {
-            catalog.target(subscription).is_some_and(|it| tenant_of(&it.handler) == tenant)
-        };
-
-        let mut destinations = catalog.destinations();
-        destinations.retain(|it| !it.has_several_tenants && it.subscriptions.iter().any(is_own));
-        let destinations = destinations.into_iter().map(|it| it.name).collect();
-        Owner { tenant: tenant.to_owned(), destinations }
+        self.context.owner(tenant)
     }
 
     fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
@@ -122,12 +106,34 @@ impl DeadLetters for DeadLetterService {
 
     fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
         Box::pin(async {
-            let job = Arc::new(Job::new(request, self.context.clock.wall()));
+            let job = Job::new(request, self.context.clock.wall());
+            let id = job.progress.id.clone();
             // The next request for the job may reach another host.
             if let Some(cluster) = &self.cluster {
-                cluster.jobs().save(&job.status(0)).await?;
+                cluster.jobs().save(&job.progress.summary()).await?;
             }
-            Ok(self.spawn(job))
+
+            if self.spawn(job) {
+                return Ok(Some(id));
+            }
+            sharing::forget(self.cluster.as_deref(), &[id]).await;
+            Ok(None)
+        })
+    }
+
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+        Box::pin(async {
+            let mut running = match &self.cluster {
+                Some(cluster) => cluster.jobs().running().await?,
+                None => Vec::new(),
+            };
+
+            // The store lags behind this host's own jobs.
+            let own = self.jobs.lock();
+            running.retain(|job| own.get(&job.id).is_none());
+            running.extend(own.running().map(|job| job.summary()));
+            running.sort_by(|one, other| one.id.cmp(&other.id));
+            Ok(running)
         })
     }
 
@@ -150,7 +156,7 @@ impl DeadLetters for DeadLetterService {
         Box::pin(async move {
             match (self.job(job), &self.cluster) {
                 (Some(job), _) => {
-                    job.stop(CANCELLED);
+                    job.cancel();
                     Ok(true)
                 }
                 (None, Some(cluster)) => cluster.jobs().cancel(job).await,
@@ -161,22 +167,28 @@ impl DeadLetters for DeadLetterService {
 }
 
 /// Runs a job: one pass over each destination that may have selected dead letters.
-async fn run(context: Arc<Context>, job: Arc<Job>) {
+async fn run(context: &Context, job: &Job) {
     job.log_start();
 
-    match Plan::new(&context, &job).await {
+    match Plan::new(context, job).await {
         Ok(Plan { selection, destinations }) => {
             let passes: Vec<_> = destinations
                 .iter()
-                .map(|destination| pass::run(&context, &job, &selection, destination))
+                .map(|destination| pass::run(context, job, &selection, destination))
                 .collect();
-            stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS).count().await;
+            let passes = stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS);
+            let watch = access::watch(context, job, &destinations).then(|()| pending::<()>());
+            // A stopped job still finishes the dead letters that it has begun.
+            tokio::select! {
+                _ = passes.count() => {}
+                () = watch => {}
+            }
         }
-        Err(error) => job.add_error(error.to_string()),
+        Err(error) => job.progress.add_error(error.to_string()),
     }
 
     if let Err(error) = context.index.erase_deleted().await {
-        job.add_error(format!("removed messages may still be on the disk: {error}"));
+        job.progress.add_error(format!("removed messages may still be on the disk: {error}"));
     }
     job.end();
 }

@@ -1,17 +1,17 @@
 //! Connects a job with the requests that reach other hosts, through the shared store.
 //!
-//! The job's host saves its progress several times a second. Each answer says whether somebody
-//! waits for the job on another host, or has cancelled it there.
+//! The job's host saves its progress several times a second. Each answer says whether another
+//! host has cancelled it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
+use pumphouse_contract::dead_letters::{JobStatus, Jobs, SavedJob};
 use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 
-use crate::job::{CANCELLED, Job};
+use crate::progress::Progress;
 
 /// The delay between two saves of a job, and between two polls.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -22,18 +22,19 @@ const HOST_LOST: &str = "stopped early, because its host died or can't reach the
 
 /// Saves a job until the store has its last result, or takes no more. `tasks` is closed when the
 /// host stops.
-pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks: TaskTracker) {
+pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Progress>, tasks: TaskTracker) {
     let (mut saved_results, mut saved_at) = (0, Instant::now());
-    let mut _waiter;
 
     loop {
         let status = job.status(saved_results);
-        let mut signals = JobSignals::default();
         match cluster.jobs().save(&status).await {
             Ok(_) if status.done => return,
             Ok(answer) if answer.has_ended => return job.stop(NOT_SAVED),
             Ok(answer) => {
-                (signals, saved_results, saved_at) = (answer, status.next, Instant::now())
+                (saved_results, saved_at) = (status.next, Instant::now());
+                if answer.is_cancelled {
+                    job.cancel();
+                }
             }
             Err(error)
                 if job.has_ended() && (tasks.is_closed() || saved_at.elapsed() > HOST_TIMEOUT) =>
@@ -44,11 +45,6 @@ pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks:
             Err(error) => tracing::debug!(job = job.id, %error, "dead-letter job not saved"),
         }
 
-        if signals.is_cancelled {
-            job.stop(CANCELLED);
-        }
-        _waiter = signals.has_waiter.then(|| job.add_waiter());
-
         let is_catching_up =
             saved_results == status.next && status.results.len() == JobStatus::MAX_RESULTS;
         if !is_catching_up {
@@ -57,7 +53,17 @@ pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks:
     }
 }
 
-/// Like [`Job::wait`], for a job of another host. Returns `None` if the job doesn't exist.
+/// Removes jobs from the shared store, if there is one. If that fails, they expire within an hour.
+pub(crate) async fn forget(cluster: Option<&dyn Cluster>, jobs: &[String]) {
+    let Some(cluster) = cluster else { return };
+    for job in jobs {
+        if let Err(error) = cluster.jobs().forget(job).await {
+            return tracing::debug!(job, %error, "dead-letter job not removed");
+        }
+    }
+}
+
+/// Like [`Progress::wait`], for a job of another host. Returns `None` if the job doesn't exist.
 pub(crate) async fn wait(
     jobs: &dyn Jobs,
     job: &str,

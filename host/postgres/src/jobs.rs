@@ -14,7 +14,7 @@ const SAVE: &str = "
         INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())
         ON CONFLICT (id) DO UPDATE SET status = $2, has_ended = $3, saved_at = now()
         WHERE NOT jobs.has_ended AND jobs.saved_at > clock_timestamp() - make_interval(secs => $6)
-        RETURNING polled_at > now() - interval '1 second' AS has_waiter, is_cancelled
+        RETURNING is_cancelled
     ), results AS (
         INSERT INTO pumphouse.job_results
         SELECT $1, $4 - cardinality($5) + number, report
@@ -23,15 +23,23 @@ const SAVE: &str = "
     )
     TABLE job";
 
+/// The lock keeps a concurrent save from reviving a job that this statement reports as lost.
 const POLL: &str = "
-    UPDATE pumphouse.jobs SET polled_at = now()
-    WHERE id = $1 AND saved_at > now() - interval '1 hour'
-    RETURNING status,
+    SELECT status,
         NOT has_ended AND saved_at < now() - make_interval(secs => $4) AS is_host_lost,
         ARRAY(
             SELECT report FROM pumphouse.job_results
             WHERE job = $1 AND number > $2 ORDER BY number LIMIT $3
-        ) AS reports";
+        ) AS reports
+    FROM pumphouse.jobs WHERE id = $1 AND saved_at > now() - interval '1 hour'
+    FOR SHARE";
+
+const RUNNING: &str = "
+    SELECT status FROM pumphouse.jobs
+    WHERE NOT has_ended AND saved_at > now() - make_interval(secs => $1)";
+
+/// Leaves the rows to [`PURGE`], which deletes them in short steps.
+const FORGET: &str = "UPDATE pumphouse.jobs SET saved_at = '-infinity' WHERE id = $1";
 
 const CANCEL: &str = "
     UPDATE pumphouse.jobs SET is_cancelled = true
@@ -64,10 +72,14 @@ impl PostgresJobs {
         Self { database }
     }
 
+    fn read_status(&self, row: &Row) -> Result<JobStatus> {
+        let status: Vec<u8> = self.database.get(row, "status")?;
+        serde_json::from_slice(&status).map_err(|it| self.invalid(&it))
+    }
+
     fn read_job(&self, row: &Row, skip: usize) -> Result<SavedJob> {
         let is_host_lost: bool = self.database.get(row, "is_host_lost")?;
-        let saved: Vec<u8> = self.database.get(row, "status")?;
-        let saved: JobStatus = serde_json::from_slice(&saved).map_err(|it| self.invalid(&it))?;
+        let saved = self.read_status(row)?;
 
         let mut results = Vec::new();
         for report in self.database.get::<Vec<Vec<u8>>>(row, "reports")? {
@@ -110,7 +122,6 @@ impl Jobs for PostgresJobs {
                 return Ok(JobSignals { has_ended: true, ..JobSignals::default() });
             };
             Ok(JobSignals {
-                has_waiter: self.database.get(&row, "has_waiter")?,
                 is_cancelled: self.database.get(&row, "is_cancelled")?,
                 has_ended: false,
             })
@@ -130,6 +141,21 @@ impl Jobs for PostgresJobs {
 
             let row = self.database.query(POLL, &parameters).await?.pop();
             row.map(|row| self.read_job(&row, skip)).transpose()
+        })
+    }
+
+    fn running(&self) -> StoreResult<'_, Vec<JobStatus>> {
+        Box::pin(async move {
+            let seconds = HOST_TIMEOUT.as_secs_f64();
+            let rows = self.database.query(RUNNING, &[(&seconds, Type::FLOAT8)]).await?;
+            rows.iter().map(|row| self.read_status(row)).collect()
+        })
+    }
+
+    fn forget<'a>(&'a self, job: &'a str) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            self.database.query(FORGET, &[(&job.as_bytes(), Type::BYTEA)]).await?;
+            Ok(())
         })
     }
 

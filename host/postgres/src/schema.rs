@@ -12,6 +12,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/5_versions.sql"),
     include_str!("../migrations/6_values.sql"),
     include_str!("../migrations/7_logs.sql"),
+    include_str!("../migrations/8_running_jobs.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

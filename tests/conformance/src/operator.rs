@@ -107,7 +107,7 @@ pub(crate) fn until_redriven(text: &str, then: Value) -> Value {
 pub(crate) fn job(operation: Operation, entries: &[&Entry]) -> JobRequest {
     let ids = (!entries.is_empty()).then(|| entries.iter().map(|entry| entry.id.clone()).collect());
     let filter = Filter { ids, ..Filter::default() };
-    JobRequest { operation, filter, dry_run: false, started_by: "alice".to_owned() }
+    JobRequest { operation, filter, dry_run: false, started_by: "alice".to_owned(), token: None }
 }
 
 pub(crate) fn via(via: Via) -> Operation {

@@ -100,6 +100,10 @@ impl DeadLetters for FakeHost {
         Box::pin(async { Ok(None) })
     }
 
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     fn wait<'a>(&'a self, _: &'a str, _: usize, _: Duration) -> IndexResult<'a, Option<JobStatus>> {
         Box::pin(pending())
     }

@@ -53,6 +53,12 @@ pub(crate) enum DeadLetterCommand {
     Export(Selection),
     /// Save a dead letter in the current project, as a case for `pumphouse test` that expects `ack`
     SaveTest(SaveTestOptions),
+    /// List the scans, redrives and discards that are running
+    Jobs {
+        /// Cancel this job instead
+        #[arg(long, value_name = "ID")]
+        cancel: Option<String>,
+    },
 }
 
 #[derive(Debug, Args)]

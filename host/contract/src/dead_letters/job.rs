@@ -19,6 +19,8 @@ pub struct JobRequest {
     pub dry_run: bool,
     /// Who started it, for the audit log (D-9).
     pub started_by: String,
+    /// The name of the tenant's token that started it. The job stops if that is revoked.
+    pub token: Option<String>,
 }
 
 /// The tenant that started the job with this id. `None` for the operator.
@@ -62,6 +64,43 @@ pub enum Operation {
     Redrive(Redrive),
     /// Removes it.
     Discard,
+}
+
+impl Operation {
+    /// The operation without its options.
+    #[must_use]
+    pub fn kind(&self) -> OperationKind {
+        match self {
+            Self::Scan => OperationKind::Scan,
+            Self::Redrive(_) => OperationKind::Redrive,
+            Self::Discard => OperationKind::Discard,
+        }
+    }
+}
+
+/// Whether a job scans, redrives or discards.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OperationKind {
+    /// It only updates the index.
+    #[default]
+    Scan,
+    /// It hands dead letters back for processing.
+    Redrive,
+    /// It removes dead letters.
+    Discard,
+}
+
+impl OperationKind {
+    /// The name in the API and in logs.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Scan => "scan",
+            Self::Redrive => "redrive",
+            Self::Discard => "discard",
+        }
+    }
 }
 
 /// The options of a redrive.
@@ -169,12 +208,22 @@ pub struct DeadLetterReport {
 pub struct JobStatus {
     /// The job's id.
     pub id: String,
+    /// What it does.
+    pub operation: OperationKind,
+    /// Whether it only reports what it would do.
+    pub dry_run: bool,
+    /// Who started it, as in the audit log.
+    pub started_by: String,
     /// Whether the job has ended and these are its last results.
     pub done: bool,
+    /// Whether a request has cancelled it before its end. `errors` then says so too.
+    pub cancelled: bool,
     /// The number of messages that it has read from destinations.
     pub read: u64,
     /// The number of dead letters that it has selected so far.
     pub selected: u64,
+    /// The number of results so far, including those that aren't in this response.
+    pub finished: u64,
     /// The number of results that are `failed`, `not-found` or `not-removed`.
     pub failures: u64,
     /// What it waits for, if that may take long.
@@ -195,5 +244,11 @@ impl JobStatus {
     #[must_use]
     pub fn is_success(&self) -> bool {
         self.failures == 0 && self.errors.is_empty()
+    }
+
+    /// Whether the job redrives or discards, and isn't a dry run.
+    #[must_use]
+    pub fn is_action(&self) -> bool {
+        !self.dry_run && self.operation != OperationKind::Scan
     }
 }

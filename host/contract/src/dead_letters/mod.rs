@@ -18,8 +18,8 @@ use std::time::Duration;
 pub use entry::{DeadLetter, Entry, EntryState, Filter, Owner};
 pub use group::{Group, common_cause};
 pub use job::{
-    DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, Redrive, Via,
-    tenant_of_job,
+    DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, OperationKind, Redrive,
+    Via, tenant_of_job,
 };
 use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
@@ -145,12 +145,15 @@ pub trait DeadLetters: Send + Sync {
     fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
 
     /// Starts a job and returns its id. `None` if too many jobs are running, or the host is
-    /// stopping.
+    /// stopping. The job runs until it ends or is cancelled (D-6).
     fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>>;
 
+    /// Returns the running jobs of all hosts that share the store, without their results. They are
+    /// sorted by id.
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>>;
+
     /// Waits until a job ends, for at most `wait`. Returns its status without the first `skip`
-    /// results, or `None` if the job doesn't exist. A job begins further dead letters only while
-    /// somebody waits for it (D-6), on any host that shares the store.
+    /// results, or `None` if the job doesn't exist. Doesn't wait if it has a full page of results.
     fn wait<'a>(
         &'a self,
         job: &'a str,

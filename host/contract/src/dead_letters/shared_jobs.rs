@@ -12,8 +12,14 @@ pub trait Jobs: Send + Sync {
     /// Stores nothing if the job [has ended](JobSignals::has_ended).
     fn save<'a>(&'a self, status: &'a JobStatus) -> StoreResult<'a, JobSignals>;
 
-    /// Returns a job without its first `skip` results, and records that somebody waits for it.
+    /// Returns a job without its first `skip` results.
     fn poll<'a>(&'a self, job: &'a str, skip: usize) -> StoreResult<'a, Option<SavedJob>>;
+
+    /// Returns the jobs that haven't ended and whose hosts are alive, without their results.
+    fn running(&self) -> StoreResult<'_, Vec<JobStatus>>;
+
+    /// Forgets a job and its results before the hour is over.
+    fn forget<'a>(&'a self, job: &'a str) -> StoreResult<'a, ()>;
 
     /// Asks a job to stop. Returns whether it exists.
     fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool>;
@@ -22,8 +28,6 @@ pub trait Jobs: Send + Sync {
 /// What the other hosts want from a job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct JobSignals {
-    /// Whether a host has polled it in the last second.
-    pub has_waiter: bool,
     /// Whether it must stop.
     pub is_cancelled: bool,
     /// Whether the store refused the save, because it has the job's last one, or because it had

@@ -42,7 +42,8 @@ const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
     program has removed or leased it; the index keeps a copy, which --missing selects";
 
-/// Runs a pass. If the broker or the index fails, so does each dead letter without a result.
+/// Runs a pass, or several if it has to let other jobs read the destination in between. If the
+/// broker or the index fails, so does each dead letter without a result.
 pub(crate) async fn run(
     context: &Context,
     job: &Job,
@@ -50,24 +51,44 @@ pub(crate) async fn run(
     destination: &DestinationInfo,
 ) {
     let name = &destination.name;
-    job.set_waiting_for(Some(format!("another job that reads {name}")));
-    let lease = DestinationLease::acquire(&*context.state, name);
-    let lease = job.stopping.run_until_cancelled(lease).await;
-    job.set_waiting_for(None);
+    let mut previous = None;
 
-    let lease = match lease {
-        Some(Ok(lease)) => lease,
-        Some(Err(error)) => return job.add_error(format!("{name}: {error}")),
-        None => return,
-    };
-
-    let mut pass = Pass::new(context, job, selection, destination, &lease);
-    if let Err(error) = pass.run().await {
-        job.add_error(format!("{name}: {error}"));
-        for entry in pass.state.remaining() {
-            pass.finish(&entry, Resolution::new(DeadLetterResult::Failed, error.to_string()));
+    while let Some(lease) = wait_for_destination(context, job, name).await {
+        let mut pass = Pass::new(context, job, selection, destination, &lease);
+        if let Some((failures, remaining)) = previous.take() {
+            pass.state.set_failures(failures);
+            // The new pass selects those that are still there.
+            job.progress.remove_selected(remaining);
         }
+
+        if let Err(error) = pass.run().await {
+            job.progress.add_error(format!("{name}: {error}"));
+            for entry in pass.state.remaining() {
+                pass.finish(&entry, Resolution::new(DeadLetterResult::Failed, error.to_string()));
+            }
+            return;
+        }
+        if !pass.is_turn_over {
+            return;
+        }
+
+        let remaining = pass.state.remaining().len();
+        previous = Some((pass.state.into_failures(), remaining));
     }
+}
+
+/// Returns `None` if the job stops first, or if the store fails.
+async fn wait_for_destination<'a>(
+    context: &'a Context,
+    job: &Job,
+    name: &str,
+) -> Option<DestinationLease<'a>> {
+    job.progress.set_waiting_for(Some(format!("another job that reads {name}")));
+    let lease = DestinationLease::acquire(&*context.state, name);
+    let lease = job.progress.stopping.run_until_cancelled(lease).await;
+    job.progress.set_waiting_for(None);
+
+    lease?.map_err(|error| job.progress.add_error(format!("{name}: {error}"))).ok()
 }
 
 struct Pass<'a> {
@@ -80,6 +101,8 @@ struct Pass<'a> {
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
     state: PassState<'a>,
+    /// Whether the pass ends early, because another job waits for the destination.
+    is_turn_over: bool,
 }
 
 /// A dead letter that only needs to be removed.
@@ -112,6 +135,7 @@ impl<'a> Pass<'a> {
             owners: OwnerCheck::new(context, destination),
             redriver: Redriver::new(context, &job.request, destination, lease),
             state: PassState::new(selection, ordered_subscriptions, destination.reports_depth),
+            is_turn_over: false,
         }
     }
 
@@ -139,13 +163,16 @@ impl<'a> Pass<'a> {
         };
 
         // A pass that needed only some dead letters hasn't waited for the others.
-        let has_waited_for_all =
-            self.job.request.filter.selects_all() && !self.job.stopping.is_cancelled();
+        let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
         let are_old_leases_over = has_waited_for_all || Instant::now() >= old_leases_end;
         if reader.close().await && result.is_ok() && are_old_leases_over {
             self.set_leased(false).await?;
         }
         result
+    }
+
+    fn must_stop(&self) -> bool {
+        self.is_turn_over || self.job.progress.stopping.is_cancelled()
     }
 
     /// Records whether a pass may hold messages of the destination. Returns the previous value.
@@ -158,7 +185,7 @@ impl<'a> Pass<'a> {
         let context = self.context;
         let add = |entry: Entry| {
             if entry.destination == self.destination.name && self.state.add_indexed(entry) {
-                self.job.add_selected(1);
+                self.job.progress.add_selected(1);
             }
         };
         Ok(context.for_each_entry(add).await?)
@@ -188,7 +215,7 @@ impl<'a> Pass<'a> {
         let mut timer = IdleTimer::new(Instant::now(), max_silence, old_lease);
 
         while self.state.has_pending() || !self.job.has_closed_all_ids() {
-            if self.job.stopping.is_cancelled() {
+            if self.must_stop() {
                 return Ok(());
             }
 
@@ -199,19 +226,19 @@ impl<'a> Pass<'a> {
 
             let received = self.add_to_index(letters).await?;
             let batch = self.state.add_received(received);
-            self.job.add_read(batch.read);
-            self.job.add_selected(batch.selected);
+            self.job.progress.add_read(batch.read);
+            self.job.progress.add_selected(batch.selected);
 
             self.remove_leftovers(reader, batch.leftovers).await?;
             self.process(Some(reader), &batch.ready).await?;
 
-            if batch.is_progress {
+            if batch.is_progress || self.is_turn_over {
                 timer.reset(Instant::now());
             } else if self.has_waited_enough(&timer) {
                 break;
             }
         }
-        self.job.set_waiting_for(None);
+        self.job.progress.set_waiting_for(None);
 
         self.finish_missing().await?;
         self.report_gap(depth).await;
@@ -231,7 +258,9 @@ impl<'a> Pass<'a> {
                 entry.state == EntryState::Waiting && self.job.request.filter.matches(&entry);
 
             if is_wanted && stored != Stored::Message {
-                overflow.lock().insert(&self.job.id, DeadLetter { entry: entry.clone(), ..letter });
+                overflow
+                    .lock()
+                    .insert(&self.job.progress.id, DeadLetter { entry: entry.clone(), ..letter });
             }
             if is_wanted && stored == Stored::Nothing {
                 self.state.add_unindexed();
@@ -248,7 +277,7 @@ impl<'a> Pass<'a> {
         }
 
         let (missing, wait) = (self.state.missing().len(), timer.wait_for_missing(now));
-        self.job.set_waiting_for(Some(format!(
+        self.job.progress.set_waiting_for(Some(format!(
             "{missing} dead letters that may still be leased, for up to {} s",
             wait.as_secs()
         )));
@@ -279,7 +308,7 @@ impl<'a> Pass<'a> {
 
         if let Some(gap) = self.state.gap(depth, recount) {
             let name = &self.destination.name;
-            self.job.add_error(format!("{name} may have more dead letters: {gap}"));
+            self.job.progress.add_error(format!("{name} may have more dead letters: {gap}"));
         }
     }
 
@@ -287,6 +316,13 @@ impl<'a> Pass<'a> {
     /// index.
     async fn process(&mut self, reader: Option<&Reader<'_>>, mut queue: &[Entry]) -> JobResult {
         while !queue.is_empty() {
+            // Only a redrive can be slower than the broker: it has a rate, and waits for handlers.
+            let may_be_slow = self.redriver.is_some() && !self.job.request.dry_run;
+            if may_be_slow && self.lease.is_turn_over().await? {
+                self.is_turn_over = true;
+                break;
+            }
+
             let max_calls = |entry: &Entry| self.redriver.as_ref()?.max_calls(entry);
             let max = self.state.count_concurrent(queue, max_calls);
             let Some(count) = self.job.wait_to_begin(max).await else { break };
@@ -435,7 +471,7 @@ impl<'a> Pass<'a> {
         for id in self.selection.names_of(entry) {
             self.job.close_id(id);
         }
-        self.job.add_result(DeadLetterReport { id: entry.id.clone(), result, detail });
+        self.job.progress.add_result(DeadLetterReport { id: entry.id.clone(), result, detail });
 
         if let Some(redriver) = &self.redriver {
             redriver.count(entry, result);

@@ -32,10 +32,7 @@ pub(super) struct PassState<'a> {
     /// The dead letters that the pass isn't done with, by id.
     pending: HashMap<String, Pending>,
     next_sequence: usize,
-    /// The ids of the selected dead letters whose result isn't a success.
-    unsuccessful: HashSet<String>,
-    /// The first dead letter of each group that failed or is missing.
-    first_failures: HashMap<OrderingGroup, Entry>,
+    failures: Failures,
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
     has_kept_hidden: bool,
@@ -49,6 +46,15 @@ pub(super) struct PassState<'a> {
     still_missing: HashSet<String>,
     /// Whether the index had no room for a matching dead letter's entry.
     has_unindexed: bool,
+}
+
+/// What a job must remember from one pass over a destination to the next.
+#[derive(Default)]
+pub(super) struct Failures {
+    /// The ids of the selected dead letters whose result isn't a success.
+    ids: HashSet<String>,
+    /// The first dead letter of each group that failed or is missing.
+    first_of_group: HashMap<OrderingGroup, Entry>,
 }
 
 struct Pending {
@@ -149,8 +155,7 @@ impl<'a> PassState<'a> {
             coverage: Coverage::default(),
             pending: HashMap::new(),
             next_sequence: 0,
-            unsuccessful: HashSet::new(),
-            first_failures: HashMap::new(),
+            failures: Failures::default(),
             has_kept_hidden: false,
             reports_depth,
             has_kept_unlisted: false,
@@ -158,6 +163,15 @@ impl<'a> PassState<'a> {
             still_missing: HashSet::new(),
             has_unindexed: false,
         }
+    }
+
+    /// Continues the work of the job's previous pass. Call it before adding any entry.
+    pub(super) fn set_failures(&mut self, failures: Failures) {
+        self.failures = failures;
+    }
+
+    pub(super) fn into_failures(self) -> Failures {
+        self.failures
     }
 
     /// Whether the pass works on the index alone, because it selects missing dead letters.
@@ -181,7 +195,7 @@ impl<'a> PassState<'a> {
         self.coverage.add_indexed(&entry);
 
         // A scan looks for every dead letter, and each pass removes what earlier ones have left.
-        let is_selected = self.selection.includes(&entry);
+        let is_selected = self.selects(&entry);
         if is_selected || self.selection.request.is_scan() || entry.state == EntryState::Resolved {
             self.add_pending(entry);
         }
@@ -206,7 +220,7 @@ impl<'a> PassState<'a> {
 
             if entry.state != EntryState::Waiting && !self.selection.request.dry_run {
                 batch.leftovers.push(entry);
-            } else if !self.selection.includes(&entry) {
+            } else if !self.selects(&entry) {
                 self.pending.remove(&entry.id);
             } else if self.discards_by_filter() && self.coverage.was_hidden(&entry) {
                 self.has_kept_hidden = true;
@@ -237,17 +251,17 @@ impl<'a> PassState<'a> {
     pub(super) fn finish(&mut self, entry: &Entry, result: DeadLetterResult) -> bool {
         self.pending.remove(&entry.id);
         self.has_missing |= result == DeadLetterResult::NotFound;
-        if !self.selection.includes(entry) {
+        if !self.selects(entry) {
             return false;
         }
 
         if !result.is_success() {
-            self.unsuccessful.insert(entry.id.clone());
+            self.failures.ids.insert(entry.id.clone());
         }
         if matches!(result, DeadLetterResult::Failed | DeadLetterResult::NotFound)
             && let Some(group) = self.ordering_group(entry)
         {
-            let first = self.first_failures.entry(group).or_insert_with(|| entry.clone());
+            let first = self.failures.first_of_group.entry(group).or_insert_with(|| entry.clone());
             if entry.rejected_at < first.rejected_at {
                 first.clone_from(entry);
             }
@@ -266,7 +280,7 @@ impl<'a> PassState<'a> {
 
     /// The selected dead letters that have no result yet, in the order of their rejection.
     pub(super) fn remaining(&self) -> Vec<Entry> {
-        sorted(self.pending.values().filter(|pending| self.selection.includes(&pending.entry)))
+        sorted(self.pending.values().filter(|pending| self.selects(&pending.entry)))
     }
 
     /// How many of the first dead letters in `queue` may run concurrently: one of each group, and
@@ -290,7 +304,7 @@ impl<'a> PassState<'a> {
 
     /// The id of an unsuccessful dead letter that this one must not overtake.
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
-        let failed = self.first_failures.get(&self.ordering_group(entry)?)?;
+        let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
         // If the pass holds the failed one, it came earlier. Otherwise compare the times.
         let is_earlier = self.coverage.holds(&failed.id) || failed.rejected_at <= entry.rejected_at;
@@ -354,7 +368,12 @@ impl<'a> PassState<'a> {
         let until = self.selection.request.filter.until.unwrap_or(self.selection.started_at);
         let mut blocking = self.coverage.blocking();
         blocking
-            .any(|(id, position)| position.rejected_at <= until && !self.unsuccessful.contains(id))
+            .any(|(id, position)| position.rejected_at <= until && !self.failures.ids.contains(id))
+    }
+
+    /// A dead letter that has failed stays in its destination, but gets no second attempt.
+    fn selects(&self, entry: &Entry) -> bool {
+        self.selection.includes(entry) && !self.failures.ids.contains(&entry.id)
     }
 
     fn discards_by_filter(&self) -> bool {

@@ -59,7 +59,7 @@ fn request(command: &str) -> JobRequest {
             id => _ = filter.ids.get_or_insert_default().insert(id.to_owned()),
         }
     }
-    JobRequest { operation, filter, dry_run, started_by: String::new() }
+    JobRequest { operation, filter, dry_run, started_by: String::new(), token: None }
 }
 
 /// Runs `test` on a new pass over an ordered destination, for an ordered subscription.

@@ -148,8 +148,11 @@ impl Host {
     }
 
     pub(crate) async fn run(&self, request: JobRequest) -> JobStatus {
-        let job = self.service.start(request).await.unwrap().unwrap();
-        let status = self.service.wait(&job, 0, Duration::from_secs(60)).await.unwrap().unwrap();
+        self.finish(&self.service.start(request).await.unwrap().unwrap()).await
+    }
+
+    pub(crate) async fn finish(&self, job: &str) -> JobStatus {
+        let status = self.service.wait(job, 0, Duration::from_secs(60)).await.unwrap().unwrap();
         assert!(status.done, "{status:?}");
         status
     }
@@ -166,7 +169,7 @@ impl Host {
 pub(crate) fn job(operation: Operation, entries: &[&Entry]) -> JobRequest {
     let ids = (!entries.is_empty()).then(|| entries.iter().map(|entry| entry.id.clone()).collect());
     let filter = Filter { ids, ..Filter::default() };
-    JobRequest { operation, filter, dry_run: false, started_by: "alice".into() }
+    JobRequest { operation, filter, dry_run: false, started_by: "alice".into(), token: None }
 }
 
 fn settings() -> Settings {

@@ -178,3 +178,48 @@ async fn d_3_a_dead_letter_is_not_listed_under_an_owner_that_may_be_forged() {
         assert_eq!(Vec::from_iter(page.withheld.keys()), [&forged.id]);
     }
 }
+
+#[tokio::test]
+async fn the_ids_of_a_dry_run_select_only_what_it_has_shown() {
+    let host = Host::start().await;
+    let (gone, shown) = (host.reject(None, "gone").await, host.reject(None, "shown").await);
+    let preview = JobRequest { dry_run: true, ..job(Operation::Discard, &[]) };
+    assert_eq!(host.results(preview).await, [Planned, Planned]);
+
+    host.results(job(Operation::Discard, &[&gone])).await;
+    // The body is also the message's id. So two senders copy the ids, and one message fails again.
+    for body in [&gone.id, &shown.id, "shown"] {
+        host.reject(None, body).await;
+    }
+
+    let results = host.results(job(Operation::Discard, &[&gone, &shown])).await;
+    assert_eq!((results, host.depth("dead")), (vec![Discarded, NotFound], 3));
+}
+
+#[tokio::test]
+async fn a_slow_redrive_lets_another_job_read_its_destination_and_then_continues() {
+    let host = Host::start().await;
+    host.reject(Some("k"), "bad").await;
+    let mut others = Vec::new();
+    for number in 0..90 {
+        others.push(host.reject(None, &number.to_string()).await);
+    }
+    host.reject(Some("k"), "behind").await;
+    host.reject(None, "last").await;
+
+    let slow = Operation::Redrive(Redrive { rate: 1.try_into().ok(), ..Redrive::default() });
+    let slow = host.service.start(job(slow, &[])).await.unwrap().unwrap();
+    let wait = || host.service.wait(&slow, 0, Duration::from_millis(10));
+    while wait().await.unwrap().unwrap().finished == 0 {}
+
+    let discards = host.results(job(Operation::Discard, &Vec::from_iter(&others))).await;
+    let handled_before = discards.iter().filter(|result| **result == NotFound).count();
+    assert!(handled_before < others.len());
+
+    // `bad` is called only once, and still holds back `behind`.
+    let status = host.finish(&slow).await;
+    let calls = host.handler.calls();
+    assert_eq!((calls.len(), &*calls[0]), (handled_before + 2, "bad"), "{calls:?}");
+    assert_eq!((status.failures, status.errors.len(), host.depth("dead")), (2, 0, 2), "{status:?}");
+    assert_eq!([status.selected, status.finished], [handled_before as u64 + 3; 2]);
+}

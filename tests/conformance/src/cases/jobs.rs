@@ -1,7 +1,6 @@
 //! D-5 to D-9: how jobs refuse, stop and report.
 
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::dead_letters::DeadLetterResult::{
@@ -9,7 +8,6 @@ use pumphouse_contract::dead_letters::DeadLetterResult::{
 };
 use pumphouse_contract::dead_letters::{JobRequest, Operation, Redrive, Via};
 use serde_json::{Value, json};
-use tokio::time::sleep;
 use tracing::Level;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case};
@@ -28,8 +26,8 @@ pub(super) const CASES: &[Case] = &[
     case!(
         "D-6",
         "",
-        disconnect,
-        "after the operator disconnects, the entry in progress is finished, and no other begins"
+        cancellation,
+        "a job runs although nobody waits for it; after a cancellation, the entry in progress is finished, and no other begins"
     ),
     case!(
         "D-7",
@@ -83,23 +81,21 @@ async fn refusal(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-async fn disconnect(fixture: Fixture) -> Result<Verdict> {
+async fn cancellation(fixture: Fixture) -> Result<Verdict> {
     let operator = Operator::start(&fixture).await?;
     for tag in ["a", "b"] {
         operator.poison(tag, tag, json!({ "do": "sleep", "ms": 2_000 })).await?;
     }
+
     // At this rate, entries begin one by one.
     let slow = Redrive { rate: 1.try_into().ok(), ..Redrive::default() };
     let id = operator.begin(job(Operation::Redrive(slow), &[])).await?;
-    tokio::select! {
-        status = operator.finish(&id) => anyhow::bail!("the job ended: {status:?}"),
-        begun = operator.host.wait_for_events("CallStarted", 3) => begun?,
-    }
-    operator.host.wait_for_events("Redriven { result: Handled", 1).await?;
-    sleep(Duration::from_secs(1)).await;
+    operator.host.wait_for_events("CallStarted", 3).await?;
     operator.dead_letters().cancel(&id).await?;
+
     let status = operator.finish(&id).await?;
-    ensure!(status.results.len() == 1 && !status.is_success(), "{status:?}");
+    let results: Vec<_> = status.results.iter().map(|report| report.result).collect();
+    ensure!(results == [Handled] && status.cancelled && !status.is_success(), "{status:?}");
     ensure_eq("calls", operator.host.calls.len(), 3)?;
     operator.wait_for_depth(1).await?;
     Ok(Holds)

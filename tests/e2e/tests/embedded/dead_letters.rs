@@ -41,10 +41,10 @@ pumphouse_e2e::tests! {
     [fifty_kills_lose_none_of_ten_thousand_dead_letters],
 }
 
-const DEAD_LETTER: &str = "dead_letter = { embedded.queue = \"dead\" }";
+pub(crate) const DEAD_LETTER: &str = "dead_letter = { embedded.queue = \"dead\" }";
 
 /// Publishes messages, waits until they are the only dead letters, and returns their ids.
-fn poison(env: &TestEnv, host: &Host, bodies: &[Value]) -> Vec<String> {
+pub(crate) fn poison(env: &TestEnv, host: &Host, bodies: &[Value]) -> Vec<String> {
     let ids = bodies.chunks(500).flat_map(|bodies| env.publish_all("work", &[], bodies)).collect();
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], bodies.len());
     host.wait_until_settled(TIMEOUT);

@@ -21,6 +21,7 @@ mod disk;
 mod effects;
 #[cfg(feature = "cloud")]
 mod effects_sql;
+mod jobs;
 mod kill;
 mod logs;
 mod new_project;
@@ -69,6 +70,7 @@ fn main() -> std::process::ExitCode {
             effects::TESTS,
             #[cfg(feature = "cloud")]
             effects_sql::TESTS,
+            jobs::TESTS,
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,

@@ -1,7 +1,7 @@
 //! Dead-letter jobs on two hosts that share a store and a destination.
 //!
-//! A discard that nobody waits for holds its destination, and removes nothing (D-6). The tests use
-//! that to act in the middle of a job.
+//! The destination opens only when a test allows it. Until then, a job holds its lease and removes
+//! nothing, so the test can act in the middle of the job.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,13 +16,24 @@ use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::{Catalog, DeadLetterService, DestinationInfo, Target};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Postgres;
+use tokio::sync::watch;
 
 use crate::common::{eventually, open, shared_server, try_open};
 
 const MINUTE: Duration = Duration::from_mins(1);
 
 /// A configuration with the destination `dead`.
-struct OneDestination(Broker);
+struct OneDestination {
+    broker: Broker,
+    /// Each job that opens the destination subscribes, and waits until this is true.
+    is_open: watch::Sender<bool>,
+}
+
+impl OneDestination {
+    fn new(broker: Broker) -> Arc<Self> {
+        Arc::new(Self { broker, is_open: watch::Sender::new(false) })
+    }
+}
 
 impl Catalog for OneDestination {
     fn destinations(&self) -> Vec<DestinationInfo> {
@@ -31,11 +42,14 @@ impl Catalog for OneDestination {
     }
 
     fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
-        Box::pin(async { Ok(self.0.source(name).unwrap()) })
+        Box::pin(async {
+            self.is_open.subscribe().wait_for(|is_open| *is_open).await.unwrap();
+            Ok(self.broker.source(name).unwrap())
+        })
     }
 
     fn depth<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Option<u64>> {
-        Box::pin(async { self.0.depth(name)?.messages })
+        Box::pin(async { self.broker.depth(name)?.messages })
     }
 
     fn is_native<'a>(&'a self, _: &'a str) -> BoxFuture<'a, bool> {
@@ -47,7 +61,7 @@ impl Catalog for OneDestination {
     }
 
     fn open_publisher<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
-        Box::pin(async { Ok(self.0.sink(name).unwrap()) })
+        Box::pin(async { Ok(self.broker.sink(name).unwrap()) })
     }
 }
 
@@ -74,7 +88,7 @@ impl Fixture {
 
         let server = shared_server().await;
         let url = server.create_database().await.unwrap();
-        let catalog = Arc::new(OneDestination(broker));
+        let catalog = OneDestination::new(broker);
         let host =
             async || DeadLetterService::new(&open(&url).await, catalog.clone(), clock.clone());
         let (a, b) = (host().await, host().await);
@@ -89,13 +103,16 @@ impl Fixture {
         self.catalog.depth("dead").await.unwrap()
     }
 
-    /// Starts a discard on the host `a`, and returns when it has selected dead letters.
+    /// Starts a discard on the host `a`, and returns when it has leased the destination.
     async fn begin_discard(&self) -> String {
         let job = start(&self.a, Operation::Discard).await;
-        // Waiting for the job would let it continue.
-        let selected = r#"pumphouse.jobs WHERE encode(status, 'escape') NOT LIKE '%"selected":0%'"#;
-        eventually("a selection", async || (self.count(selected).await > 0).then_some(())).await;
+        let is_opening = async || (self.catalog.is_open.receiver_count() > 0).then_some(());
+        eventually("a lease", is_opening).await;
         job
+    }
+
+    fn open_destination(&self) {
+        self.catalog.is_open.send_replace(true);
     }
 
     async fn execute(&self, sql: &str) {
@@ -109,7 +126,13 @@ impl Fixture {
 }
 
 fn request(operation: Operation) -> JobRequest {
-    JobRequest { operation, filter: Filter::default(), dry_run: false, started_by: "alice".into() }
+    JobRequest {
+        operation,
+        filter: Filter::default(),
+        dry_run: false,
+        started_by: "alice".into(),
+        token: None,
+    }
 }
 
 async fn start(host: &DeadLetterService, operation: Operation) -> String {
@@ -134,28 +157,58 @@ fn progress(first: usize, next: usize) -> JobStatus {
 }
 
 #[tokio::test]
-async fn d_6_a_job_continues_while_somebody_waits_on_another_host() {
+async fn d_6_a_job_runs_without_a_request_and_each_host_lists_it_and_has_its_results() {
     let hosts = Fixture::start().await;
     let job = hosts.begin_discard().await;
-    assert_eq!(hosts.depth().await, 3);
+    for host in [&hosts.a, &hosts.b] {
+        let running = host.running_jobs().await.unwrap();
+        assert_eq!(Vec::from_iter(running.iter().map(|it| &it.id)), [&job]);
+    }
+
+    hosts.open_destination();
+    eventually("the end", async || hosts.b.running_jobs().await.unwrap().is_empty().then_some(()))
+        .await;
+    assert_eq!(hosts.depth().await, 0);
 
     let status = finish(&hosts.b, &job).await;
-
-    assert!(status.is_success(), "{status:?}");
-    assert_eq!((status.results.len(), hosts.depth().await), (3, 0));
+    assert!(status.is_success() && status.finished == 3, "{status:?}");
     assert_eq!(status.results, finish(&hosts.a, &job).await.results);
 }
 
 #[tokio::test]
 async fn another_host_can_cancel_a_job() {
     let hosts = Fixture::start().await;
+    let _first = hosts.begin_discard().await;
     let job = start(&hosts.a, Operation::Discard).await;
 
     assert_eq!(hosts.b.cancel(&job).await, Ok(true));
 
     let status = finish(&hosts.b, &job).await;
     assert_eq!(status.errors, ["stopped early, because it was cancelled; repeat it for the rest"]);
-    assert_eq!(hosts.depth().await, 3);
+    assert!(status.cancelled);
+}
+
+#[tokio::test]
+async fn the_store_keeps_no_job_that_its_host_has_refused_or_forgotten() {
+    let hosts = Fixture::start().await;
+    for _ in 0..17 {
+        hosts.a.start(request(Operation::Discard)).await.unwrap();
+    }
+    assert_eq!(hosts.b.running_jobs().await.unwrap().len(), 16);
+
+    // These scans end without reading the destination.
+    let filter = Filter { missing: true, ..Filter::default() };
+    let scan = JobRequest { filter, ..request(Operation::Scan) };
+    let mut scans = Vec::new();
+    for _ in 0..101 {
+        let job = hosts.b.start(scan.clone()).await.unwrap().unwrap();
+        finish(&hosts.b, &job).await;
+        scans.push(job);
+    }
+
+    let is_saved = async |job: &str| hosts.jobs().poll(job, 0).await.unwrap().is_some();
+    eventually("no first scan", async || (!is_saved(&scans[0]).await).then_some(())).await;
+    assert!(is_saved(&scans[100]).await);
 }
 
 #[tokio::test]
@@ -168,6 +221,7 @@ async fn a_job_waits_while_another_host_reads_its_destination() {
     assert_eq!(waiting.waiting_for.as_deref(), Some("another job that reads dead"));
 
     hosts.a.cancel(&first).await.unwrap();
+    hosts.open_destination();
     let status = finish(&hosts.b, &second).await;
     assert!(status.is_success(), "{status:?}");
     assert_eq!((status.results.len(), hosts.depth().await), (3, 0));
@@ -178,6 +232,7 @@ async fn a_job_whose_lease_has_expired_removes_nothing_and_can_be_repeated_on_an
     let hosts = Fixture::start().await;
     let frozen = hosts.begin_discard().await;
     hosts.execute("UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'").await;
+    hosts.open_destination();
 
     let status = finish(&hosts.a, &frozen).await;
     assert!(status.errors.concat().contains("the job lost its lease"), "{status:?}");
@@ -199,6 +254,7 @@ async fn a_job_ends_with_its_host_and_takes_no_results_if_the_host_returns() {
     let status = finish(&hosts.b, "job").await;
     assert_eq!(status.results, progress(0, 2).results);
     assert!(status.errors.concat().contains("its host died"), "{status:?}");
+    assert!(hosts.b.running_jobs().await.unwrap().is_empty());
 }
 
 #[tokio::test]
@@ -215,20 +271,6 @@ async fn a_host_stops_a_job_that_has_ended_for_the_others() {
 
     assert!(status.errors.concat().contains("its host was frozen"), "{status:?}");
     assert_eq!(hosts.depth().await, 3);
-}
-
-#[tokio::test]
-async fn d_6_a_poll_counts_as_waiting_only_for_a_moment() {
-    let hosts = Fixture::start().await;
-    let has_waiter = async || hosts.jobs().save(&progress(0, 0)).await.unwrap().has_waiter;
-    assert!(!has_waiter().await);
-
-    eventually("a waiter", async || {
-        hosts.jobs().poll("job", 0).await.unwrap();
-        has_waiter().await.then_some(())
-    })
-    .await;
-    eventually("no waiter", async || (!has_waiter().await).then_some(())).await;
 }
 
 #[tokio::test]
@@ -273,10 +315,11 @@ async fn old_jobs_are_unknown_and_are_deleted_with_their_results() {
 async fn without_the_store_a_request_for_a_job_fails() {
     let store = try_open("postgres://nobody@127.0.0.1:1/none").await.unwrap();
     let clock = Arc::new(SystemClock::new());
-    let catalog = Arc::new(OneDestination(Broker::memory(clock.clone())));
+    let catalog = OneDestination::new(Broker::memory(clock.clone()));
     let host = DeadLetterService::new(&store, catalog, clock);
 
     assert!(host.start(request(Operation::Scan)).await.is_err());
     assert!(host.wait("job", 0, MINUTE).await.is_err());
     assert!(host.cancel("job").await.is_err());
+    assert!(host.running_jobs().await.is_err());
 }

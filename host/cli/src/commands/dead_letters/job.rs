@@ -1,8 +1,9 @@
 //! Runs a job on the host, and shows its progress.
 
 use std::collections::BTreeMap;
-use std::sync::Once;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::io::ErrorKind;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use indicatif::ProgressBar;
@@ -11,22 +12,20 @@ use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 use ureq::http::Method;
 
+use super::interrupt::{self, SignalGuard};
 use super::show;
-use crate::commands::client::Client;
-use crate::exit::{Exit, note, print};
+use crate::commands::client::{Client, encode};
+use crate::exit::{self, Exit, note, print, try_print};
 
 /// How often the progress is updated.
 const WAIT: &str = "wait_ms=250";
-/// The exit code of a program that SIGINT has ended.
-const INTERRUPTED: i32 = 130;
-
-/// Whether Ctrl-C should cancel a job instead of ending the program. Ctrl-C clears it.
-static CAN_CANCEL: AtomicBool = AtomicBool::new(false);
+/// How often the command checks whether it must cancel its job.
+const CANCEL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How a job has ended.
 pub(super) struct Ending {
     status: JobStatus,
-    /// Whether the user has pressed Ctrl-C.
+    /// Whether the command got a signal, or its output was closed.
     pub(super) was_interrupted: bool,
 }
 
@@ -60,7 +59,9 @@ impl Results {
 
     pub(super) fn print(&mut self, report: &DeadLetterReport) {
         *self.totals.entry(report.result).or_default() += 1;
-        print(if self.as_json { json!(report).to_string() } else { line(report) });
+        if !try_print(if self.as_json { json!(report).to_string() } else { line(report) }) {
+            interrupt::request();
+        }
     }
 
     pub(super) fn has_failures(&self) -> bool {
@@ -84,58 +85,98 @@ pub(super) fn line(DeadLetterReport { id, result, detail }: &DeadLetterReport) -
     format!("{}  {}{colon} {}", Escaped(id), result.label(), Escaped(detail))
 }
 
-/// Starts a job and waits for its end.
+/// Starts a job and waits for its end. A signal or a closed pipe cancels it.
 pub(super) fn run(
     client: &Client,
     operation: &str,
     request: &Value,
-    mut on_result: impl FnMut(DeadLetterReport),
+    on_result: impl FnMut(DeadLetterReport),
 ) -> Result<Ending> {
-    catch_interrupts();
-    CAN_CANCEL.store(true, Ordering::SeqCst);
-    let progress = ProgressBar::new_spinner();
+    let _signals = SignalGuard::new()?;
     let path = format!("/v1/dead-letters/{operation}?{WAIT}");
-    let mut job: JobStatus = serde_json::from_value(client.post(&path, request)?)?;
-    let interrupted =
-        || format!("the {operation} was interrupted; it is safe to repeat, also on another host");
+    let started = client.post(&path, request).map_err(explain_failed_start)?;
+    let job: JobStatus = serde_json::from_value(started)?;
+
+    let id = &job.id.clone();
+    let status = std::thread::scope(|scope| {
+        // Needs its own thread, because printing blocks while a pager doesn't read.
+        let (_is_following, following) = channel();
+        scope.spawn(move || cancel_on_request(client, id, &following));
+        follow(client, job, on_result)
+    });
+
+    let status = status.with_context(|| {
+        format!("lost contact with the {operation}, which is safe to repeat; {}", how_to_stop(id))
+    })?;
+    Ok(Ending { status, was_interrupted: interrupt::is_requested() })
+}
+
+pub(super) fn cancel(client: &Client, id: &str) -> Result<()> {
+    client.send(Method::DELETE, &format!("/v1/jobs/{}", encode(id)))
+}
+
+/// Passes on all results, and returns the job's last status.
+fn follow(
+    client: &Client,
+    mut job: JobStatus,
+    mut on_result: impl FnMut(DeadLetterReport),
+) -> Result<JobStatus> {
+    let progress = ProgressBar::new_spinner();
     loop {
         progress.suspend(|| job.results.drain(..).for_each(&mut on_result));
         if job.done {
-            break;
+            progress.finish_and_clear();
+            return Ok(job);
         }
-        let path = format!("/v1/jobs/{}", job.id);
-        if CAN_CANCEL.load(Ordering::SeqCst) {
-            progress.set_message(describe_progress(&job));
-        } else {
-            progress.set_message("finishing the messages in progress");
-            client.send(Method::DELETE, &path).with_context(interrupted)?;
-        }
+
+        progress.set_message(describe_progress(&job));
         progress.tick();
-        job = client.get(&format!("{path}?{WAIT}&after={}", job.next)).with_context(interrupted)?;
+        job = client.get(&format!("/v1/jobs/{}?{WAIT}&after={}", job.id, job.next))?;
     }
-    progress.finish_and_clear();
-    let was_interrupted = !CAN_CANCEL.swap(false, Ordering::SeqCst);
-    Ok(Ending { status: job, was_interrupted })
 }
 
-fn describe_progress(JobStatus { read, selected, next, waiting_for, .. }: &JobStatus) -> String {
-    let done = if *selected > 0 { format!(", {next} of {selected} done") } else { String::new() };
+/// Waits until the sender of `following` is dropped. Ends the program if it can't cancel the job,
+/// because the user has asked it to stop.
+fn cancel_on_request(client: &Client, id: &str, following: &Receiver<()>) {
+    while !interrupt::is_requested() {
+        if following.recv_timeout(CANCEL_INTERVAL) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+    }
+
+    if let Err(error) = cancel(client, id) {
+        exit::report(&error.context(format!("the cancellation failed; {}", how_to_stop(id))));
+        std::process::exit(1);
+    }
+}
+
+fn how_to_stop(id: &str) -> String {
+    format!(
+        "the job continues if its host runs; `pumphouse dead-letters jobs --cancel {id}` stops it"
+    )
+}
+
+/// If only the answer was lost, the job has started.
+fn explain_failed_start(error: anyhow::Error) -> anyhow::Error {
+    let may_have_started = match error.downcast_ref::<ureq::Error>() {
+        Some(ureq::Error::Io(cause)) => matches!(
+            cause.kind(),
+            ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::TimedOut
+        ),
+        Some(ureq::Error::Timeout(_)) => true,
+        _ => false,
+    };
+    if may_have_started { error.context(interrupt::MAY_CONTINUE) } else { error }
+}
+
+fn describe_progress(job: &JobStatus) -> String {
+    let JobStatus { read, selected, finished, waiting_for, cancelled, .. } = job;
+    if *cancelled {
+        return "cancelled; finishing the messages in progress".to_owned();
+    }
+
+    let done =
+        if *selected > 0 { format!(", {finished} of {selected} done") } else { String::new() };
     let waiting = waiting_for.as_ref().map(|what| format!("; waiting for {what}"));
     format!("{read} received from the broker{done}{}", waiting.unwrap_or_default())
-}
-
-/// If this fails, Ctrl-C ends the program, and the host stops the job later.
-fn catch_interrupts() {
-    static STARTED: Once = Once::new();
-    STARTED.call_once(|| {
-        std::thread::spawn(|| -> std::io::Result<()> {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-            loop {
-                runtime.block_on(tokio::signal::ctrl_c())?;
-                if !CAN_CANCEL.swap(false, Ordering::SeqCst) {
-                    std::process::exit(INTERRUPTED);
-                }
-            }
-        });
-    });
 }

@@ -1,7 +1,9 @@
 //! `pumphouse dead-letters`: shows, redrives and discards the dead letters of a running host.
 
 mod discard;
+mod interrupt;
 mod job;
+mod jobs;
 mod leftovers;
 mod save_test;
 mod show;
@@ -26,9 +28,10 @@ use crate::exit::{Exit, note, print, try_print};
 const PAGE_SIZE: usize = 1_000;
 
 pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
-    use DeadLetterCommand::{Discard, Export, List, Redrive, SaveTest, Show};
+    use DeadLetterCommand::{Discard, Export, Jobs, List, Redrive, SaveTest, Show};
     let (ids, all) = match &arguments.command {
         None => (&[][..], false),
+        Some(Jobs { cancel }) => return jobs::run(arguments, cancel.as_deref()),
         Some(SaveTest(options)) => (std::slice::from_ref(&options.id), false),
         Some(
             List { selection, .. }
@@ -53,7 +56,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         Some(Redrive(options)) => return selected.redrive(options),
         Some(Discard(options)) => return selected.discard(options),
         Some(Export(_)) => arguments.scan || selected.filter.ids.is_none(),
-        None | Some(List { .. } | Show { .. } | SaveTest(_)) => arguments.scan,
+        None | Some(List { .. } | Show { .. } | SaveTest(_) | Jobs { .. }) => arguments.scan,
     };
     let scan = if must_scan { Some(selected.scan()?.report()) } else { None };
 
@@ -71,7 +74,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     match &arguments.command {
         None => selected.print_summary(&summary, is_certain)?,
         Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max }, is_certain)?,
-        Some(Redrive(_) | Discard(_)) => {}
+        Some(Redrive(_) | Discard(_) | Jobs { .. }) => {}
         Some(SaveTest(options)) => selected.save_test(options)?,
         Some(Export(_)) => {
             selected.print_each(|letter| Ok(serde_json::to_string(&letter.message)?))?

@@ -1,0 +1,35 @@
+//! Stops a tenant's job if the tenant may no longer do what it has started.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::catalog::DestinationInfo;
+use crate::context::Context;
+use crate::job::Job;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Stops the job if its token is revoked, or if a reload takes one of `destinations` away from its
+/// tenant. Returns immediately for a job of the operator.
+pub(crate) async fn watch(context: &Context, job: &Job, destinations: &[DestinationInfo]) {
+    let (Some(owner), Some(name)) = (&job.request.filter.owner, &job.request.token) else { return };
+    // A new token may get the name of a revoked one.
+    let mut first_hash = None;
+
+    loop {
+        // If the store fails, the job stops at its next write.
+        if let Ok(tokens) = context.tokens.list().await {
+            let hash = tokens.into_iter().find(|token| token.name == *name).map(|token| token.hash);
+            if hash.is_none_or(|hash| *first_hash.get_or_insert_with(|| hash.clone()) != hash) {
+                return job.progress.stop("its token was revoked");
+            }
+        }
+
+        sleep(INTERVAL).await;
+        let owned = context.owner(&owner.tenant).destinations;
+        if destinations.iter().any(|destination| !owned.contains(&destination.name)) {
+            return job.progress.stop("one of its destinations was removed or is now shared");
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The jobs that a host has started, and how long it keeps their results.
+
+use std::sync::Arc;
+
+use pumphouse_contract::dead_letters::tenant_of_job;
+
+use crate::progress::Progress;
+
+/// The maximum number of the operator's running jobs.
+const MAX_RUNNING: usize = 16;
+/// The same for each tenant, so that none can use up the jobs of the others.
+const MAX_RUNNING_PER_TENANT: usize = 4;
+/// A job is forgotten when this many similar ones have ended after it.
+const MAX_LATER_JOBS: usize = 100;
+/// It is also forgotten when their results have this size.
+const MAX_LATER_BYTES: usize = 32 << 20;
+
+#[derive(Default)]
+pub(crate) struct JobList {
+    running: Vec<Arc<Progress>>,
+    /// In the order in which they ended.
+    ended: Vec<Arc<Progress>>,
+}
+
+impl JobList {
+    /// Returns false if the job's tenant, or the operator, has too many running jobs.
+    pub(crate) fn try_add(&mut self, job: &Arc<Progress>) -> bool {
+        let tenant = tenant_of_job(&job.id);
+        let max = if tenant.is_some() { MAX_RUNNING_PER_TENANT } else { MAX_RUNNING };
+        let has_room = self.running().filter(|it| tenant_of_job(&it.id) == tenant).count() < max;
+
+        if has_room {
+            self.running.push(job.clone());
+        }
+        has_room
+    }
+
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Arc<Progress>> {
+        self.running.iter().filter(|job| !job.has_ended())
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Option<Arc<Progress>> {
+        self.running.iter().chain(&self.ended).find(|job| job.id == id).cloned()
+    }
+
+    /// Records a job's end. Forgets older jobs to make room, and returns their ids.
+    ///
+    /// A job displaces only those of its own tenant. Dry runs and scans never displace an action,
+    /// because its results can't be produced again.
+    pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
+        self.running.retain(|other| other.id != job.id);
+        self.ended.push(job.clone());
+
+        let is_similar = |other: &&Arc<Progress>| {
+            tenant_of_job(&other.id) == tenant_of_job(&job.id)
+                && other.is_action() == job.is_action()
+        };
+        let (mut forgotten, mut later_bytes) = (Vec::new(), 0);
+        for (later_jobs, other) in self.ended.iter().rev().filter(is_similar).enumerate() {
+            if later_jobs >= MAX_LATER_JOBS || later_bytes >= MAX_LATER_BYTES {
+                forgotten.push(other.id.clone());
+            }
+            later_bytes += other.result_bytes();
+        }
+
+        self.ended.retain(|other| !forgotten.contains(&other.id));
+        forgotten
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_contract::dead_letters::{
+        DeadLetterReport, DeadLetterResult, Filter, JobRequest, Operation, Owner,
+    };
+
+    use super::*;
+
+    fn discard(tenant: Option<&str>, dry_run: bool) -> Arc<Progress> {
+        let owner = tenant.map(|name| Owner { tenant: name.into(), destinations: Vec::new() });
+        Arc::new(Progress::new(&JobRequest {
+            operation: Operation::Discard,
+            filter: Filter { owner, ..Filter::default() },
+            dry_run,
+            started_by: String::new(),
+            token: None,
+        }))
+    }
+
+    #[test]
+    fn running_jobs_count_only_against_their_own_tenant() {
+        let mut jobs = JobList::default();
+
+        for (tenant, expected) in [(Some("acme"), 4), (Some("globex"), 4), (None, 16)] {
+            let added = (0..20).filter(|_| jobs.try_add(&discard(tenant, false))).count();
+            assert_eq!(added, expected, "{tenant:?}");
+        }
+    }
+
+    #[test]
+    fn only_later_actions_of_its_tenant_displace_an_action() {
+        for (tenant, dry_run, count, bytes, is_kept) in [
+            ("acme", false, 99, 0, true),
+            ("acme", false, 100, 0, false),
+            ("acme", false, 1, 31 << 20, true),
+            ("acme", false, 2, 16 << 20, false),
+            ("acme", true, 200, 0, true),
+            ("globex", false, 200, 0, true),
+        ] {
+            let (mut jobs, first) = (JobList::default(), discard(Some("acme"), false));
+            let mut forgotten = jobs.finish(&first);
+
+            for _ in 0..count {
+                let later = discard(Some(tenant), dry_run);
+                let (result, detail) = (DeadLetterResult::Failed, "x".repeat(bytes));
+                later.add_result(DeadLetterReport { id: String::new(), result, detail });
+                forgotten.extend(jobs.finish(&later));
+            }
+
+            let actual = (jobs.get(&first.id).is_some(), !forgotten.contains(&first.id));
+            assert_eq!(actual, (is_kept, is_kept), "{tenant} {dry_run} {count} {bytes}");
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The part of a job that requests can reach: its status, its results, and the way to stop it.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_contract::dead_letters::{DeadLetterReport, JobRequest, JobStatus};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+/// It outlives the job, so it doesn't have the request, which can be large.
+pub(crate) struct Progress {
+    pub(crate) id: String,
+    /// Cancelled if no further dead letter may begin.
+    pub(crate) stopping: CancellationToken,
+    ended: CancellationToken,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// Without the results.
+    status: JobStatus,
+    results: Vec<DeadLetterReport>,
+    result_bytes: usize,
+}
+
+impl Progress {
+    pub(crate) fn new(request: &JobRequest) -> Self {
+        let status = JobStatus {
+            id: request.job_id(rand::random()),
+            operation: request.operation.kind(),
+            dry_run: request.dry_run,
+            started_by: request.started_by.clone(),
+            ..JobStatus::default()
+        };
+
+        Self {
+            id: status.id.clone(),
+            stopping: CancellationToken::new(),
+            ended: CancellationToken::new(),
+            state: Mutex::new(State { status, results: Vec::new(), result_bytes: 0 }),
+        }
+    }
+
+    /// Waits until the job ends, for at most `wait`. Returns its status without the first `skip`
+    /// results. Doesn't wait if it has a full page of them.
+    pub(crate) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
+        let unread = self.state.lock().results.len().saturating_sub(skip);
+        if unread < JobStatus::MAX_RESULTS {
+            let _ = timeout(wait, self.ended.cancelled()).await;
+        }
+        self.status(skip)
+    }
+
+    /// The status without the first `skip` results.
+    pub(crate) fn status(&self, skip: usize) -> JobStatus {
+        // Read first, so that no result can follow a status that is done.
+        let has_ended = self.has_ended();
+
+        let state = self.state.lock();
+        let page = state.results.iter().skip(skip).take(JobStatus::MAX_RESULTS);
+        let results: Vec<_> = page.cloned().collect();
+        let next = skip + results.len();
+        let done = has_ended && next >= state.results.len();
+        JobStatus { done, results, next, ..state.status.clone() }
+    }
+
+    /// The status without any results.
+    pub(crate) fn summary(&self) -> JobStatus {
+        self.state.lock().status.clone()
+    }
+
+    pub(crate) fn is_action(&self) -> bool {
+        self.state.lock().status.is_action()
+    }
+
+    /// The memory that the results use, roughly.
+    pub(crate) fn result_bytes(&self) -> usize {
+        self.state.lock().result_bytes
+    }
+
+    /// Like [`stop`](Self::stop), on a client's request.
+    pub(crate) fn cancel(&self) {
+        self.stop_with("it was cancelled", true);
+    }
+
+    /// Lets the dead letters in progress finish, and begins no others.
+    pub(crate) fn stop(&self, why: &str) {
+        self.stop_with(why, false);
+    }
+
+    fn stop_with(&self, why: &str, is_cancelled: bool) {
+        let status = &mut self.state.lock().status;
+        if !self.stopping.is_cancelled() && !self.has_ended() {
+            status.errors.push(format!("stopped early, because {why}; repeat it for the rest"));
+            status.cancelled = is_cancelled;
+            self.stopping.cancel();
+        }
+    }
+
+    /// Wakes the waiting requests.
+    pub(crate) fn end(&self) {
+        self.ended.cancel();
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended.is_cancelled()
+    }
+
+    pub(crate) fn add_read(&self, count: usize) {
+        self.state.lock().status.read += count as u64;
+    }
+
+    pub(crate) fn add_selected(&self, count: usize) {
+        self.state.lock().status.selected += count as u64;
+    }
+
+    pub(crate) fn remove_selected(&self, count: usize) {
+        let status = &mut self.state.lock().status;
+        status.selected = status.selected.saturating_sub(count as u64);
+    }
+
+    pub(crate) fn add_result(&self, report: DeadLetterReport) {
+        let mut state = self.state.lock();
+        state.status.finished += 1;
+        state.status.failures += u64::from(!report.result.is_success());
+
+        state.result_bytes += size_of_val(&report) + report.id.len() + report.detail.len();
+        state.results.push(report);
+    }
+
+    /// Reports a problem that isn't about one dead letter.
+    pub(crate) fn add_error(&self, error: String) {
+        let errors = &mut self.state.lock().status.errors;
+        if !errors.contains(&error) {
+            errors.push(error);
+        }
+    }
+
+    pub(crate) fn set_waiting_for(&self, what: Option<String>) {
+        self.state.lock().status.waiting_for = what;
+    }
+}
