@@ -187,8 +187,8 @@ async fn the_ids_of_a_dry_run_select_only_what_it_has_shown() {
     assert_eq!(host.results(preview).await, [Planned, Planned]);
 
     host.results(job(Operation::Discard, &[&gone])).await;
-    // The body is also the message's id. So two senders copy the ids, and one message fails again.
-    for body in [&gone.id, &shown.id, "shown"] {
+    // The body is also the message's id, so two of these senders have copied an id.
+    for body in [&gone.id, &shown.id, "later"] {
         host.reject(None, body).await;
     }
 
