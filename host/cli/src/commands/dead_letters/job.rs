@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Result, anyhow};
 use indicatif::ProgressBar;
 use pumphouse_contract::dead_letters::{DeadLetterReport, DeadLetterResult, JobStatus};
 use pumphouse_telemetry::Escaped;
@@ -105,8 +105,9 @@ pub(super) fn run(
         follow(client, job, on_result)
     });
 
-    let status = status.with_context(|| {
-        format!("lost contact with the {operation}, which is safe to repeat; {}", how_to_stop(id))
+    let status = status.map_err(|error| {
+        let lost = format!("lost contact with the {operation}, which is safe to repeat");
+        with_hint(&error.context(lost), &how_to_stop(id))
     })?;
     Ok(Ending { status, was_interrupted: interrupt::is_requested() })
 }
@@ -145,9 +146,14 @@ fn cancel_on_request(client: &Client, id: &str, following: &Receiver<()>) {
     }
 
     if let Err(error) = cancel(client, id) {
-        exit::report(&error.context(format!("the cancellation failed; {}", how_to_stop(id))));
+        exit::report(&with_hint(&error.context("the cancellation failed"), &how_to_stop(id)));
         std::process::exit(1);
     }
+}
+
+/// Puts the hint on its own line, after the causes.
+fn with_hint(error: &anyhow::Error, hint: &str) -> anyhow::Error {
+    anyhow!("{error:#}\n{hint}")
 }
 
 fn how_to_stop(id: &str) -> String {
@@ -166,7 +172,7 @@ fn explain_failed_start(error: anyhow::Error) -> anyhow::Error {
         Some(ureq::Error::Timeout(_)) => true,
         _ => false,
     };
-    if may_have_started { error.context(interrupt::MAY_CONTINUE) } else { error }
+    if may_have_started { with_hint(&error, interrupt::MAY_CONTINUE) } else { error }
 }
 
 fn describe_progress(job: &JobStatus) -> String {
