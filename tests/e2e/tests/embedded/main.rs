@@ -22,6 +22,7 @@ mod disk;
 mod effects;
 #[cfg(feature = "cloud")]
 mod effects_sql;
+mod jobs;
 mod kill;
 mod logs;
 mod new_project;
@@ -72,6 +73,7 @@ fn main() -> std::process::ExitCode {
             effects::TESTS,
             #[cfg(feature = "cloud")]
             effects_sql::TESTS,
+            jobs::TESTS,
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,
