@@ -123,6 +123,7 @@ pub(crate) const POSTGRES: Tool = Tool {
         Tests { program: CLOUD, filter: "postgres" },
         Tests { program: EMBEDDED, filter: "effects_sql::" },
         Tests { program: EMBEDDED, filter: "sql_compiled::" },
+        Tests { program: EMBEDDED, filter: "traces::sql_" },
         Tests { program: LIBRARIES, filter: EVERY_TEST },
         Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
     ],

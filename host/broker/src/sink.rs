@@ -137,6 +137,10 @@ impl Sink for QueueSink {
         &self.name
     }
 
+    fn system(&self) -> &'static str {
+        crate::source::CAPABILITIES.system
+    }
+
     fn max_message_bytes(&self) -> Option<usize> {
         Some(self.backend.quota.limits.message_bytes)
     }

@@ -18,6 +18,9 @@ pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
 /// Audit records appear at every log level (D-9).
 const AUDIT: &str = "pumphouse::audit=info";
 
+/// The exporter of traces reports its problems itself, at a limited rate.
+const OPENTELEMETRY: &str = "opentelemetry_sdk=off";
+
 pub(crate) fn is_terminal() -> bool {
     std::io::stdout().is_terminal()
 }
@@ -38,7 +41,7 @@ pub(crate) fn log(config: &Config) -> Result<()> {
 
     let mut directives: Vec<_> = config.transports.iter().map(|it| it.info().log_filter).collect();
     directives.retain(|directive| !directive.is_empty());
-    directives.push(AUDIT);
+    directives.extend([AUDIT, OPENTELEMETRY]);
     Ok(init_logs(&LogSettings { format, filter, library_filter: directives.join(",") })?)
 }
 

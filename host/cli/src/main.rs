@@ -10,6 +10,7 @@ mod commands;
 mod exit;
 mod host;
 mod store;
+mod traces;
 mod transports;
 
 use std::process::ExitCode;

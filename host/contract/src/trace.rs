@@ -49,6 +49,13 @@ impl TraceContext {
         headers.text_in_any_case(TRACEPARENT).and_then(Self::parse)
     }
 
+    /// Whether the `tracestate` in these headers belongs to this context. It doesn't if a new trace
+    /// has started.
+    #[must_use]
+    pub fn continues(self, headers: &Headers) -> bool {
+        Self::of(headers).is_some_and(|other| other.trace_id == self.trace_id)
+    }
+
     /// Returns `None` if an id is 0, which the specification forbids.
     #[must_use]
     pub fn new(trace_id: u128, parent_id: u64, sampled: bool) -> Option<Self> {

@@ -38,6 +38,10 @@ impl Sink for IndexingSink {
         self.sink.name()
     }
 
+    fn system(&self) -> &'static str {
+        self.sink.system()
+    }
+
     fn publish(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(async {
             let id = self.sink.publish(outgoing.clone()).await?;

@@ -3,15 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use http::header::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
-use pumphouse_contract::Message;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::client::HttpClient;
 use crate::open_requests::OpenRequests;
-use crate::trace::trace_headers;
+use crate::trace::CallTrace;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
@@ -29,7 +27,7 @@ pub(crate) struct Call {
     /// Limits the requests that have no response yet.
     pub(crate) pending_requests: Semaphore,
     pub(crate) traffic: Traffic,
-    pub(crate) trace: Vec<(HeaderName, HeaderValue)>,
+    pub(crate) trace: CallTrace,
     pub(crate) redact: Redact,
     logged_requests: AtomicUsize,
     last_refusal: Mutex<Option<String>>,
@@ -40,7 +38,7 @@ impl Call {
     pub(crate) fn new(
         client: Arc<HttpClient>,
         requests: Arc<OpenRequests>,
-        message: &Message,
+        trace: CallTrace,
         deadline: Instant,
         on_denied: OnDenied,
         redact: Redact,
@@ -52,7 +50,7 @@ impl Call {
             deadline,
             pending_requests: Semaphore::new(max_requests),
             traffic: Traffic::default(),
-            trace: trace_headers(message),
+            trace,
             redact,
             logged_requests: AtomicUsize::new(0),
             last_refusal: Mutex::default(),

@@ -69,6 +69,23 @@ impl Failure {
         }
     }
 
+    /// The `error.type` of the request's span.
+    pub(crate) fn kind(&self) -> &'static str {
+        let Self::Failed(error) = self else { return "denied" };
+        match error {
+            Error::DnsError { .. } | Error::DnsTimeout => "dns",
+            Error::ConnectionTimeout
+            | Error::ConnectionReadTimeout
+            | Error::ConnectionWriteTimeout => "timeout",
+            Error::ConnectionRefused | Error::DestinationUnavailable => "unavailable",
+            Error::ConnectionTerminated => "connection-closed",
+            Error::TlsCertificateError
+            | Error::TlsProtocolError
+            | Error::TlsAlertReceived { .. } => "tls",
+            _ => "_OTHER",
+        }
+    }
+
     /// Tells the handler's author why a request failed, and what to change if the grant is the
     /// reason.
     pub(crate) fn explain(&self, method: &str, target: &Target, client: &HttpClient) -> String {

@@ -11,6 +11,7 @@ use http::uri::PathAndQuery;
 use http::{Method, Request, Response, Uri};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
@@ -23,7 +24,6 @@ use crate::limit::Permit;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
-use crate::trace::add_trace;
 use crate::{mock, pool};
 
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
@@ -32,7 +32,7 @@ const MAX_INTERIM_RESPONSES: usize = 16;
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
 
-/// Sends a request, and logs its method, host and result.
+/// Sends a request, and records its method, host and result.
 pub(crate) async fn run(
     call: &Arc<Call>,
     request: Request<WasiBody>,
@@ -41,7 +41,15 @@ pub(crate) async fn run(
     let method = request.method().clone();
     let target = Target::parse(request.uri())?;
 
-    let result = Exchange { call, target: &target, options }.run(request).await;
+    let span = start_span(call, &method, &target);
+    let result =
+        Exchange { call, target: &target, options, span: span.as_deref() }.run(request).await;
+    if let Some(span) = span {
+        span.end(match &result {
+            Ok((response, _)) => OperationResult::Status(response.status().as_u16()),
+            Err(failure) => OperationResult::Failed(failure.kind()),
+        });
+    }
 
     if let Err(refusal @ Failure::Refused(_)) = &result {
         call.report_refusal(refusal.explain(method.as_str(), &target, &call.client));
@@ -50,6 +58,13 @@ pub(crate) async fn run(
         log(call, &method, &target, result.as_ref().map(|(response, _)| response));
     }
     result
+}
+
+/// A span gets no path, because that may contain a secret or a part of the message.
+fn start_span(call: &Call, method: &Method, target: &Target) -> Option<Box<dyn ChildSpan>> {
+    let parent = call.trace.span.as_ref()?;
+    let host = &(call.redact)(&target.host);
+    parent.start_child(Operation::Request { method: method.as_str(), host, port: target.port })
 }
 
 fn log(
@@ -73,6 +88,7 @@ struct Exchange<'a> {
     call: &'a Arc<Call>,
     target: &'a Target,
     options: RequestOptions,
+    span: Option<&'a dyn ChildSpan>,
 }
 
 impl Exchange<'_> {
@@ -96,7 +112,7 @@ impl Exchange<'_> {
         let body = RequestBody::read(&head.method, &mut head.headers, &mut source, call).await?;
         if let Some(mock) = &call.client.mock {
             call.client.connector.check_url(target, rule)?;
-            add_trace(&mut head.headers, &call.trace);
+            self.add_trace(&mut head.headers);
             // Boxed so that it doesn't enlarge every request's future.
             let response = Box::pin(mock::send(&**mock, head, body)).await?;
             return Ok((response, Box::new(ready(Ok(())))));
@@ -121,7 +137,7 @@ impl Exchange<'_> {
         head.uri = Uri::from(path.unwrap_or_else(|| PathAndQuery::from_static("/")));
         let host = HeaderValue::try_from(self.target.host_header());
         head.headers.insert(HOST, host.map_err(|_| Error::HttpRequestUriInvalid)?);
-        add_trace(&mut head.headers, &self.call.trace);
+        self.add_trace(&mut head.headers);
 
         // The body follows without waiting. A server that expects it to wait, and refuses it, would
         // read it as the next request.
@@ -129,6 +145,10 @@ impl Exchange<'_> {
 
         self.call.traffic.add_sent(header_size(&head.headers) + head.uri.path().len());
         Ok(())
+    }
+
+    fn add_trace(&self, headers: &mut HeaderMap) {
+        self.call.trace.add_to(headers, self.span.map(ChildSpan::context));
     }
 
     /// Tries an idle connection first. The server may close that at any moment, so a request that

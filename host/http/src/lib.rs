@@ -19,17 +19,16 @@
 //! ```
 //! use std::time::{Duration, Instant};
 //!
-//! use pumphouse_contract::Message;
-//! use pumphouse_http::{FetchRequest, HttpClients, HttpGrant, HttpState, OpenRequests};
+//! use pumphouse_http::{CallTrace, FetchRequest, HttpClients, HttpGrant, HttpState, OpenRequests};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), String> {
 //! let client = HttpClients::default().create("acme/orders", &HttpGrant::default())?;
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let span = tracing::Span::none();
-//! let message = Message::default();
+//! let trace = CallTrace::default();
 //! let (client, requests) = (client.into(), OpenRequests::default().into());
-//! let call = HttpState::new(client, requests, &message, span, deadline, |_| {}, str::to_owned);
+//! let call = HttpState::new(client, requests, trace, span, deadline, |_| {}, str::to_owned);
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };
@@ -72,4 +71,5 @@ pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use mock::HttpMock;
 pub use open_requests::OpenRequests;
+pub use trace::CallTrace;
 pub use wasi::{HttpState, add_to_linker};

@@ -1,7 +1,10 @@
-//! Passes the trace context of a message on to the servers that its handler calls.
+//! Records the spans of requests, and passes the trace context on to their servers.
 
-use http::header::{HeaderMap, HeaderName, HeaderValue};
+use std::sync::Arc;
+
+use http::header::{HeaderMap, HeaderValue};
 use pumphouse_contract::Message;
+use pumphouse_contract::ports::ProcessSpan;
 use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
 
 const TRACESTATE: &str = "tracestate";
@@ -9,26 +12,45 @@ const TRACESTATE: &str = "tracestate";
 /// The specification asks programs to forward at least this many characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// Returns the message's trace context as headers.
-pub(crate) fn trace_headers(message: &Message) -> Vec<(HeaderName, HeaderValue)> {
-    let Some(context) = TraceContext::of(&message.headers) else { return Vec::new() };
-    let state = message.headers.text_in_any_case(TRACESTATE);
-    let state = state.filter(|state| !state.is_empty() && state.len() <= MAX_TRACESTATE_LEN);
-    let headers =
-        [(TRACEPARENT, Some(context.to_string())), (TRACESTATE, state.map(str::to_owned))];
-    let valid = headers.into_iter().filter_map(|(name, value)| {
-        Some((HeaderName::from_static(name), HeaderValue::try_from(value?).ok()?))
-    });
-    valid.collect()
+/// The trace that the requests of one call belong to. The default is none.
+#[derive(Default)]
+pub struct CallTrace {
+    /// `None` if traces are off.
+    pub(crate) span: Option<Arc<dyn ProcessSpan>>,
+    context: Option<TraceContext>,
+    state: Option<HeaderValue>,
 }
 
-/// Adds the message's trace context, unless the guest has set its own.
-pub(crate) fn add_trace(headers: &mut HeaderMap, trace: &[(HeaderName, HeaderValue)]) {
-    if headers.contains_key(TRACEPARENT) {
-        return;
+impl CallTrace {
+    /// Requests become children of `span`. Without one, they carry the message's trace context.
+    #[must_use]
+    pub fn new(message: &Message, span: Option<Arc<dyn ProcessSpan>>) -> Self {
+        let headers = &message.headers;
+        let context =
+            span.as_ref().map(|span| span.context()).or_else(|| TraceContext::of(headers));
+
+        let state = headers
+            .text_in_any_case(TRACESTATE)
+            .filter(|state| (1..=MAX_TRACESTATE_LEN).contains(&state.len()))
+            .filter(|_| context.is_some_and(|context| context.continues(headers)))
+            .and_then(|state| HeaderValue::try_from(state).ok());
+        Self { span, context, state }
     }
-    for (name, value) in trace {
-        headers.insert(name.clone(), value.clone());
+
+    /// Adds the trace context, unless the guest has set its own. `request` is the context of the
+    /// request's span, if it has one.
+    pub(crate) fn add_to(&self, headers: &mut HeaderMap, request: Option<TraceContext>) {
+        let Some(context) = request.or(self.context) else { return };
+        if headers.contains_key(TRACEPARENT) {
+            return;
+        }
+
+        if let Ok(context) = HeaderValue::try_from(context.to_string()) {
+            headers.insert(TRACEPARENT, context);
+        }
+        if let Some(state) = &self.state {
+            headers.insert(TRACESTATE, state.clone());
+        }
     }
 }
 
@@ -39,11 +61,16 @@ mod tests {
 
     const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-    fn forwarded(headers: &[(&'static str, &str)]) -> Vec<(String, String)> {
+    fn trace(headers: &[(&'static str, &str)]) -> CallTrace {
         let headers = headers.iter().map(|(name, value)| (*name, Value::from(*value))).collect();
-        let trace = trace_headers(&Message { headers, ..Message::default() });
+        CallTrace::new(&Message { headers, ..Message::default() }, None)
+    }
+
+    fn forwarded(headers: &[(&'static str, &str)]) -> Vec<(String, String)> {
+        let mut added = HeaderMap::new();
+        trace(headers).add_to(&mut added, None);
         let text = |value: &HeaderValue| value.to_str().unwrap().to_owned();
-        trace.iter().map(|(name, value)| (name.to_string(), text(value))).collect()
+        added.iter().map(|(name, value)| (name.to_string(), text(value))).collect()
     }
 
     #[test]
@@ -67,16 +94,13 @@ mod tests {
 
     #[test]
     fn a_trace_context_from_the_guest_is_kept() {
-        let trace = vec![
-            (HeaderName::from_static("traceparent"), HeaderValue::from_static("ours")),
-            (HeaderName::from_static("tracestate"), HeaderValue::from_static("a=1")),
-        ];
+        let trace = trace(&[("traceparent", PARENT), ("tracestate", "a=1")]);
         let mut from_guest = HeaderMap::new();
         from_guest.insert("traceparent", HeaderValue::from_static("theirs"));
-        add_trace(&mut from_guest, &trace);
+        trace.add_to(&mut from_guest, None);
         assert_eq!((from_guest["traceparent"].to_str().unwrap(), from_guest.len()), ("theirs", 1));
         let mut empty = HeaderMap::new();
-        add_trace(&mut empty, &trace);
+        trace.add_to(&mut empty, None);
         assert_eq!(empty.len(), 2);
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use http::{Request, Response};
-use pumphouse_contract::Message;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 use wasmtime::StoreContextMut;
@@ -24,6 +23,7 @@ use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
 use crate::memory::{self, BODY_CHUNK, MemoryGuard};
 use crate::open_requests::OpenRequests;
+use crate::trace::CallTrace;
 use crate::unsent;
 
 /// The library has no hook for new handles, so the host counts them after this many of its calls.
@@ -42,13 +42,13 @@ pub struct HttpState {
 }
 
 impl HttpState {
-    /// Requests carry the message's trace context, and are logged in `span`. `deadline` is the
+    /// Requests belong to `trace`, and are logged in `span`. `deadline` is the
     /// call's. If a request isn't allowed, `on_denied` gets a text that says what to change.
-    /// `redact` removes secrets from a text for the log.
+    /// `redact` removes secrets from a text for the log or a span.
     pub fn new(
         client: Arc<HttpClient>,
         requests: Arc<OpenRequests>,
-        message: &Message,
+        trace: CallTrace,
         span: Span,
         deadline: Instant,
         on_denied: impl Fn(&str) + Send + Sync + 'static,
@@ -57,7 +57,7 @@ impl HttpState {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(errors::MAX_HEADER_BYTES);
         let (on_denied, redact) = (Box::new(on_denied), Box::new(redact));
-        let call = Call::new(client, requests, message, deadline.into(), on_denied, redact);
+        let call = Call::new(client, requests, trace, deadline.into(), on_denied, redact);
         Self { ctx, hooks: Hooks { call: Arc::new(call), span }, host_calls: 0 }
     }
 

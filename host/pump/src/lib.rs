@@ -45,6 +45,7 @@ mod reject;
 mod settings;
 mod settle;
 mod shared_limit;
+mod spans;
 mod stall;
 mod status;
 mod tail;

@@ -10,6 +10,8 @@ use pumphouse_contract::trace::TraceContext;
 use pumphouse_contract::{Count, Fault, FaultKind, Message};
 use tracing::Span;
 
+use crate::spans::DeliverySpan;
+
 // Container runtimes split lines at 16 KB. These limits keep a line shorter, even if escaping
 // doubles its texts.
 const MAX_ID_BYTES: usize = 256;
@@ -28,8 +30,13 @@ pub(crate) fn short_id(message: &Message) -> String {
 
 /// The fields that all log lines about a message have. Create this only if there is something
 /// to log: a span for each message took a quarter of the pump's processor time.
-pub(crate) fn span(subscription: &str, message: &Message, count: Count) -> Span {
-    let trace = TraceContext::of(&message.headers);
+pub(crate) fn span(
+    subscription: &str,
+    message: &Message,
+    count: Count,
+    delivery_span: &DeliverySpan,
+) -> Span {
+    let trace = delivery_span.context().or_else(|| TraceContext::of(&message.headers));
     // An error span, so that the fields appear at every log level.
     tracing::error_span!(
         "process",

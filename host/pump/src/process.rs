@@ -59,6 +59,7 @@ impl Processor {
             }
         };
 
+        self.context.binding.end_span(&decision, message, &attempt);
         self.outcomes.record_decision(message, &mut attempt, &decision, action);
         drop(undecided); // other settlements no longer wait to share a request with this one
 
@@ -133,6 +134,7 @@ impl Processor {
         cause: &RejectionCause,
     ) -> Action {
         self.slow_down_loop(message).await;
+        message.start_span();
 
         let version = self.context.binding.version_of(attempt);
         let rejected = Rejected { context: &self.context, message, version, reason, cause };

@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::lanes::Requeued;
 use crate::log;
 use crate::settings::Subscription;
+use crate::spans::DeliverySpan;
 
 /// Delay between failed attempts to extend a lease.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -38,6 +39,7 @@ pub(crate) struct Received<'a> {
     /// Whether the subscription reads the message as a dead letter.
     is_dead_letter: bool,
     receipt_handle: Option<Arc<ReceiptHandle>>,
+    span: DeliverySpan,
 }
 
 impl Input for Received<'_> {
@@ -77,7 +79,16 @@ impl Input for Received<'_> {
     }
 
     fn span(&self) -> Span {
-        log::span(self.context.name(), self.message(), self.delivery.broker_count.count())
+        let count = self.delivery.broker_count.count();
+        log::span(self.context.name(), self.message(), count, &self.span)
+    }
+
+    fn delivery_span(&self) -> &DeliverySpan {
+        &self.span
+    }
+
+    fn start_span(&mut self) {
+        self.span.start(&self.context.subscription, &self.delivery.message, self.count);
     }
 
     fn wait_before_call<F: Future>(
@@ -124,7 +135,14 @@ impl<'a> Received<'a> {
         };
         let receipt_handle =
             context.subscription.source.receipt_handle(Some(&delivery.receipt)).map(Arc::new);
-        Self { context, delivery, count, is_dead_letter, receipt_handle }
+        Self {
+            context,
+            delivery,
+            count,
+            is_dead_letter,
+            receipt_handle,
+            span: DeliverySpan::default(),
+        }
     }
 
     pub(crate) fn id(&self) -> &str {

@@ -16,6 +16,7 @@ use crate::binding::{Attempt, Input, MustRelease, Slot};
 use crate::context::Context;
 use crate::log;
 use crate::settings::DeduplicationKey;
+use crate::spans::DeliverySpan;
 use crate::tail::rejection;
 
 /// The time limit of one message, unless the handler's lease is longer (D-6).
@@ -85,13 +86,15 @@ async fn wait_for_turn(context: &Context, key: Option<&str>) -> Slot {
 
 async fn handle(context: &Context, message: Message, slot: Slot) -> Result<(), RedriveError> {
     let binding = &context.binding;
-    let mut redriven = Redriven { context, message: Arc::new(message), started: context.now() };
+    let (message, span) = (Arc::new(message), DeliverySpan::default());
+    let mut redriven = Redriven { context, message, started: context.now(), span };
     let _in_progress = context.progress.begin(&redriven.message, redriven.started);
 
     let mut attempt = Attempt::new(slot);
     let Ok(decision) = binding.handle(&mut redriven, &mut attempt).await else {
         return Err(if attempt.call().is_some() { ABORTED } else { STOPPING });
     };
+    binding.end_span(&decision, &mut redriven, &attempt);
 
     let result = match attempt.call() {
         Some(call) => result_of_call(call, &decision),
@@ -141,6 +144,7 @@ struct Redriven<'a> {
     context: &'a Context,
     message: Arc<Message>,
     started: Mono,
+    span: DeliverySpan,
 }
 
 impl Input for Redriven<'_> {
@@ -182,7 +186,16 @@ impl Input for Redriven<'_> {
     }
 
     fn span(&self) -> Span {
-        log::span(self.context.name(), &self.message, self.count())
+        log::span(self.context.name(), &self.message, self.count(), &self.span)
+    }
+
+    fn delivery_span(&self) -> &DeliverySpan {
+        &self.span
+    }
+
+    fn start_span(&mut self) {
+        let count = self.count();
+        self.span.start(&self.context.subscription, &self.message, count);
     }
 
     async fn wait_before_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease> {

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::{publish_copy, shorten};
-use pumphouse_contract::ports::{Event, PublishError, Sink, Version};
-use pumphouse_contract::{Outgoing, Reason, RejectionCause, RejectionOrigin, to_dead_letter};
+use pumphouse_contract::ports::{Event, Operation, PublishError, Sink, Version};
+use pumphouse_contract::{
+    Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
+};
 use tokio::time::timeout;
 use tracing::Instrument;
 
@@ -55,11 +57,19 @@ impl Rejected<'_> {
             return Ok(());
         };
 
+        // The copy keeps the original's trace context.
+        let link = TraceContext::of(&self.message.message().headers);
+        let span =
+            self.message.delivery_span().start_child(Operation::Send { sink: &**sink, link });
+
         let started = self.context.now();
         let published = timeout(self.publish_timeout(), publish_copy(sink.as_ref(), self.copy()));
         let published = published.await.unwrap_or_else(|_| {
             Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
         });
+        if let Some(span) = span {
+            span.end((&published).into());
+        }
 
         match published {
             Ok(copy) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
-use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State};
+use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State, Tracer};
 use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -131,6 +131,8 @@ pub struct Subscription {
     pub on_hold: Option<Arc<dyn Fn(Duration) + Send + Sync>>,
     /// Records events.
     pub observer: Arc<dyn Observer>,
+    /// Records spans. `None` if traces are off.
+    pub tracer: Option<Arc<dyn Tracer>>,
     /// Records deliveries while someone watches.
     pub tail: Arc<Tail>,
     /// The clock.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
+use pumphouse_contract::ports::Tracer;
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{Clock, SubscriptionInfo};
 use pumphouse_dead_letters::IndexedDepths;
@@ -38,6 +39,7 @@ pub(crate) struct Services {
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,
+    pub(crate) tracer: Option<Arc<dyn Tracer>>,
     pub(crate) indexed_depths: Arc<IndexedDepths>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,

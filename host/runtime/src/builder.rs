@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Databases, Sts};
+use pumphouse_contract::ports::{Databases, Sts, Tracer};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
@@ -40,6 +40,7 @@ pub struct Builder {
     compile_worker: Option<CompileWorker>,
     sts: Option<Arc<dyn Sts>>,
     databases: Option<Arc<dyn Databases>>,
+    tracer: Option<Arc<dyn Tracer>>,
     customize: Option<Customize>,
     is_paused: bool,
 }
@@ -55,6 +56,7 @@ impl Host {
             compile_worker: None,
             sts: None,
             databases: None,
+            tracer: None,
             customize: None,
             is_paused: false,
         }
@@ -101,6 +103,13 @@ impl Builder {
     /// `pumphouse_postgres::databases`. Without it, the subscriptions of those handlers wait.
     pub fn databases(mut self, databases: Arc<dyn Databases>) -> Self {
         self.databases = Some(databases);
+        self
+    }
+
+    /// Records a span for each delivery with this tracer, such as that of a
+    /// `pumphouse_otel::Exporter`. By default, there are no spans.
+    pub fn tracer(mut self, tracer: Option<Arc<dyn Tracer>>) -> Self {
+        self.tracer = tracer;
         self
     }
 
@@ -180,6 +189,7 @@ impl Builder {
             followers,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
+            tracer: self.tracer,
             indexed_depths: Arc::new(indexed_depths),
             tail: Arc::default(),
             customize: self.customize,

@@ -246,6 +246,7 @@ impl Starter {
             rate_limiters: rate_limiters.cloned().collect(),
             on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
             observer: services.metrics.subscription_with_native_limit(labels, native_limit),
+            tracer: services.tracer.clone(),
             tail: services.tail.clone(),
             clock: services.clock.clone(),
         })

@@ -1,6 +1,7 @@
 //! Metrics and logs of a running host.
 //!
 //! The trace context of messages is in [`pumphouse_contract::trace`], because the pump reads it.
+//! The crate `pumphouse_otel` exports spans.
 //!
 //! # Example
 //!
@@ -26,8 +27,10 @@
 
 mod logs;
 mod metrics;
+mod traces;
 
 pub use logs::{
     Escaped, LogError, LogFormat, LogSettings, MAX_LINE_BYTES, init_command_logs, init_logs,
 };
 pub use metrics::{HostStatus, Metrics, SharedStoreStatus, Subscription};
+pub use traces::{are_traces_requested, read_variable};

@@ -83,6 +83,7 @@ impl PumpRun {
             on_hold: None,
             tail: Arc::default(),
             observer,
+            tracer: None,
             clock: self.clock,
             settings: Settings {
                 concurrency: self.concurrency,

@@ -121,7 +121,7 @@ impl TestEnv {
     }
 
     /// A `pumphouse` command. It doesn't inherit `RUST_LOG` or any variable that configures a
-    /// broker's client.
+    /// broker's client or traces.
     #[must_use]
     pub fn pumphouse<S: AsRef<std::ffi::OsStr>>(&self, arguments: &[S]) -> Command {
         let mut command = Command::new(binary());
@@ -134,7 +134,7 @@ impl TestEnv {
         command.env("XDG_CACHE_HOME", self.path("user-cache"));
         command.env("XDG_STATE_HOME", self.path("user-state"));
         command.env_remove("PUMPHOUSE_URL").env_remove("PUMPHOUSE_TOKEN");
-        let prefixes = ["AWS_", "PUBSUB_", "GOOGLE_", "CLOUDSDK_", "ROCKETMQ_"];
+        let prefixes = ["AWS_", "PUBSUB_", "GOOGLE_", "CLOUDSDK_", "ROCKETMQ_", "OTEL_"];
         let is_hidden = |name: &str| {
             name == "RUST_LOG" || prefixes.iter().any(|prefix| name.starts_with(prefix))
         };

@@ -25,6 +25,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-transport", &["pumphouse-contract", "pumphouse-reader"]),
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-transport"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
+    ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract"]),
     ("pumphouse-sqs", TRANSPORT),
     ("pumphouse-pubsub", TRANSPORT),
@@ -36,6 +37,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-broker",
             "pumphouse-config",
             "pumphouse-contract",
+            "pumphouse-otel",
             "pumphouse-postgres",
             "pumphouse-pubsub",
             "pumphouse-pump",
@@ -66,7 +68,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that only some crates may have.
-const RESTRICTED: [(&str, &[&str]); 10] = [
+const RESTRICTED: [(&str, &[&str]); 11] = [
     ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
@@ -74,6 +76,7 @@ const RESTRICTED: [(&str, &[&str]); 10] = [
     ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
     ("rocketmq-runtime", &["pumphouse-rocketmq"]),
     ("tokio-postgres", &["pumphouse-postgres"]),
+    ("opentelemetry", &["pumphouse-otel"]),
     ("axum", &["pumphouse-admin"]),
     ("anyhow", &["pumphouse", "pumphouse-features"]),
     (

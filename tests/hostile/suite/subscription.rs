@@ -72,6 +72,7 @@ impl TestSubscription {
             on_hold: None,
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
+            tracer: None,
             clock,
             settings: settings(),
         };

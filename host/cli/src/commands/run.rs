@@ -12,6 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
 use crate::exit::Exit;
+use crate::traces::Traces;
 use crate::{host, store, transports};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
@@ -28,19 +29,26 @@ pub(crate) fn run(arguments: &Run) -> Result<Exit> {
         .thread_name("pumphouse-io")
         .enable_all()
         .build()?;
-    let exit = runtime.block_on(run_until_stopped(arguments, loaded, watcher))?;
+    let traces = Traces::from_env();
+    let exit = runtime.block_on(run_until_stopped(arguments, loaded, watcher, &traces))?;
     runtime.shutdown_timeout(Duration::from_secs(1));
+    traces.shut_down();
     Ok(exit)
 }
 
-async fn run_until_stopped(arguments: &Run, loaded: Loaded, watcher: FileWatcher) -> Result<Exit> {
+async fn run_until_stopped(
+    arguments: &Run,
+    loaded: Loaded,
+    watcher: FileWatcher,
+    traces: &Traces,
+) -> Result<Exit> {
     // Listen for signals first, so that one during a slow start doesn't kill the process.
     let mut stop = StopSignals::new()?;
     let hang_up = listen(SignalKind::hangup())?;
     log_warnings(&loaded);
 
     let host = tokio::select! {
-        started = start(arguments, loaded.config) => started?,
+        started = start(arguments, loaded.config, traces) => started?,
         () = stop.recv() => return Ok(Exit::Done),
     };
 
@@ -59,11 +67,12 @@ async fn run_until_stopped(arguments: &Run, loaded: Loaded, watcher: FileWatcher
     }
 }
 
-async fn start(arguments: &Run, config: Config) -> Result<Host> {
+async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host> {
     let store_url = config.host.store.clone();
     let mut builder = Host::builder(config)
         .compile_worker(host::compile_worker())
         .sts(transports::sts())
+        .tracer(traces.tracer())
         .paused(arguments.paused);
 
     if let Some(databases) = store::databases(store_url.as_ref()) {

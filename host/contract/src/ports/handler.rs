@@ -4,7 +4,7 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use super::Transaction;
+use super::{ProcessSpan, Transaction};
 use crate::canary::RunningCanary;
 use crate::future::BoxFuture;
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing, ReceiptHandle};
@@ -22,7 +22,7 @@ pub struct Invocation {
     pub count: Count,
     /// The receipt handle and the queue, if the source is on SQS.
     pub receipt_handle: Option<Arc<ReceiptHandle>>,
-    /// Where the handler's messages and statements go.
+    /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
 }
 
@@ -34,6 +34,8 @@ pub struct Effects {
     pub outbox: Option<Arc<dyn Outbox>>,
     /// `None` without `grants.database`.
     pub transaction: Option<Arc<dyn Transaction>>,
+    /// The parent of the call's requests and statements. `None` if traces are off.
+    pub span: Option<Arc<dyn ProcessSpan>>,
 }
 
 impl fmt::Debug for Effects {

@@ -4,6 +4,7 @@
 //! [`Sink`]. It remembers handled messages in a [`State`], and reports events to an [`Observer`].
 //! During a call, the handler adds messages to an [`Outbox`] and runs statements in a
 //! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`].
+//! A [`Tracer`] records all of that as spans.
 //!
 //! The admin API reaches a running host through [`Subscriptions`], [`Handlers`], [`Tenants`],
 //! [`Queues`], [`Deliveries`] and [`EffectiveLimits`].
@@ -14,6 +15,7 @@ mod database;
 mod handler;
 mod sink;
 mod source;
+mod tracer;
 
 pub use self::admin::*;
 pub use self::aws::*;
@@ -21,6 +23,7 @@ pub use self::database::*;
 pub use self::handler::*;
 pub use self::sink::*;
 pub use self::source::*;
+pub use self::tracer::*;
 pub use crate::activity::{Activity, Deliveries, UnreadQueue};
 pub use crate::effective_limits::{
     EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,

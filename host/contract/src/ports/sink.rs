@@ -39,6 +39,11 @@ pub trait Sink: Send + Sync {
     /// The destination as configured, for logs and errors.
     fn name(&self) -> &str;
 
+    /// OpenTelemetry's `messaging.system`.
+    fn system(&self) -> &'static str {
+        "_OTHER"
+    }
+
     /// Publishes a message, waits for the broker's confirmation and returns the broker's message
     /// id. Never retries and never creates the destination. If the call is dropped, the message may
     /// have been published.

@@ -75,6 +75,7 @@ impl Host {
             on_hold: None,
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
+            tracer: None,
             clock: clock.clone(),
             settings: settings(),
         };

@@ -10,9 +10,8 @@ use bytes::Bytes;
 use http::Request;
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt as _, Full};
-use pumphouse_contract::Message;
 use pumphouse_http::{
-    FetchRequest, HttpClient, HttpClients, HttpGrant, HttpRule, HttpState, OpenRequests,
+    CallTrace, FetchRequest, HttpClient, HttpClients, HttpGrant, HttpRule, HttpState, OpenRequests,
 };
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
@@ -51,10 +50,9 @@ impl Handler {
         let (requests, started) = (Arc::new(OpenRequests::default()), Arc::new(Notify::new()));
         let runner = tokio::spawn(run_requests(requests.clone(), started.clone()));
 
-        let (client, message) = (self.0.clone(), Message::default());
+        let (client, trace) = (self.0.clone(), CallTrace::default());
         let (span, deadline) = (tracing::Span::none(), Instant::now() + MINUTE);
-        let state =
-            HttpState::new(client, requests, &message, span, deadline, |_| {}, str::to_owned);
+        let state = HttpState::new(client, requests, trace, span, deadline, |_| {}, str::to_owned);
         Call { state, started, _runner: AbortOnDropHandle::new(runner) }
     }
 

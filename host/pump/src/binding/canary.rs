@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::OptionFuture;
 use pumphouse_contract::canary::{CanaryFailure, RunningCanary};
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::Version;
+use pumphouse_contract::ports::{RetryCause, Version};
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
 
 use super::{Attempt, Binding, Detour, Input, PreparedCall, TimedReport};
@@ -69,6 +69,7 @@ impl Binding {
 
         let fault = report.result.err().map(|fault| fault.kind);
         log::canary_failed(&failure, fault, &*canary.version, || input.span());
+        self.record_retry(RetryCause::Canary, input, attempt);
 
         // When an outage ends, the second call can succeed only because it comes later.
         let is_excused = began_in_outage

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
-    Begun, CommitError, Database, DatabaseUnavailable, Event, Interruption, Mark, Observer,
-    Transaction,
+    Begun, ChildSpan, CommitError, Database, DatabaseUnavailable, Event, Interruption, Mark,
+    Observer, OperationResult, Transaction,
 };
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -160,7 +160,11 @@ impl OpenTransaction {
     }
 
     /// Commits, with these messages in the mark.
-    pub(super) async fn commit(mut self, stored: Bytes) -> Result<(), CommitError> {
+    pub(super) async fn commit(
+        mut self,
+        stored: Bytes,
+        span: Option<Box<dyn ChildSpan>>,
+    ) -> Result<(), CommitError> {
         self.result = "outage"; // until the answer arrives
         let answer = timeout(COMMIT_TIMEOUT, self.transaction.commit(stored)).await;
         let answer = answer.unwrap_or_else(|_| {
@@ -179,6 +183,10 @@ impl OpenTransaction {
             Err(CommitError::Refused(_)) => "rolled-back",
             Err(CommitError::Interrupted(interruption)) => label(interruption),
         };
+        if let Some(span) = span {
+            let failed = OperationResult::Failed(self.result);
+            span.end(if answer.is_ok() { OperationResult::Done } else { failed });
+        }
         answer
     }
 }

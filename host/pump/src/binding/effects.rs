@@ -10,7 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::{BoxFuture, CommitError, Effects, Event, Interruption, Outbox};
+use pumphouse_contract::ports::{
+    BoxFuture, CommitError, Effects, Event, Interruption, Operation, Outbox, ProcessSpan,
+    RetryCause,
+};
 use pumphouse_contract::{
     Backoff, CallReport, Count, Decision, Fault, FaultKind, Jitter, Outcome, Reason,
     RejectionCause, full_backoff,
@@ -54,10 +57,18 @@ pub(super) struct CallEffects {
 
 impl CallEffects {
     /// The references that the sandbox uses during the call.
-    pub(super) fn lend(&self) -> Effects {
+    pub(super) fn lend(effects: Option<&Self>, span: Option<Arc<dyn ProcessSpan>>) -> Effects {
+        let Some(Self { transaction, outbox }) = effects else {
+            return Effects { span, ..Effects::default() };
+        };
+        if let (Some(outbox), Some(span)) = (outbox, &span) {
+            outbox.set_trace(span.context());
+        }
+
         Effects {
-            outbox: self.outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
-            transaction: self.transaction.as_ref().map(OpenTransaction::lend),
+            outbox: outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
+            transaction: transaction.as_ref().map(OpenTransaction::lend),
+            span,
         }
     }
 }
@@ -135,8 +146,9 @@ impl Binding {
         let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
         if let (Some(database), Some(transaction)) = (&self.database, transaction) {
             let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
+            let span = input.delivery_span().start_child(Operation::Commit);
 
-            match wait_with_grace(input, transaction.commit(stored)).await? {
+            match wait_with_grace(input, transaction.commit(stored, span)).await? {
                 Ok(()) => database.record_commit(),
                 Err(CommitError::Interrupted(interruption)) => {
                     return Err(DatabaseDetour::Interrupted(interruption).into());
@@ -210,8 +222,13 @@ impl Binding {
                     attempt.transaction_problem = Some(database.record_interruption(why));
                 }
 
+                let cause = match interruption {
+                    Interruption::Conflict(_) => RetryCause::Conflict,
+                    Interruption::Outage(_) => RetryCause::Outage,
+                };
                 match count_interruption(interruption, attempt) {
                     Ok(delay) => {
+                        self.record_retry(cause, input, attempt);
                         self.limits.add_received(1);
                         delay
                     }
@@ -264,9 +281,13 @@ impl Binding {
             attempt.slot.end_call();
         }
 
+        input.start_span();
+        let span = input.delivery_span().get().cloned();
+
         let mut failures = Count(0);
         loop {
-            let result = wait_with_grace(input, self.publisher.publish_unconfirmed(&pending)).await;
+            let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
+            let result = wait_with_grace(input, published).await;
             attempt.published = pending.confirmed();
             match result? {
                 Ok(()) => return Ok(Ok(())),

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, ReceiptHandle};
 use tracing::Span;
 
+use crate::spans::DeliverySpan;
+
 /// The owner takes the message back, because the pump stops or is paused, or the lease can't be
 /// kept.
 #[derive(Debug)]
@@ -37,6 +39,12 @@ pub(crate) trait Input {
 
     /// The span of log lines about the message.
     fn span(&self) -> Span;
+
+    /// The span that is exported if traces are on.
+    fn delivery_span(&self) -> &DeliverySpan;
+
+    /// Starts that span, unless it has already started.
+    fn start_span(&mut self);
 
     /// Waits for a future before the call. Fails when a shutdown begins.
     async fn wait_before_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease>;

@@ -29,7 +29,7 @@ use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Event, Invocation, Version};
+use pumphouse_contract::ports::{Call, Event, Invocation, RetryCause, Version};
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
@@ -349,6 +349,7 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<TimedReport, Detour> {
         let clock = &self.subscription.clock;
+        input.start_span();
         let invocation = self.invocation(input, instance.effects.as_deref());
 
         let started = clock.mono();
@@ -375,6 +376,7 @@ impl Binding {
             log::unexpected_dead_letter(name);
         }
 
+        let span = input.delivery_span().get().cloned();
         let (source, subscription) = (source_name.clone(), name.clone());
         Invocation {
             message,
@@ -382,7 +384,7 @@ impl Binding {
             subscription,
             count: input.count(),
             receipt_handle: input.receipt_handle(),
-            effects: effects.map(CallEffects::lend).unwrap_or_default(),
+            effects: CallEffects::lend(effects, span),
         }
     }
 
@@ -436,6 +438,7 @@ impl Binding {
     /// Forgets a call that the handler ended with a hold, so that the message can be handled again.
     pub(crate) fn prepare_retry(&self, input: &impl Input, attempt: &mut Attempt) {
         attempt.key_lease = None;
+        self.record_retry(RetryCause::Hold, input, attempt);
         self.show_in_tail(input, attempt, Outcome::Defer(None));
         self.limits.add_received(1);
 

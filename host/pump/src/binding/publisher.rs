@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use pumphouse_contract::Message;
 use pumphouse_contract::activity::PublishedMessage;
-use pumphouse_contract::ports::{Event, PublishError};
+use pumphouse_contract::ports::{ChildSpan, Event, Operation, ProcessSpan, PublishError, Sink};
+use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::{Message, Outgoing, TraceContext};
 use tokio::time::{sleep, timeout};
 
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
@@ -103,9 +104,10 @@ impl Publisher {
     pub(super) async fn publish_unconfirmed(
         &self,
         pending: &PendingMessages,
+        span: Option<&dyn ProcessSpan>,
     ) -> Result<(), PublishFailure> {
         let sequences = pending.sequences().into_iter();
-        let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it)).collect();
+        let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it, span)).collect();
         let mut results = stream::iter(sequences).buffer_unordered(MAX_CONCURRENT);
 
         let mut overall = Ok(());
@@ -128,7 +130,7 @@ impl Publisher {
 
             let abandoned = self.abandoned_messages();
             for addressed in &abandoned {
-                let _ = self.publish(addressed).await;
+                let _ = self.publish(addressed, None).await;
             }
         }
     }
@@ -138,17 +140,25 @@ impl Publisher {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }
 
-    async fn publish_in_order(&self, sequence: Vec<&Entry>) -> Result<(), PublishFailure> {
+    async fn publish_in_order(
+        &self,
+        sequence: Vec<&Entry>,
+        span: Option<&dyn ProcessSpan>,
+    ) -> Result<(), PublishFailure> {
         for entry in sequence {
-            self.publish(&entry.addressed).await?;
+            self.publish(&entry.addressed, span).await?;
             entry.is_confirmed.store(true, Ordering::Relaxed);
         }
         Ok(())
     }
 
-    async fn publish(&self, addressed: &Arc<AddressedMessage>) -> Result<(), PublishFailure> {
+    async fn publish(
+        &self,
+        addressed: &Arc<AddressedMessage>,
+        span: Option<&dyn ProcessSpan>,
+    ) -> Result<(), PublishFailure> {
         let destination = &*addressed.destination;
-        let result = self.send(addressed).await;
+        let result = self.send(addressed, span).await;
 
         self.subscription.observer.record(match result {
             Ok(()) => Event::Published { destination },
@@ -172,16 +182,25 @@ impl Publisher {
         }
     }
 
-    async fn send(&self, addressed: &AddressedMessage) -> Result<(), PublishError> {
+    async fn send(
+        &self,
+        addressed: &AddressedMessage,
+        parent: Option<&dyn ProcessSpan>,
+    ) -> Result<(), PublishError> {
         let AddressedMessage { destination, message } = addressed;
         let Some(sink) = self.destinations.get(destination) else {
             return Err(PublishError::Refused(destination.to_string(), "it isn't granted".into()));
         };
 
-        let Ok(answer) = timeout(PUBLISH_TIMEOUT, sink.publish(message.clone())).await else {
-            let why = "no confirmation in time".to_owned();
-            return Err(PublishError::Unavailable(sink.name().to_owned(), why));
-        };
+        let mut message = message.clone();
+        let span = parent.and_then(|parent| start_send(parent, &**sink, &mut message));
+
+        let answer = timeout(PUBLISH_TIMEOUT, sink.publish(message)).await.unwrap_or_else(|_| {
+            Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
+        });
+        if let Some(span) = span {
+            span.end((&answer).into());
+        }
         answer.map(drop)
     }
 
@@ -202,4 +221,22 @@ impl Publisher {
             self.health.end_outage(&self.subscription.name, &dependency);
         }
     }
+}
+
+/// Starts the span of a publish, and makes it the parent of the next stage. A message keeps a
+/// context that its handler has chosen, or that an earlier delivery has stored.
+fn start_send(
+    parent: &dyn ProcessSpan,
+    sink: &dyn Sink,
+    message: &mut Outgoing,
+) -> Option<Box<dyn ChildSpan>> {
+    let context = TraceContext::of(&message.headers);
+    if context != Some(parent.context()) {
+        return parent.start_child(Operation::Send { sink, link: context });
+    }
+
+    let span = parent.start_child(Operation::Send { sink, link: None })?;
+    // The size stays the same, so the destination's check still holds.
+    message.headers.set(TRACEPARENT, span.context().to_string());
+    Some(span)
 }

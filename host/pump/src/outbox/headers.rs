@@ -37,13 +37,19 @@ fn is_host_metadata(name: &str) -> bool {
         || PREFIXES.into_iter().any(has_prefix)
 }
 
-/// Passes the incoming trace context on, unless the handler has set a valid one (P-4). The parent
-/// stays the same: the host exports no spans, so a new id would refer to nothing.
-pub(super) fn continue_trace(headers: &mut Headers, incoming: &Headers) {
-    if TraceContext::of(headers).is_some() {
+/// Continues the trace, unless the handler has set a valid context (P-4). The parent is the
+/// delivery's `span`. Without one, it stays the same, because a new id would refer to nothing.
+pub(super) fn continue_trace(
+    headers: &mut Headers,
+    incoming: &Headers,
+    span: Option<&TraceContext>,
+) {
+    let received = TraceContext::of(incoming);
+    // A handler that passes on all headers hasn't chosen a context.
+    if TraceContext::of(headers).is_some_and(|own| span.is_none() || Some(own) != received) {
         return;
     }
-    let Some(context) = TraceContext::of(incoming) else { return };
+    let Some(context) = span.copied().or(received) else { return };
 
     headers.retain(|name| {
         !name.eq_ignore_ascii_case(TRACEPARENT) && !name.eq_ignore_ascii_case(TRACESTATE)
@@ -51,6 +57,7 @@ pub(super) fn continue_trace(headers: &mut Headers, incoming: &Headers) {
     headers.set(TRACEPARENT, context.to_string());
 
     if let Some(state) = incoming.text_in_any_case(TRACESTATE)
+        && context.continues(incoming)
         && (1..=MAX_TRACESTATE_LEN).contains(&state.len())
         && state.bytes().all(|byte| matches!(byte, b' '..=b'~'))
     {

@@ -5,14 +5,14 @@ mod stored;
 
 use std::collections::BTreeMap;
 use std::mem;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::activity::PublishedMessage;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::ports::{Outbox, Sink};
-use pumphouse_contract::{Message, Outgoing};
+use pumphouse_contract::{Message, Outgoing, TraceContext};
 use sha2::{Digest, Sha256};
 
 pub(crate) use self::stored::encode;
@@ -53,6 +53,8 @@ pub struct CallOutbox {
     origin: Sha256,
     /// `None` accepts any name.
     destinations: Option<Arc<NamedSinks>>,
+    /// The context of the delivery's span, if traces are on.
+    trace: OnceLock<TraceContext>,
     contents: Mutex<Contents>,
 }
 
@@ -69,7 +71,7 @@ impl Outbox for CallOutbox {
         // With an empty key, the handler asks for no key at all.
         let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
         message.ordering_key = key.filter(|key| !key.is_empty());
-        headers::continue_trace(&mut message.headers, &self.incoming.headers);
+        headers::continue_trace(&mut message.headers, &self.incoming.headers, self.trace.get());
 
         self.insert(destination, message)
     }
@@ -80,7 +82,13 @@ impl CallOutbox {
     #[must_use]
     pub fn for_any_destination(incoming: Arc<Message>) -> Self {
         let origin = hash_of(&[&incoming.id]);
-        Self { incoming, origin, destinations: None, contents: Mutex::default() }
+        Self {
+            incoming,
+            origin,
+            destinations: None,
+            trace: OnceLock::new(),
+            contents: Mutex::default(),
+        }
     }
 
     /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
@@ -93,7 +101,18 @@ impl CallOutbox {
         destinations: Arc<NamedSinks>,
     ) -> Self {
         let origin = hash_of(&[scope, identity]);
-        Self { incoming, origin, destinations: Some(destinations), contents: Mutex::default() }
+        Self {
+            incoming,
+            origin,
+            destinations: Some(destinations),
+            trace: OnceLock::new(),
+            contents: Mutex::default(),
+        }
+    }
+
+    /// Makes the messages continue this context instead of the incoming one.
+    pub(crate) fn set_trace(&self, context: TraceContext) {
+        self.trace.get_or_init(|| context);
     }
 
     /// Removes the messages, and returns them in the handler's order.

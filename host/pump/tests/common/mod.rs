@@ -219,6 +219,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         on_hold: None,
         tail: Arc::default(),
         observer: events.clone(),
+        tracer: None,
         clock,
         settings: settings(concurrency),
     };

@@ -54,6 +54,10 @@ impl Sink for SharedSink {
         self.sink.name()
     }
 
+    fn system(&self) -> &'static str {
+        self.sink.system()
+    }
+
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         self.sink.publish(message)
     }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use pumphouse_http::{FetchRequest, FetchResponse, HttpState, OpenRequests};
+use pumphouse_contract::ports::Effects;
+use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpState, OpenRequests};
 use wasmtime::component::HasSelf;
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
@@ -31,8 +32,9 @@ pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "
 impl WasiHttpView for Guest {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
         self.count_host_call();
-        let http =
-            self.http.get_or_insert_with(|| http_state(&self.log, &self.requests, self.deadline));
+        let http = self.http.get_or_insert_with(|| {
+            http_state(&self.log, &self.effects, &self.requests, self.deadline)
+        });
         http.view(&mut self.table)
     }
 }
@@ -44,8 +46,9 @@ impl http::Host for Guest {
     ) -> wasmtime::Result<Result<http::Response, String>> {
         let http::Request { method, url, headers, body } = request;
         let max_memory = self.limiter.memory.max_response_bytes();
-        let state =
-            self.http.get_or_insert_with(|| http_state(&self.log, &self.requests, self.deadline));
+        let state = self.http.get_or_insert_with(|| {
+            http_state(&self.log, &self.effects, &self.requests, self.deadline)
+        });
         let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
         Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
             status,
@@ -55,13 +58,18 @@ impl http::Host for Guest {
     }
 }
 
-fn http_state(log: &GuestLog, requests: &Arc<OpenRequests>, deadline: Instant) -> Box<HttpState> {
+fn http_state(
+    log: &GuestLog,
+    effects: &Effects,
+    requests: &Arc<OpenRequests>,
+    deadline: Instant,
+) -> Box<HttpState> {
     let services = log.services.clone();
     let context = log.context();
     let client = services.http.clone();
     let on_denied = move |problem: &str| services.warn_missing_grant(problem);
     let services = log.services.clone();
     let redact = move |text: &str| services.redactor.redact(text).into_owned();
-    let (message, span) = (&context.message, context.span());
-    Box::new(HttpState::new(client, requests.clone(), message, span, deadline, on_denied, redact))
+    let (trace, span) = (CallTrace::new(&context.message, effects.span.clone()), context.span());
+    Box::new(HttpState::new(client, requests.clone(), trace, span, deadline, on_denied, redact))
 }

@@ -1,6 +1,8 @@
 //! Lets a handler run statements in the transaction of its call.
 
-use pumphouse_contract::ports::{Column, Parameter, QueryResult, SqlError, Statement};
+use pumphouse_contract::ports::{
+    Column, Operation, OperationResult, Parameter, QueryResult, SqlError, Statement,
+};
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION};
@@ -35,7 +37,15 @@ impl sql::Host for Guest {
             .map(|sql::Parameter { type_oid, value }| Parameter { type_oid, value })
             .collect();
 
-        Ok(match transaction.query(Statement { text, parameters }).await {
+        let parent = self.effects.span.as_ref();
+        let span = parent.and_then(|parent| parent.start_child(Operation::Statement(&text)));
+        let result = transaction.query(Statement { text, parameters }).await;
+        if let Some(span) = span {
+            let state = result.as_ref().err().map(|error| error.code.as_str());
+            span.end(state.map_or(OperationResult::Done, OperationResult::SqlState));
+        }
+
+        Ok(match result {
             Ok(result) => {
                 self.bytes_read += total_size(result.rows.iter().flatten());
                 Ok(to_guest_result(result))

@@ -42,12 +42,14 @@ pub(crate) struct LogContext {
     pub(crate) source: Arc<str>,
     pub(crate) count: Count,
     pub(crate) receipt_handle: Option<Arc<ReceiptHandle>>,
+    /// The context of the delivery's span, if traces are on.
+    trace: Option<TraceContext>,
 }
 
 impl LogContext {
     /// Creates the span for everything logged about the message.
     pub(crate) fn span(&self) -> tracing::Span {
-        let trace = TraceContext::of(&self.message.headers);
+        let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
         tracing::error_span!(
             target: TARGET,
             "process",
@@ -268,7 +270,7 @@ impl GuestLog {
 
 impl State {
     fn new(
-        Invocation { subscription, source, message, count, receipt_handle, .. }: &Invocation,
+        Invocation { subscription, source, message, count, receipt_handle, effects }: &Invocation,
     ) -> Self {
         let subscription = subscription.clone();
         let source = source.clone();
@@ -280,6 +282,7 @@ impl State {
                 source,
                 count: *count,
                 receipt_handle: receipt_handle.clone(),
+                trace: effects.span.as_ref().map(|span| span.context()),
             },
             last_lines: VecDeque::new(),
             last_lines_bytes: 0,

@@ -252,6 +252,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         on_hold: None,
         tail: Arc::default(),
         observer: counters.clone(),
+        tracer: None,
         clock: clock(),
         settings: Settings {
             concurrency: 32,

@@ -64,11 +64,14 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// How long settlements and small receives wait for others to share a request.
 const LINGER: Duration = Duration::from_millis(5);
 
+/// OpenTelemetry's `messaging.system`.
+const SYSTEM: &str = "gcp_pubsub";
+
 /// The capabilities of a subscription that has a dead-letter policy.
 #[must_use]
 pub const fn capabilities(mode: Mode, ordered: bool) -> Capabilities {
     Capabilities {
-        system: "gcp_pubsub",
+        system: SYSTEM,
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: MAX_BATCH,
         settle_linger: LINGER,

@@ -142,6 +142,10 @@ impl Sink for PubsubSink {
         &self.name
     }
 
+    fn system(&self) -> &'static str {
+        crate::SYSTEM
+    }
+
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
     }

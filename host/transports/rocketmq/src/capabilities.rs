@@ -21,11 +21,14 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(3);
 /// The maximum delay of the broker's timer: three days (`timerMaxDelaySec`).
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
+/// OpenTelemetry's `messaging.system`.
+pub(crate) const SYSTEM: &str = "rocketmq";
+
 /// The capabilities of a topic of this kind.
 #[must_use]
 pub const fn capabilities(kind: Kind) -> Capabilities {
     Capabilities {
-        system: "rocketmq",
+        system: SYSTEM,
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: MAX_SETTLE_BATCH,
         settle_linger: Duration::ZERO,

@@ -150,6 +150,10 @@ impl Sink for TopicSink {
         &self.name
     }
 
+    fn system(&self) -> &'static str {
+        crate::capabilities::SYSTEM
+    }
+
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
     }

@@ -84,6 +84,10 @@ impl Sink for SqsSink {
         &self.batcher.sender().queue
     }
 
+    fn system(&self) -> &'static str {
+        crate::CAPABILITIES.system
+    }
+
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(self.send(message))
     }

@@ -43,6 +43,9 @@ mod tenants;
 mod test_cases;
 mod tls;
 mod tokens;
+// These need a program with the exporter of traces.
+#[cfg(feature = "cloud")]
+mod traces;
 mod values;
 mod versions;
 
@@ -84,6 +87,8 @@ fn main() -> std::process::ExitCode {
             tenants::TESTS,
             tls::TESTS,
             tokens::TESTS,
+            #[cfg(feature = "cloud")]
+            traces::TESTS,
             test_cases::TESTS,
             values::TESTS,
         ],

@@ -75,6 +75,7 @@ impl LocalEffects {
         let effects = Effects {
             outbox: outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
             transaction: transaction.as_ref().map(OpenTransaction::lend),
+            span: invocation.effects.span.clone(),
         };
         let mut report = version.call(Invocation { effects, ..invocation }).await;
 

@@ -58,7 +58,7 @@ async fn a_message_is_published_with_all_its_parts(language: &'static str) {
     let published = Arc::new(Published::default());
     let invocation = Invocation {
         source: "probe".into(),
-        effects: Effects { outbox: Some(published.clone()), transaction: None },
+        effects: Effects { outbox: Some(published.clone()), ..Effects::default() },
         ..common::invocation("publish", &body)
     };
     assert_eq!(probe.handler.version().call(invocation).await.result, Ok(Outcome::Ack));

@@ -1,0 +1,136 @@
+//! Records the spans of deliveries. No method may block.
+
+use std::sync::Arc;
+
+use super::{PublishError, Sink};
+use crate::{Count, Decision, FaultKind, Message, TraceContext};
+
+/// Starts the spans of a host's deliveries.
+pub trait Tracer: Send + Sync {
+    /// Starts the span of a delivery. Returns `None` if the tracer has been shut down.
+    fn start(&self, delivery: TracedDelivery<'_>) -> Option<Arc<dyn ProcessSpan>>;
+}
+
+/// A delivery whose span starts.
+#[derive(Debug, Clone, Copy)]
+pub struct TracedDelivery<'a> {
+    /// The subscription's name.
+    pub subscription: &'a str,
+    /// The handler, as `tenant/name`.
+    pub handler: &'a str,
+    /// OpenTelemetry's `messaging.system` for the source.
+    pub system: &'static str,
+    /// The source as configured.
+    pub source: &'a str,
+    /// The message.
+    pub message: &'a Message,
+    /// The delivery count that the handler sees.
+    pub count: Count,
+}
+
+/// The span of one delivery.
+pub trait ProcessSpan: Send + Sync {
+    /// The context that makes other spans children of this one.
+    fn context(&self) -> TraceContext;
+
+    /// Starts a child. Returns `None` if the trace isn't sampled, or if this span already has too
+    /// many children.
+    fn start_child(&self, operation: Operation<'_>) -> Option<Box<dyn ChildSpan>>;
+
+    /// Records that the answer of a call to this version doesn't count, and another call follows.
+    fn record_retry(&self, cause: RetryCause, version: &str);
+
+    /// Ends the span. Later calls do nothing.
+    fn end(&self, result: DeliveryResult<'_>);
+}
+
+/// Why one delivery calls its handler again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetryCause {
+    /// A canary didn't acknowledge the message.
+    Canary,
+    /// The transaction conflicted with another one.
+    Conflict,
+    /// The database failed during the transaction.
+    Outage,
+    /// The handler deferred the message with a hold.
+    Hold,
+}
+
+/// How a delivery ended.
+#[derive(Debug, Clone, Copy)]
+pub enum DeliveryResult<'a> {
+    /// A call has ended.
+    Called {
+        /// What happens to the message.
+        decision: &'a Decision,
+        /// The fault, if the handler didn't answer.
+        fault: Option<FaultKind>,
+        /// The digest of the version whose answer counts.
+        version: &'a str,
+    },
+    /// No call has ended: the message is a duplicate, was rejected without a call, or was released
+    /// during its call.
+    NotCalled(&'a Decision),
+}
+
+/// Something that the host does for a delivery.
+#[derive(Clone, Copy)]
+pub enum Operation<'a> {
+    /// An HTTP request of the handler.
+    Request {
+        /// The method, as the handler wrote it.
+        method: &'a str,
+        /// The server's name or address, without the handler's secrets.
+        host: &'a str,
+        /// The server's port.
+        port: u16,
+    },
+    /// An SQL statement of the handler. The text may contain secrets.
+    Statement(&'a str),
+    /// The commit of the handler's transaction.
+    Commit,
+    /// One attempt to publish a handler's message or a rejected copy.
+    Send {
+        /// The destination.
+        sink: &'a dyn Sink,
+        /// The message's context, if the message can't carry that of the new span.
+        link: Option<TraceContext>,
+    },
+}
+
+/// The span of an [`Operation`]. Dropping it records that the operation was cancelled.
+pub trait ChildSpan: Send + Sync {
+    /// The context for the request or message that the operation sends.
+    fn context(&self) -> TraceContext;
+
+    /// Ends the span.
+    fn end(self: Box<Self>, result: OperationResult<'_>);
+}
+
+/// How an [`Operation`] ended.
+#[derive(Debug, Clone, Copy)]
+pub enum OperationResult<'a> {
+    /// It succeeded.
+    Done,
+    /// It failed with an error of this kind.
+    Failed(&'static str),
+    /// A server answered with this HTTP status.
+    Status(u16),
+    /// A statement failed with this SQLSTATE.
+    SqlState(&'a str),
+}
+
+impl<T> From<&Result<T, PublishError>> for OperationResult<'_> {
+    fn from(result: &Result<T, PublishError>) -> Self {
+        match result {
+            Ok(_) => Self::Done,
+            Err(PublishError::Unavailable(..)) => Self::Failed("unavailable"),
+            Err(PublishError::Missing(..)) => Self::Failed("missing"),
+            Err(PublishError::Full(..)) => Self::Failed("full"),
+            Err(PublishError::Refused(..) | PublishError::CopyRefused(..)) => {
+                Self::Failed("refused")
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The HTTP client that talks to the collector.
+
+use std::sync::Arc;
+
+use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Agent, Proxy};
+
+use crate::settings::{Settings, SettingsError};
+use crate::warning::WarningLimiter;
+
+const MAX_RESPONSE_BYTES: u64 = 64 * 1024;
+
+/// Blocks, which is fine: it runs on the exporter's thread.
+#[derive(Debug)]
+pub(crate) struct Client {
+    agent: Agent,
+    warnings: WarningLimiter,
+}
+
+impl Client {
+    pub(crate) fn new(settings: &Settings) -> Result<Self, SettingsError> {
+        let mut config = Agent::config_builder()
+            .timeout_global(Some(settings.timeout))
+            .http_status_as_error(false)
+            // Another server, or the proxy of a plain request, could read a key in the headers.
+            .max_redirects(0)
+            .proxy(None);
+
+        if settings.endpoint.scheme_str() == Some("https") {
+            config = config.proxy(Proxy::try_from_env()).tls_config(tls_config(settings)?);
+        }
+        Ok(Self { agent: config.build().into(), warnings: WarningLimiter::default() })
+    }
+
+    fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, ureq::Error> {
+        let (head, body) = request.into_parts();
+        let (head, mut body) = self.agent.run(Request::from_parts(head, &*body))?.into_parts();
+
+        let body = body.with_config().limit(MAX_RESPONSE_BYTES).read_to_vec()?;
+        Ok(Response::from_parts(head, body.into()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpClient for Client {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let result = self.send(request);
+
+        let problem = match &result {
+            Ok(response) if response.status().is_success() => return Ok(result?),
+            Ok(response) => format!("the collector answered {}", response.status()),
+            Err(error) => format!("the collector didn't answer over HTTP: {error}"),
+        };
+        if self.warnings.may_warn() {
+            tracing::warn!(problem, "export of spans failed");
+        }
+        Ok(result?)
+    }
+}
+
+/// Trusts the configured certificates, or else the system's.
+fn tls_config(settings: &Settings) -> Result<TlsConfig, SettingsError> {
+    let roots = match &settings.certificate {
+        Some((variable, path)) => {
+            let roots = rustls_native_certs::load_certs_from_paths(Some(path), None).certs;
+            if roots.is_empty() {
+                return Err(SettingsError::new(variable, "expected a readable PEM file"));
+            }
+            roots
+        }
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+
+    let roots = roots.iter().map(|der| Certificate::from_der(der).to_owned());
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = TlsConfig::builder().root_certs(RootCerts::from(roots));
+    Ok(config.unversioned_rustls_crypto_provider(provider).build())
+}

@@ -1,0 +1,229 @@
+//! The span of a delivery. The names follow OpenTelemetry's conventions for messaging.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+use opentelemetry::trace::{
+    Link, Span as _, SpanBuilder, SpanContext, SpanKind, Status, TraceContextExt, TraceFlags,
+    TraceState, TracerProvider,
+};
+use opentelemetry::{Context, InstrumentationScope, KeyValue};
+use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider, Span};
+use parking_lot::Mutex;
+use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::ports::{
+    ChildSpan, DeliveryResult, Operation, ProcessSpan, RetryCause, TracedDelivery, Tracer,
+};
+use pumphouse_contract::{Decision, FaultKind, TraceContext};
+
+use crate::operation::{OperationSpan, describe};
+
+/// The conventions for messaging are still in development.
+const SCHEMA_URL: &str = "https://opentelemetry.io/schemas/1.44.0";
+
+pub(crate) const TENANT: &str = "pumphouse.tenant";
+const VERSION: &str = "pumphouse.handler.version";
+
+/// The limit for each of requests, statements and messages.
+const MAX_CHILDREN: i64 = 100;
+/// For texts that a sender or a handler chooses.
+pub(crate) const MAX_TEXT_BYTES: usize = 256;
+
+/// Returns a tracer for a host that records its spans with this provider.
+#[must_use]
+pub fn tracer(provider: &SdkTracerProvider) -> Arc<dyn Tracer> {
+    let scope = InstrumentationScope::builder("pumphouse")
+        .with_version(env!("CARGO_PKG_VERSION"))
+        .with_schema_url(SCHEMA_URL)
+        .build();
+    Arc::new(HostTracer(provider.tracer_with_scope(scope)))
+}
+
+struct HostTracer(SdkTracer);
+
+impl Tracer for HostTracer {
+    fn start(&self, delivery: TracedDelivery<'_>) -> Option<Arc<dyn ProcessSpan>> {
+        let headers = &delivery.message.headers;
+        let creation = TraceContext::of(headers);
+        // A redrive may come days after the original trace has ended.
+        let parent = creation.filter(|_| headers.get(names::REDRIVEN_FROM).is_none());
+
+        let mut span = SpanBuilder::from_name(format!("process {}", delivery.source))
+            .with_kind(SpanKind::Consumer)
+            .with_links(link_to(creation))
+            .start_with_context(&self.0, &as_parent(parent, true));
+
+        let (tenant, _) = delivery.handler.split_once('/').unwrap_or_default();
+        let tenant = KeyValue::new(TENANT, Arc::<str>::from(tenant));
+        if span.is_recording() {
+            span.set_attribute(tenant.clone());
+            span.set_attributes(attributes(delivery));
+        }
+
+        Some(Arc::new(Delivery {
+            context: context_of(&span)?,
+            span: Mutex::new(span),
+            tracer: self.0.clone(),
+            tenant,
+            children: Children::default(),
+        }))
+    }
+}
+
+fn attributes(delivery: TracedDelivery<'_>) -> [KeyValue; 8] {
+    let TracedDelivery { subscription, handler, system, source, message, count } = delivery;
+    [
+        KeyValue::new("messaging.system", system),
+        KeyValue::new("messaging.operation.name", "process"),
+        KeyValue::new("messaging.operation.type", "process"),
+        KeyValue::new("messaging.destination.name", source.to_owned()),
+        KeyValue::new("messaging.destination.subscription.name", subscription.to_owned()),
+        KeyValue::new("messaging.message.id", shorten(&message.id, MAX_TEXT_BYTES)),
+        KeyValue::new("messaging.pumphouse.delivery_count", i64::from(count.0)),
+        KeyValue::new("pumphouse.handler", handler.to_owned()),
+    ]
+}
+
+struct Delivery {
+    context: TraceContext,
+    span: Mutex<Span>,
+    tracer: SdkTracer,
+    tenant: KeyValue,
+    children: Children,
+}
+
+impl ProcessSpan for Delivery {
+    fn context(&self) -> TraceContext {
+        self.context
+    }
+
+    fn start_child(&self, operation: Operation<'_>) -> Option<Box<dyn ChildSpan>> {
+        if !self.context.sampled || !self.children.admit(operation) {
+            return None;
+        }
+
+        let parent = as_parent(Some(self.context), false);
+        let mut span = describe(operation).start_with_context(&self.tracer, &parent);
+        span.set_attribute(self.tenant.clone());
+        Some(Box::new(OperationSpan::new(span)?))
+    }
+
+    fn record_retry(&self, cause: RetryCause, digest: &str) {
+        let cause = match cause {
+            RetryCause::Canary => "canary",
+            RetryCause::Conflict => "conflict",
+            RetryCause::Outage => "outage",
+            RetryCause::Hold => "hold",
+        };
+        let attributes = vec![KeyValue::new("pumphouse.retry.cause", cause), version(digest)];
+        self.span.lock().add_event("pumphouse.retry", attributes);
+    }
+
+    fn end(&self, result: DeliveryResult<'_>) {
+        let mut span = self.span.lock();
+        if !span.is_recording() {
+            return;
+        }
+
+        let (DeliveryResult::Called { decision, .. } | DeliveryResult::NotCalled(decision)) =
+            result;
+        if let Decision::Reject(reason, _) = decision {
+            span.set_attribute(KeyValue::new("pumphouse.reject.reason", reason.label()));
+        }
+        if let DeliveryResult::Called { version: digest, .. } = result {
+            span.set_attribute(version(digest));
+        }
+        if let dropped @ 1.. = self.children.dropped() {
+            span.set_attribute(KeyValue::new("pumphouse.dropped_spans", dropped));
+        }
+
+        span.set_attribute(KeyValue::new("pumphouse.outcome", outcome(result)));
+        if let Some(kind) = error_type(result) {
+            set_error(&mut span, kind.to_owned());
+        }
+        span.end();
+    }
+}
+
+/// The same values as in the metrics.
+fn outcome(result: DeliveryResult<'_>) -> &'static str {
+    use DeliveryResult::{Called, NotCalled};
+
+    match result {
+        Called { decision: Decision::Ack, .. } => "ack",
+        Called { decision: Decision::Release { .. }, .. } => "defer",
+        Called { decision: Decision::Reject(..), .. } | NotCalled(Decision::Reject(..)) => "reject",
+        NotCalled(Decision::Ack) => "duplicate",
+        NotCalled(Decision::Release { .. }) => "released",
+    }
+}
+
+fn error_type(result: DeliveryResult<'_>) -> Option<&'static str> {
+    let (decision, fault) = match result {
+        DeliveryResult::Called { decision, fault, .. } => (decision, fault),
+        DeliveryResult::NotCalled(Decision::Release { .. }) => return Some("aborted"),
+        DeliveryResult::NotCalled(decision) => (decision, None),
+    };
+    let is_rejected = matches!(decision, Decision::Reject(..));
+    fault.map(FaultKind::label).or(is_rejected.then_some("rejected"))
+}
+
+fn version(digest: &str) -> KeyValue {
+    KeyValue::new(VERSION, digest.get(..12).unwrap_or(digest).to_owned())
+}
+
+/// Counts the operations of a delivery, including those without a span.
+#[derive(Default)]
+struct Children {
+    requests: AtomicI64,
+    statements: AtomicI64,
+    messages: AtomicI64,
+}
+
+impl Children {
+    fn admit(&self, operation: Operation<'_>) -> bool {
+        let count = match operation {
+            Operation::Request { .. } => &self.requests,
+            Operation::Statement(_) => &self.statements,
+            Operation::Send { .. } => &self.messages,
+            // The pump limits how often a delivery commits.
+            Operation::Commit => return true,
+        };
+        count.fetch_add(1, Ordering::Relaxed) < MAX_CHILDREN
+    }
+
+    fn dropped(&self) -> i64 {
+        let counts = [&self.requests, &self.statements, &self.messages];
+        counts.iter().map(|count| (count.load(Ordering::Relaxed) - MAX_CHILDREN).max(0)).sum()
+    }
+}
+
+/// The status gets no description, because the text of an error may quote the message.
+pub(crate) fn set_error(span: &mut Span, kind: String) {
+    span.set_attribute(KeyValue::new("error.type", kind));
+    span.set_status(Status::error(""));
+}
+
+/// Returns `None` if the provider has been shut down.
+pub(crate) fn context_of(span: &Span) -> Option<TraceContext> {
+    let context = span.span_context();
+    let trace_id = u128::from_be_bytes(context.trace_id().to_bytes());
+    let span_id = u64::from_be_bytes(context.span_id().to_bytes());
+    TraceContext::new(trace_id, span_id, context.is_sampled())
+}
+
+pub(crate) fn link_to(context: Option<TraceContext>) -> Vec<Link> {
+    context.map(|context| Link::with_context(to_span_context(context, true))).into_iter().collect()
+}
+
+fn as_parent(context: Option<TraceContext>, is_remote: bool) -> Context {
+    context.map_or_else(Context::new, |context| {
+        Context::new().with_remote_span_context(to_span_context(context, is_remote))
+    })
+}
+
+fn to_span_context(context: TraceContext, is_remote: bool) -> SpanContext {
+    let TraceContext { trace_id, parent_id, sampled } = context;
+    let flags = TraceFlags::default().with_sampled(sampled);
+    SpanContext::new(trace_id.into(), parent_id.into(), flags, is_remote, TraceState::NONE)
+}

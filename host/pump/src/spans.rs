@@ -1,0 +1,80 @@
+//! The span of a delivery. Without a tracer, it stays an empty pointer.
+
+use std::sync::Arc;
+
+use pumphouse_contract::ports::{
+    ChildSpan, DeliveryResult, Operation, ProcessSpan, RetryCause, TracedDelivery,
+};
+use pumphouse_contract::{Count, Decision, Message, TraceContext};
+
+use crate::binding::{Attempt, Binding, Input};
+use crate::settings::Subscription;
+
+/// Empty until the handler gets the message, or until the host decides without a call.
+#[derive(Default)]
+pub(crate) struct DeliverySpan(Option<Box<StartedSpan>>);
+
+/// Ends the span if its delivery is dropped, even if a guest still has a reference.
+struct StartedSpan(Arc<dyn ProcessSpan>);
+
+impl Drop for StartedSpan {
+    fn drop(&mut self) {
+        self.0.end(DeliveryResult::NotCalled(&Decision::RELEASE_NOW));
+    }
+}
+
+impl DeliverySpan {
+    /// Does nothing if traces are off, or if the span has already started.
+    pub(crate) fn start(&mut self, subscription: &Subscription, message: &Message, count: Count) {
+        let (Some(tracer), None) = (&subscription.tracer, &self.0) else { return };
+
+        let span = tracer.start(TracedDelivery {
+            subscription: &subscription.name,
+            handler: subscription.handler.version().name(),
+            system: subscription.source.capabilities().system,
+            source: &subscription.source_name,
+            message,
+            count,
+        });
+        self.0 = span.map(|span| Box::new(StartedSpan(span)));
+    }
+
+    pub(crate) fn get(&self) -> Option<&Arc<dyn ProcessSpan>> {
+        self.0.as_ref().map(|started| &started.0)
+    }
+
+    pub(crate) fn context(&self) -> Option<TraceContext> {
+        self.get().map(|span| span.context())
+    }
+
+    pub(crate) fn start_child(&self, operation: Operation<'_>) -> Option<Box<dyn ChildSpan>> {
+        self.get()?.start_child(operation)
+    }
+}
+
+impl Binding {
+    /// Notes in the delivery's span that the handler will be called again.
+    pub(crate) fn record_retry(&self, cause: RetryCause, input: &impl Input, attempt: &Attempt) {
+        if let Some(span) = input.delivery_span().get() {
+            span.record_retry(cause, self.version_of(attempt).digest());
+        }
+    }
+
+    /// A message that only waited in the host and returns to its source gets no span.
+    pub(crate) fn end_span(&self, decision: &Decision, input: &mut impl Input, attempt: &Attempt) {
+        if !matches!(decision, Decision::Release { .. }) {
+            input.start_span();
+        }
+        let Some(span) = input.delivery_span().get() else { return };
+
+        let version = self.version_of(attempt);
+        span.end(match attempt.call() {
+            Some(call) => DeliveryResult::Called {
+                decision,
+                fault: call.fault.as_ref().map(|(kind, _)| *kind),
+                version: version.digest(),
+            },
+            None => DeliveryResult::NotCalled(decision),
+        });
+    }
+}
