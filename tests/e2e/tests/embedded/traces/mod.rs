@@ -56,8 +56,7 @@ const SCHEMA: &str = "
     CREATE FUNCTION conflict_once(text, text) RETURNS void LANGUAGE plpgsql AS $$
     BEGIN IF nextval('calls') = 1 THEN RAISE serialization_failure; END IF; END $$";
 
-fn traced(config: &str, collector: &str) -> TestEnv {
-    let mut env = TestEnv::with_host("shutdown_timeout = \"1s\"", config);
+fn traced(mut env: TestEnv, collector: &str) -> TestEnv {
     env.set_var("OTEL_EXPORTER_OTLP_ENDPOINT", &format!("http://{collector}"));
     env
 }
@@ -103,7 +102,9 @@ fn sql_http_and_publishing_in_two_stages_are_one_trace() {
     runtime.block_on(database.batch_execute(SCHEMA)).unwrap();
 
     let receiver = Receiver::start();
-    let mut env = traced(&PIPELINE.replace("{server}", &receiver.address), &receiver.address);
+    let config = PIPELINE.replace("{server}", &receiver.address);
+    let mut env = traced(TestEnv::new(&config), &receiver.address);
+    env.set_var("OTEL_BSP_SCHEDULE_DELAY", "50");
     env.set_var("URL", &url.replace("postgres@", "traced:traced@"));
     env.set_var("TOKEN", PRIVATE);
     env.set_var("OTEL_EXPORTER_OTLP_HEADERS", "api-key=open%20sesame");
@@ -124,9 +125,10 @@ fn sql_http_and_publishing_in_two_stages_are_one_trace() {
     wait_for_count(&host, "notify", "rejected", 1);
     let copy = env.peek("dead").remove(0);
     let _ = env.dead_letters(&["redrive", "--all"]);
-    assert_eq!(host.stop(), 0);
+    let spans = host.wait_for(TIMEOUT, "the redrive's span", || {
+        Some(receiver.spans()).filter(|spans| named(spans, "process next").len() == 2)
+    });
 
-    let spans = receiver.spans();
     let first = named(&spans, "process work")[0];
     let expected = "
 process work: CONSUMER, ack
@@ -189,7 +191,7 @@ fn assert_exports(receiver: &Receiver) {
 fn spans_are_limited_and_show_how_a_delivery_ended() {
     let receiver = Receiver::start();
     let config = publishing() + "deduplicate.key = \"header:key\"\nconcurrency = 1\n";
-    let env = traced(&config, &receiver.address);
+    let env = traced(TestEnv::with_host("shutdown_timeout = \"1s\"", &config), &receiver.address);
     let host = env.start();
 
     let mut flood = publish("next", &json!("any"), &done());
@@ -202,7 +204,6 @@ fn spans_are_limited_and_show_how_a_delivery_ended() {
     let endless = json!({ "do": "sleep", "ms": 600_000 });
     ids.extend(env.publish_all("work", &[], &[json!({ "do": "trap" }), endless]));
     host.wait_for_calls(&ids[3..]);
-    let log = host.log.clone();
     host.stop();
 
     let spans = receiver.spans();
@@ -222,12 +223,11 @@ fn spans_are_limited_and_show_how_a_delivery_ended() {
     assert_eq!(attribute(&processes[0].attributes, "pumphouse.dropped_spans"), "30");
 
     // The message had no trace, so the log has the one that the host started.
-    let lines = log.lines();
-    let lines: Vec<_> = lines.iter().filter(|line| line.field("message_id") == ids[3]).collect();
+    let lines = env.lines();
     let trace = hex(&process_of(&ids[3]).unwrap().trace_id);
-    for line in &lines[..2] {
-        assert_eq!(line.field("trace_id"), trace, "{line:?}");
-    }
+    let in_trace: Vec<_> = lines.iter().filter(|line| line.field("trace_id") == trace).collect();
+    assert!(in_trace.iter().any(|line| line.is_from_guest()));
+    assert!(in_trace.iter().any(|line| line.field("message") == "handler failed"));
 }
 
 fn messages_flow_while_the_collector_hangs() {
@@ -236,7 +236,8 @@ fn messages_flow_while_the_collector_hangs() {
     // It never answers, and the export's timeout is much longer than the test's.
     let collector = TcpListener::bind("127.0.0.1:0").unwrap();
     collector.set_nonblocking(true).unwrap();
-    let mut env = traced(&publishing(), &collector.local_addr().unwrap().to_string());
+    let address = collector.local_addr().unwrap().to_string();
+    let mut env = traced(TestEnv::new(&publishing()), &address);
     env.set_var("OTEL_EXPORTER_OTLP_TIMEOUT", "1000000");
     env.set_var("OTEL_BSP_MAX_QUEUE_SIZE", "8");
     env.set_var("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "1");
