@@ -97,6 +97,10 @@ impl Processor {
                 return decision;
             }
 
+            // A hold can be long, so the next call gets a new span.
+            binding.end_span(&decision, message, attempt);
+            message.forget_span();
+
             binding.prepare_retry(message, attempt);
             if self.context.is_releasing() {
                 break;

@@ -153,6 +153,10 @@ impl<'a> Received<'a> {
         self.delivery
     }
 
+    pub(crate) fn forget_span(&mut self) {
+        self.span = DeliverySpan::default();
+    }
+
     pub(crate) fn is_dead_letter(&self) -> bool {
         self.is_dead_letter
     }

@@ -53,8 +53,6 @@ pub enum RetryCause {
     Conflict,
     /// The database failed during the transaction.
     Outage,
-    /// The handler deferred the message with a hold.
-    Hold,
 }
 
 /// How a delivery ended.

@@ -24,7 +24,7 @@ pub(crate) struct Attempt {
     pub(super) trial: Option<Trial>,
     pub(super) call: Option<CallRecord>,
     /// The handler's messages that their destinations have confirmed.
-    pub(super) published: Vec<PublishedMessage>,
+    pub(super) published: Box<[PublishedMessage]>,
     /// Makes other suspect messages wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
     /// How many of its transactions have ended in a conflict.
@@ -45,7 +45,7 @@ impl Attempt {
             version: None,
             trial: None,
             call: None,
-            published: Vec::new(),
+            published: Box::default(),
             suspect_lock: None,
             conflicts: 0,
             outages: 0,

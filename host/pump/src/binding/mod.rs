@@ -29,7 +29,7 @@ use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Event, Invocation, RetryCause, Version};
+use pumphouse_contract::ports::{Call, Event, Invocation, Version};
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
@@ -438,7 +438,6 @@ impl Binding {
     /// Forgets a call that the handler ended with a hold, so that the message can be handled again.
     pub(crate) fn prepare_retry(&self, input: &impl Input, attempt: &mut Attempt) {
         attempt.key_lease = None;
-        self.record_retry(RetryCause::Hold, input, attempt);
         self.show_in_tail(input, attempt, Outcome::Defer(None));
         self.limits.add_received(1);
 
@@ -457,7 +456,7 @@ impl Binding {
                 count: input.count(),
                 outcome,
                 call: attempt.call.take(),
-                published: mem::take(&mut attempt.published),
+                published: mem::take(&mut attempt.published).into(),
             });
         }
     }

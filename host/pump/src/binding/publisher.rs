@@ -44,7 +44,7 @@ impl PendingMessages {
         Self(messages.into_iter().map(entry).collect())
     }
 
-    pub(super) fn confirmed(&self) -> Vec<PublishedMessage> {
+    pub(super) fn confirmed(&self) -> Box<[PublishedMessage]> {
         let confirmed = self.0.iter().filter(|entry| entry.is_confirmed.load(Ordering::Relaxed));
         confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
     }
