@@ -59,6 +59,7 @@ impl Processor {
             }
         };
 
+        self.context.binding.end_span(&decision, message, &attempt);
         self.outcomes.record_decision(message, &mut attempt, &decision, action);
         drop(undecided); // other settlements no longer wait to share a request with this one
 
@@ -95,6 +96,10 @@ impl Processor {
             if !attempt.retries_after_hold() {
                 return decision;
             }
+
+            // A hold can be long, so the next call gets a new span.
+            binding.end_span(&decision, message, attempt);
+            message.forget_span();
 
             binding.prepare_retry(message, attempt);
             if self.context.is_releasing() {
@@ -133,6 +138,7 @@ impl Processor {
         cause: &RejectionCause,
     ) -> Action {
         self.slow_down_loop(message).await;
+        message.start_span();
 
         let version = self.context.binding.version_of(attempt);
         let rejected = Rejected { context: &self.context, message, version, reason, cause };

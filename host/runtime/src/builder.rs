@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Databases, Sts};
+use pumphouse_contract::ports::{Databases, Sts, Tracer};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
@@ -42,6 +42,7 @@ pub struct Builder {
     compile_worker: Option<CompileWorker>,
     sts: Option<Arc<dyn Sts>>,
     databases: Option<Arc<dyn Databases>>,
+    tracer: Option<Arc<dyn Tracer>>,
     customize: Option<Customize>,
     admin_listener: Option<TcpListener>,
     is_paused: bool,
@@ -58,6 +59,7 @@ impl Host {
             compile_worker: None,
             sts: None,
             databases: None,
+            tracer: None,
             customize: None,
             admin_listener: None,
             is_paused: false,
@@ -112,6 +114,13 @@ impl Builder {
     /// duplicate of one socket, a host can replace another without a gap.
     pub fn admin_listener(mut self, listener: TcpListener) -> Self {
         self.admin_listener = Some(listener);
+        self
+    }
+
+    /// Records a span for each delivery with this tracer, such as that of a
+    /// `pumphouse_otel::Exporter`. By default, there are no spans.
+    pub fn tracer(mut self, tracer: Option<Arc<dyn Tracer>>) -> Self {
+        self.tracer = tracer;
         self
     }
 
@@ -192,6 +201,7 @@ impl Builder {
             followers,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
+            tracer: self.tracer,
             indexed_depths: Arc::new(indexed_depths),
             timeline,
             tail: Arc::default(),

@@ -349,6 +349,7 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<TimedReport, Detour> {
         let clock = &self.subscription.clock;
+        input.start_span();
         let invocation = self.invocation(input, instance.effects.as_deref());
 
         let started = clock.mono();
@@ -375,6 +376,7 @@ impl Binding {
             log::unexpected_dead_letter(name);
         }
 
+        let span = input.delivery_span().get().cloned();
         let (source, subscription) = (source_name.clone(), name.clone());
         Invocation {
             message,
@@ -382,7 +384,7 @@ impl Binding {
             subscription,
             count: input.count(),
             receipt_handle: input.receipt_handle(),
-            effects: effects.map(CallEffects::lend).unwrap_or_default(),
+            effects: CallEffects::lend(effects, span),
         }
     }
 
@@ -454,7 +456,7 @@ impl Binding {
                 count: input.count(),
                 outcome,
                 call: attempt.call.take(),
-                published: mem::take(&mut attempt.published),
+                published: mem::take(&mut attempt.published).into(),
             });
         }
     }

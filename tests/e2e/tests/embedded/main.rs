@@ -46,6 +46,9 @@ mod tenants;
 mod test_cases;
 mod tls;
 mod tokens;
+// These need a program with the exporter of traces.
+#[cfg(feature = "cloud")]
+mod traces;
 mod values;
 mod versions;
 
@@ -90,6 +93,8 @@ fn main() -> std::process::ExitCode {
             tenants::TESTS,
             tls::TESTS,
             tokens::TESTS,
+            #[cfg(feature = "cloud")]
+            traces::TESTS,
             test_cases::TESTS,
             values::TESTS,
         ],
