@@ -82,7 +82,7 @@ services:
     build:
       context: .
       args:
-        FEATURES: sqs,postgres
+        FEATURES: sqs,postgres,otel
     environment:
       AWS_ACCESS_KEY_ID: x
       AWS_SECRET_ACCESS_KEY: x
