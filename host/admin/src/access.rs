@@ -1,5 +1,5 @@
-//! Finds the [`Caller`] of a request by its token. The health checks, the files of the web UI and
-//! signing in need none.
+//! Finds the [`Caller`] of a request by its token. Health checks, the web UI's files and the
+//! sign-in request need no token.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -48,7 +48,7 @@ impl Access {
         }
     }
 
-    /// Returns `None` and logs a refusal if `secret` is no valid token.
+    /// Returns `None` and logs a refusal if `secret` isn't a valid token.
     pub(crate) async fn find_caller(
         &self,
         secret: &str,

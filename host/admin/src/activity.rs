@@ -27,8 +27,8 @@ pub trait ActivityPort: Send + Sync {
     /// The last measured number of messages in each subscription's source. Asks no broker.
     fn last_depths(&self) -> BTreeMap<String, u64>;
 
-    /// The last hour of some subscriptions, and the total of one tenant or of all. `subscriptions`
-    /// has the handler of each.
+    /// The last hour of each of `subscriptions`, which maps their names to their handlers. The
+    /// total covers `tenant`, or all tenants if it is `None`.
     fn last_hour<'a>(
         &'a self,
         tenant: Option<&'a str>,
@@ -83,7 +83,7 @@ pub struct DeploymentMark {
 }
 
 impl DeploymentMark {
-    /// Marks a change at this index.
+    /// `minute` is an index into the series.
     #[must_use]
     pub fn new(minute: usize, change: &VersionChange) -> Self {
         Self { minute, handler: change.handler.clone(), version: short(&change.digest) }

@@ -62,7 +62,7 @@ impl TenantView {
         Subscriptions::list(self).into_iter().map(|status| status.name).collect()
     }
 
-    fn only_own<T>(&self, mut by_subscription: BTreeMap<String, T>) -> BTreeMap<String, T> {
+    fn retain_own<T>(&self, mut by_subscription: BTreeMap<String, T>) -> BTreeMap<String, T> {
         let names = self.subscription_names();
         by_subscription.retain(|name, _| names.contains(name));
         by_subscription
@@ -107,11 +107,11 @@ impl Subscriptions for TenantView {
 
 impl ActivityPort for TenantView {
     fn rates(&self) -> BTreeMap<String, f64> {
-        self.only_own(self.all.activity.rates())
+        self.retain_own(self.all.activity.rates())
     }
 
     fn last_depths(&self) -> BTreeMap<String, u64> {
-        self.only_own(self.all.activity.last_depths())
+        self.retain_own(self.all.activity.last_depths())
     }
 
     fn last_hour<'a>(

@@ -17,7 +17,7 @@ pub(crate) const MAX_AGE: Duration = Duration::from_secs(1);
 const MAX_AGE_FOR_UNKNOWN: Duration = Duration::from_millis(20);
 pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The store can't be read, so a valid token or code can't be told from an invalid one.
+/// The store can't be read, so the host can't check a token or a sign-in code.
 pub(crate) struct StoreUnavailable;
 
 type Answer = Result<Option<Token>, StoreUnavailable>;

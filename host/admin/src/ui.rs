@@ -1,4 +1,4 @@
-//! Serves the web UI, and tells browsers what they may do with any response.
+//! Serves the web UI, and adds security headers to every response.
 
 use axum::Router;
 use axum::extract::Path;
@@ -24,11 +24,11 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
     ("x-content-type-options", "nosniff"),
 ];
 
-/// A file in `ui/`. The build script creates them.
+/// A file in `ui/`. The build script generates the list.
 struct File {
     /// The path below that folder.
     name: &'static str,
-    /// A weak tag, because both encodings have it.
+    /// A weak tag, because the plain and the compressed file share it.
     etag: &'static str,
     plain: &'static [u8],
     gzip: &'static [u8],
@@ -40,8 +40,8 @@ pub(crate) fn router() -> Router {
     Router::new().route("/", get(get_page)).route("/ui/{*name}", get(get_file))
 }
 
-/// Whether a browser requests this path without a token. It guesses the paths of icons, which must
-/// not appear in the audit log as refused requests.
+/// Whether this path needs no token. Browsers request icons that the page doesn't name, and those
+/// requests must not appear in the audit log as refusals.
 pub(crate) fn is_public(path: &str) -> bool {
     let prefixes = ["/ui/", "/favicon.ico", "/apple-touch-icon"];
     path == "/" || prefixes.iter().any(|prefix| path.starts_with(prefix))
@@ -81,7 +81,7 @@ fn respond(name: &str, request: &HeaderMap) -> ApiResult {
     Ok((caching, encoding, [(header::CONTENT_TYPE, media_type(name))], body).into_response())
 }
 
-/// A client that gives gzip a weight gets the plain file, because the weight may be zero.
+/// Ignores `gzip;q=…`, because `q=0` forbids gzip. Such a client gets the plain file.
 fn accepts_gzip(request: &HeaderMap) -> bool {
     list_items(request, header::ACCEPT_ENCODING).any(|encoding| encoding == "gzip")
 }

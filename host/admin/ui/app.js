@@ -79,7 +79,7 @@ function Session() {
   <//>`;
 }
 
-/** A browser does this when it loads a page, but not when only the fragment changes. */
+/** Resets scrolling and focus for a new view. Browsers do that only when they load a page. */
 function useFocusOnNavigation(path) {
   const previous = useRef(path);
 

@@ -88,8 +88,8 @@ pub struct Finding {
     pub subscription: String,
     /// What happens, why, and what to do about it.
     pub text: String,
-    /// For a loop, the position of the subscription's destination at which it begins. The order is
-    /// `dead_letter`, `invalid_message`, `publishes_to`, without those that are missing.
+    /// For a loop, the index of the destination that starts it. The index counts the subscription's
+    /// configured destinations in this order: `dead_letter`, `invalid_message`, `publishes_to`.
     pub loop_start: Option<usize>,
 }
 

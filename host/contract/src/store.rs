@@ -1,7 +1,7 @@
 //! The store: what a host remembers, apart from the messages themselves.
 //!
 //! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
-//! through it. No function takes a time from a host's clock, because only the store's own counts.
+//! through it. All times come from the store's clock, never from a host's.
 
 use std::fmt;
 use std::sync::Arc;

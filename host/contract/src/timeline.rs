@@ -64,7 +64,7 @@ pub struct Figures {
     pub counts: Counts,
     /// The messages in sources that all hosts read. `None` if none was measured.
     pub shared_depth: Option<u64>,
-    /// The messages in embedded sources, which each host has for itself.
+    /// The messages in embedded sources. Each host has its own.
     pub embedded_depth: Option<u64>,
     /// How many of those messages were in progress.
     pub in_flight: u64,
@@ -122,11 +122,11 @@ pub struct SumQuery {
     pub minutes: RangeInclusive<i64>,
     /// The host that asks.
     pub host: i64,
-    /// Omits that host's rows from this minute on, because it still has them in memory.
+    /// The sum omits that host's rows from this minute on, because the host adds them from memory.
     pub unconfirmed_from: i64,
 }
 
-/// A handler got another version.
+/// A change of a handler's version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionChange {
     /// The minute in which the first host reported it.
@@ -139,12 +139,12 @@ pub struct VersionChange {
 
 /// Remembers the last [`MINUTES`] minutes.
 pub trait Timeline: Send + Sync {
-    /// Adds a host's rows, and removes what is too old. Returns the store's time, also without
-    /// rows. `host` is random, and new at each start. A row that the store already has doesn't
-    /// change, so it is safe to repeat after an error.
+    /// Adds a host's rows, and removes expired ones. Returns the store's time, even if `rows` is
+    /// empty. `host` is a random id that the host chooses at each start. Existing rows don't
+    /// change, so the call is safe to repeat after an error.
     fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp>;
 
-    /// Adds up the rows of all hosts like [`Figures::add_host`]. In any order.
+    /// Adds up the rows of all hosts like [`Figures::add_host`]. The result isn't sorted.
     fn sum(&self, query: SumQuery) -> StoreResult<'_, Vec<MinuteRow>>;
 
     /// Reports the digests that a host has begun to run, by handler. One that differs from the

@@ -1,4 +1,4 @@
-//! Stops a tenant's job if the tenant may no longer do what it has started.
+//! Stops a tenant's job if the tenant loses its token or one of the job's destinations.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// tenant. Returns immediately for a job of the operator.
 pub(crate) async fn watch(context: &Context, job: &Job, destinations: &[DestinationInfo]) {
     let (Some(owner), Some(name)) = (&job.request.filter.owner, &job.request.token) else { return };
-    // A new token may get the name of a revoked one.
+    // Compare hashes, because a new token may reuse the name of a revoked one.
     let mut first_hash = None;
 
     loop {

@@ -10,9 +10,9 @@ use crate::progress::Progress;
 const MAX_RUNNING: usize = 16;
 /// The same for each tenant, so that none can use up the jobs of the others.
 const MAX_RUNNING_PER_TENANT: usize = 4;
-/// A job is forgotten when this many similar ones have ended after it.
+/// A job is forgotten after this many later jobs. [`JobList::finish`] says which jobs count.
 const MAX_LATER_JOBS: usize = 100;
-/// It is also forgotten when their results have this size.
+/// A job is also forgotten when the results of the later jobs reach this size.
 const MAX_LATER_BYTES: usize = 32 << 20;
 
 #[derive(Default)]
@@ -45,8 +45,8 @@ impl JobList {
 
     /// Records a job's end. Forgets older jobs to make room, and returns their ids.
     ///
-    /// A job displaces only those of its own tenant. Dry runs and scans never displace an action,
-    /// because its results can't be produced again.
+    /// A job displaces only jobs of the same tenant. Dry runs and scans never displace a redrive or
+    /// discard, whose results can't be produced again.
     pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
         self.running.retain(|other| other.id != job.id);
         self.ended.push(job.clone());

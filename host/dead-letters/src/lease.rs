@@ -1,7 +1,7 @@
 //! Lets only one job read a destination, on any host. Two would hide messages from each other.
 //!
-//! Jobs take turns. A job leases a second key while it waits. That tells the reader that somebody
-//! waits, and keeps the reader from taking the destination back first.
+//! Jobs take turns. A waiting job holds a lease on a second key, `next`. That lease shows the
+//! reading job that another one waits, and keeps it from taking the destination back first.
 
 use std::time::Duration;
 
@@ -34,13 +34,13 @@ impl<'a> DestinationLease<'a> {
         let key = Key { kind: KeyKind::Destination, scope: "".into(), name: destination.into() };
         let next_key = Key { scope: "next".into(), ..key.clone() };
 
-        let _is_next = wait_for_lease(state, &next_key).await?;
+        let _next_lease = wait_for_lease(state, &next_key).await?;
         let lease = wait_for_lease(state, &key).await?;
         Ok(Self { state, lease, next_key, turn_ends_at: Mutex::default() })
     }
 
-    /// Whether the job has had its turn, and another one waits. The first call begins the turn, so
-    /// that each turn gets some work done, however long the destination takes to read.
+    /// Whether the job has used up its turn and another job waits. The turn starts at the first
+    /// call, so a job makes progress even if reading the destination takes longer than a turn.
     pub(crate) async fn is_turn_over(&self) -> JobResult<bool> {
         let now = Instant::now();
         let ends_at = *self.turn_ends_at.lock().get_or_insert(now + TURN);

@@ -99,8 +99,9 @@ impl Matches {
         }
     }
 
-    /// Another job may have removed a dead letter since a dry run showed its id. That id must not
-    /// select a message whose sender has chosen the same one.
+    /// Marks the ids of removed dead letters as known, so that they aren't matched against message
+    /// ids. Otherwise a sender could copy an id from a dry run, and get its own message selected
+    /// after another job has removed that dead letter.
     async fn add_removed_ids(&mut self, context: &Context, filter: &Filter) -> JobResult {
         let mut unknown = Vec::from_iter(filter.ids.iter().flatten().cloned());
         unknown.retain(|id| !self.known_ids.contains(id));

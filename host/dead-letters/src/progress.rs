@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 /// It outlives the job, so it doesn't have the request, which can be large.
 pub(crate) struct Progress {
     pub(crate) id: String,
-    /// Cancelled if no further dead letter may begin.
+    /// Cancelled when the job must start no more dead letters.
     pub(crate) stopping: CancellationToken,
     ended: CancellationToken,
     state: Mutex<State>,

@@ -7,7 +7,7 @@ use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 
-/// Concurrent statements don't see each other's codes. The next one removes the excess.
+/// Concurrent inserts can exceed a token's limit. The next insert removes the excess.
 const INSERT: &str = "
     WITH oldest AS (
         DELETE FROM pumphouse.sign_in_codes WHERE hash IN (

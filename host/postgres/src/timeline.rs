@@ -12,7 +12,7 @@ use tokio_postgres::types::Type;
 
 use crate::database::{Database, Parameter, Result};
 
-/// The limit keeps the statement short if the hosts were away, and the whole hour has expired.
+/// `LIMIT` keeps the statement fast after a long downtime, when all rows have expired.
 const ADD: &str = "
     WITH oldest AS (
         SELECT floor(date_part('epoch', now()) / 60)::bigint - $1 AS minute
@@ -65,7 +65,7 @@ const SELECT_DEPLOYMENTS: &str = "
     SELECT minute, handler, digest FROM pumphouse.timeline_deployments
     WHERE $1 IS NULL OR starts_with(handler, $1 || '/') ORDER BY id DESC LIMIT $2";
 
-/// Has two pools, so that readers can't make the host drop rows.
+/// Has two pools, so that slow reads can't delay writes until the host drops rows.
 pub(crate) struct PostgresTimeline {
     writer: Database,
     reader: Database,

@@ -213,8 +213,8 @@ impl Pump {
         status::current(&self.context)
     }
 
-    /// The outcomes since the last call. A pump and its replacement share them, so each outcome is
-    /// returned once. The status doesn't change.
+    /// The outcomes since the last call. A pump and its replacement share their counters, so each
+    /// outcome is returned once. Doesn't reset the counts in the status.
     #[must_use]
     pub fn take_counts(&self) -> Counts {
         self.context.binding.activity().take_counts()

@@ -27,7 +27,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_secs(15);
 /// Sources are measured less often, because no alert depends on them, and SQS charges for it.
 const SOURCE_INTERVAL: Duration = Duration::from_mins(1);
-/// Many sources are first measured later, because the start has already sent many requests.
+/// Delays the first measurement, because starting many subscriptions already sends many requests.
 const FIRST_DELAY_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 /// Maximum duration of one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -126,7 +126,8 @@ pub(crate) fn spawn_for_source(
 
         let sink = OnceCell::new();
         loop {
-            let depth = timeout(TIMEOUT, Box::pin(connections.depth_through(&source, &sink))).await;
+            let depth =
+                timeout(TIMEOUT, Box::pin(connections.depth_with_sink(&source, &sink))).await;
             state.set_source_depth(depth.ok().flatten());
             sleep(SOURCE_INTERVAL).await;
         }

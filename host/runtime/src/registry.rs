@@ -114,7 +114,7 @@ impl Registry {
 
     /// Lets a subscription finish its messages in the background, however long that takes.
     fn retire(&self, subscription: &Arc<SubscriptionState>, services: &Services) {
-        // The replacement shares the counters, but may belong to another tenant.
+        // Collect now: the replacement shares the counters, but may belong to another tenant.
         services.timeline.collect(subscription);
         subscription.retire();
         self.retired.lock().push(subscription.clone());

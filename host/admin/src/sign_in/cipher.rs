@@ -6,7 +6,7 @@ use ring::hkdf::{HKDF_SHA256, Salt};
 /// Makes the key independent of the code's hash, which the store has.
 const SALT: &[u8] = b"pumphouse sign-in 1";
 
-/// Use each code for only one call.
+/// Never call this twice with the same code: the nonce is constant.
 pub(super) fn encrypt(code: &str, token: &str) -> Option<Vec<u8>> {
     let mut bytes = token.as_bytes().to_vec();
     derive_key(code)?.seal_in_place_append_tag(nonce(), Aad::empty(), &mut bytes).ok()?;

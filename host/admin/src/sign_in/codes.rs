@@ -13,7 +13,7 @@ use crate::token_cache::{STORE_TIMEOUT, StoreUnavailable};
 
 /// The pause between two statements that take codes, so that guessing can't overload the store.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
-/// More than the listener handles concurrently, so that a request waits for at most one batch.
+/// Exceeds the listener's limit of concurrent requests, so a request waits for at most one batch.
 const MAX_BATCH_SIZE: usize = 256;
 
 type Answer = Result<Option<SignInCode>, StoreUnavailable>;
@@ -37,7 +37,8 @@ impl Codes {
             }
         }
 
-        // The failed write may have been applied. The same code would then work twice.
+        // Generate a new code: the failed write may have reached the store, and its code would then
+        // work twice.
         let (code, stored) = generate(token_name, secret)?;
         self.local.add(stored);
         Some(code)

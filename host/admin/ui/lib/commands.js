@@ -21,7 +21,7 @@ export function deadLetterCommand(name, { ids, ...filter }, options = {}) {
   return command(`dead-letters ${name}`, { ...filter, all, ...options }, ids);
 }
 
-/** Whether a filter has no condition. `missing` only chooses the set that it applies to. */
+/** Whether a filter has no condition. `missing` isn't one: it switches to the index's copies. */
 export function selectsAll(filter) {
   return Object.keys(filter).every((name) => name === "missing");
 }

@@ -9,7 +9,7 @@ export const PERIODS = new Map([
   ["7d", { label: "Last 7 days", hours: 168 }],
 ]);
 
-/** Has no empty or unknown values. */
+/** Reads the filter from the URL's query, and drops empty and unknown values. */
 export function readFilter(query) {
   const filter = Object.fromEntries(
     NAMES.filter((name) => query.get(name)).map((name) => [name, query.get(name)]),

@@ -1,4 +1,4 @@
-// Keeps the keyboard's place on a page that updates itself.
+// Keeps the keyboard focus while the page updates.
 
 /** Focuses the heading of the open dialog, or else of the view. */
 export function focusHeading() {

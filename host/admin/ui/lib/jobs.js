@@ -63,7 +63,7 @@ export async function followJob(job, task) {
   return progress;
 }
 
-/** The preview of saving. It reads only the index, so the role `read` is enough. */
+/** Lists what a save would include. Reads only the index, so the role `read` is enough. */
 export async function listIds(filter, task) {
   const progress = newProgress();
   const withheld = new Map();
@@ -122,7 +122,7 @@ async function readMessage(id, progress, task) {
   }
 }
 
-/** Repeats a request until it gets a lasting answer, or nobody watches any more. */
+/** Repeats a request after temporary errors, until `task.leave` is aborted. */
 async function retry(send, progress, task) {
   for (;;) {
     try {

@@ -37,7 +37,7 @@ export function useSession() {
   return state;
 }
 
-/** Says why the caller can't do what needs this role. Undefined if it can. */
+/** Returns the reason if the caller lacks this role, and otherwise undefined. */
 export function useDenial(role) {
   const caller = useContext(Caller);
   if (role && ROLES.indexOf(caller.role) < ROLES.indexOf(role)) {

@@ -15,7 +15,7 @@ const ICONS = {
   unknown: "M6 10h.1M10 10h.1M14 10h.1",
 };
 
-/** Text that others wrote. It shows invisible characters, and can't reorder its neighbours. */
+/** Untrusted text. Shows invisible characters, and keeps bidi text from reordering the page. */
 export function Text({ value, max = 4_000 }) {
   const parts = shorten(value, max).split(INVISIBLE);
   const mark = (part) => html`<span class="escape">${escapeAll(part)}</span>`;
@@ -54,7 +54,7 @@ export function HandlerLink({ name }) {
   return html`<a href=${links.handler(name)}><${Text} value=${name} max=${140} /></a>`;
 }
 
-/** `needs` is a role. A disabled button stays focusable, so the keyboard keeps its place. */
+/** `needs` is a role. A disabled button stays focusable, so disabling it doesn't move the focus. */
 export function Button({
   kind = "",
   needs,
@@ -171,7 +171,7 @@ export function Card({ title, tools, children }) {
 }
 
 /** `rows` are `[name, value]` pairs. Those without a value are left out. */
-export function Facts({ rows, kind = "facts" }) {
+export function DetailList({ rows, kind = "facts" }) {
   const show = (value) => (typeof value === "string" ? html`<${Text} value=${value} />` : value);
   const fact = ([name, value]) => html`<div><dt>${show(name)}</dt><dd>${show(value)}</dd></div>`;
   const present = rows.filter(([, value]) => value != null && value !== false);

@@ -131,7 +131,7 @@ function Plot({ series, timeOf, onPoint }) {
   return html`<div class="plot" ref=${element} role="img" aria-label=${describe(series)} />`;
 }
 
-/** A function, so that uPlot asks again after the theme has changed. */
+/** Returns a function, so that uPlot reads the color again after a change of theme. */
 function color(name) {
   return () => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`);
 }

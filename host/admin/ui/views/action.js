@@ -67,8 +67,8 @@ export function ActionDialog({ action, status, onClose }) {
 }
 
 /**
- * Runs a function of `jobs.js`, and has its `progress`, `error` and `isDone`. Work that changes
- * nothing ends with the dialog. Other work `continues` on the host.
+ * Runs a function of `jobs.js`, and tracks its `progress`, `error` and `isDone`. Closing the dialog
+ * cancels the work, unless it was started with `continues`.
  */
 function useTask() {
   const [state, setState] = useState(null);

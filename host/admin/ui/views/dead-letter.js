@@ -12,8 +12,8 @@ import {
   Button,
   Card,
   Command,
+  DetailList,
   Empty,
-  Facts,
   HandlerLink,
   Loaded,
   PageHeader,
@@ -46,7 +46,7 @@ const METADATA = [
 ];
 
 export function DeadLetter({ id, filter, jobs, onAction }) {
-  // Other texts, such as `summary` or `..`, would address something else.
+  // Other values, such as `summary` or `..`, would reach a different API path.
   const isId = /^[\da-f-]+$/.test(id);
 
   // The audit log records each read of a body, so this doesn't poll.
@@ -134,7 +134,7 @@ function Details({ entry, message }) {
   ];
 
   return html`<${Card} title="Details">
-    <${Facts} rows=${rows} />
+    <${DetailList} rows=${rows} />
     <div class="card-footer">
       <${Command} text=${deadLetterCommand("show", { ids: [entry.id] })} />
     </div>
@@ -149,7 +149,7 @@ function Headers({ headers }) {
   );
 
   return html`<${Card} title="Headers">
-    ${rows.length > 0 && html`<${Facts} kind="facts headers" rows=${rows} />`}
+    ${rows.length > 0 && html`<${DetailList} kind="facts headers" rows=${rows} />`}
     ${rows.length === 0 && html`<p class="empty">The sender set no headers.</p>`}
     ${pager}
   <//>`;

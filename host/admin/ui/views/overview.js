@@ -43,9 +43,9 @@ export function Overview({ status, summary }) {
     [status.data, summary.data, activity.data],
   );
 
-  const living = Math.max(1, hosts.filter((host) => !host.is_silent).length);
+  const liveHosts = Math.max(1, hosts.filter((host) => !host.is_silent).length);
   const perSecond = sum(subscriptions.map((it) => it.messages_per_second));
-  const now = html`<span class="muted">${count(living, "host")} · ${rate(perSecond)}</span>`;
+  const now = html`<span class="muted">${count(liveHosts, "host")} · ${rate(perSecond)}</span>`;
 
   return html`
     <${Verdict}

@@ -13,7 +13,7 @@ const REASONS = ["unacceptable", "delivery-error", "none"];
 const TYPING_PAUSE_MS = 300;
 const MAX_NOTICE_LINES = 3;
 
-/** Polls an address with a filter, whose period moves with the time. */
+/** Polls an address with a filter. Each request computes `since` from the current time. */
 export function useFiltered(address, filter, parameters = {}) {
   const build = (filter) => withQuery(address, { ...filter, ...parameters });
   const load = (signal) => get(build(toApiFilter(filter)), signal);

@@ -4,7 +4,7 @@ import { handlerPath, path } from "../lib/api.js";
 import { count, number, parseSize, size, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { SLOW_MS, usePoll } from "../lib/poll.js";
-import { Card, Count, Facts, Loaded, Notice, Text } from "../parts/basics.js";
+import { Card, Count, DetailList, Loaded, Notice, Text } from "../parts/basics.js";
 import { Table } from "../parts/table.js";
 
 const COLUMNS = [
@@ -41,7 +41,7 @@ function Content({ handler, tenant }) {
   const rows = [...handlerLimits(handler), ...(tenant ? tenantLimits(tenant) : [])];
 
   return html`
-    <${Facts} kind="stats" rows=${stats} />
+    <${DetailList} kind="stats" rows=${stats} />
     <${Table} label="Limits" columns=${COLUMNS} rows=${rows} rowKey=${(row) => row.name} />
     <p class="card-footer note">Grants: <${Text} value=${grants.join(", ") || "none"} /></p>
   `;

@@ -11,9 +11,9 @@ import {
   Button,
   Card,
   Command,
+  DetailList,
   Empty,
   ErrorNotice,
-  Facts,
   Icon,
   Loaded,
   Notice,
@@ -177,7 +177,7 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
       <div class="stack tight">
         <h3>Canary <${Version} digest=${canary.digest} /></h3>
         <p>Gets ${percent}% of the messages. It is promoted when it has reached both goals.</p>
-        ${counts && html`<${Facts} kind="stats" rows=${stats} />`}
+        ${counts && html`<${DetailList} kind="stats" rows=${stats} />`}
         ${counts && goal(handled, succeeded, min_messages)}
         ${goal(`${duration(age)} of ${duration(min_seconds)}`, age, min_seconds)}
         ${

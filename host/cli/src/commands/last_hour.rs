@@ -12,10 +12,10 @@ use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::table;
 use crate::exit::{Exit, print};
 
-/// How often to read all subscriptions, if a new minute begins meanwhile.
+/// If a new minute begins between two batches, the command starts again, up to this many attempts.
 const MAX_ATTEMPTS: usize = 3;
 
-/// The first one is only for minutes without outcomes.
+/// The lowest bar means that the minute had no outcomes.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 pub(super) fn show(client: &Client, subscriptions: &[String], as_json: bool) -> Result<Exit> {
@@ -32,7 +32,7 @@ pub(super) fn show(client: &Client, subscriptions: &[String], as_json: bool) -> 
     Ok(Exit::Done)
 }
 
-/// Reads the subscriptions in batches. All must be about the same minutes.
+/// Reads the subscriptions in batches, which must all cover the same minutes.
 fn read(client: &Client, subscriptions: &[String]) -> Result<LastHour> {
     let get = |names: &[String]| -> Result<LastHour> {
         client.get(&format!("/v1/activity?subscriptions={}", encode(&names.join(","))))

@@ -18,7 +18,7 @@ pub trait Jobs: Send + Sync {
     /// Returns the jobs that haven't ended and whose hosts are alive, without their results.
     fn running(&self) -> StoreResult<'_, Vec<JobStatus>>;
 
-    /// Forgets a job and its results before the hour is over.
+    /// Removes a job and its results now. Otherwise they expire after an hour.
     fn forget<'a>(&'a self, job: &'a str) -> StoreResult<'a, ()>;
 
     /// Asks a job to stop. Returns whether it exists.

@@ -42,8 +42,8 @@ const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
     program has removed or leased it; the index keeps a copy, which --missing selects";
 
-/// Runs a pass, or several if it has to let other jobs read the destination in between. If the
-/// broker or the index fails, so does each dead letter without a result.
+/// Runs a pass over the destination, and a new one each time the job has let another job go first.
+/// If the broker or the index fails, each dead letter without a result is reported as failed.
 pub(crate) async fn run(
     context: &Context,
     job: &Job,
@@ -57,7 +57,7 @@ pub(crate) async fn run(
         let mut pass = Pass::new(context, job, selection, destination, &lease);
         if let Some((failures, remaining)) = previous.take() {
             pass.state.set_failures(failures);
-            // The new pass selects those that are still there.
+            // The new pass selects the remaining dead letters again, so don't count them twice.
             job.progress.remove_selected(remaining);
         }
 

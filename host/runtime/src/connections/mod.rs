@@ -140,11 +140,11 @@ impl Connections {
 
     /// Asks the broker for the number of messages in a source's queue.
     pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
-        self.depth_through(source, &OnceCell::new()).await
+        self.depth_with_sink(source, &OnceCell::new()).await
     }
 
-    /// Like [`Self::depth`]. With the same `sink`, later calls needn't look the queue up again.
-    pub(crate) async fn depth_through(
+    /// Like [`Self::depth`], but caches the sink in `sink`, so later calls skip the queue's lookup.
+    pub(crate) async fn depth_with_sink(
         &self,
         source: &SourceConfig,
         sink: &OnceCell<Arc<dyn Sink>>,

@@ -89,8 +89,9 @@ impl Chart {
         series
     }
 
-    /// An empty source has no row. But neither has one whose broker reports no depth, or whose
-    /// hosts didn't run.
+    /// A missing row means that the source was empty, that its broker reports no depth, or that no
+    /// host ran. It counts as 0 only if the source has a depth now, and a host measured any depth
+    /// in that minute.
     fn waiting(&self, series: &str, minute: i64) -> Option<u64> {
         if let Some(figures) = self.get(series, minute) {
             return figures.waiting();

@@ -68,7 +68,7 @@ impl HostTimeline {
     fn sample(&self, registry: &Registry) {
         registry.all_with_retired().iter().for_each(|subscription| self.collect(subscription));
 
-        // The registry locks the recorder during a reload, so read it without that lock.
+        // Release the recorder before reading the registry: a reload locks them in the other order.
         let is_over = self.recorder.lock().is_minute_over();
         if is_over {
             let sources = read_sources(registry);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A rate is the average of this time.
+/// A rate is the average over this period.
 const WINDOW: Duration = Duration::from_secs(10);
 
 /// The counts in the window, oldest first, each with its time and its subscription.

@@ -1,7 +1,7 @@
 //! The running minute, and the ended ones that the store hasn't confirmed.
 //!
-//! Each subscription has a series. So have each tenant's total and the host's, because a request
-//! would otherwise add up all rows of the hour.
+//! Each subscription has a series. Each tenant's total and the host's total have one too, so that a
+//! request needn't add up the rows of all subscriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 /// How many minutes are kept while the store fails.
 const MAX_UNCONFIRMED: usize = 5;
 
-/// The series of all tenants. It has a row in every minute at whose end the host ran.
+/// The total of all tenants. A running host writes this row even for an idle minute.
 pub(super) const ALL: &str = "";
 
 /// The series of a tenant's total, or of all tenants.
@@ -21,7 +21,7 @@ pub(super) fn total_series(tenant: Option<&str>) -> String {
     tenant.map_or_else(|| ALL.to_owned(), |tenant| format!("{tenant}/"))
 }
 
-/// Includes the tenant, so that a subscription that moves to another one leaves its rows behind.
+/// Includes the tenant, so that a subscription's new tenant doesn't see the old one's rows.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SubscriptionKey {
     tenant: String,
@@ -38,10 +38,10 @@ impl SubscriptionKey {
     }
 }
 
-/// The sources whose brokers report a depth. The depth is missing if that has failed.
+/// The sources whose brokers report a depth. The depth is `None` if its measurement failed.
 pub(super) type Sources = Vec<(SubscriptionKey, Figures)>;
 
-/// The store's time, continued with this host's monotonic clock.
+/// The store's last reported time, plus the time that has passed on this host since.
 struct StoreClock {
     time: Timestamp,
     received_at: Instant,
@@ -82,7 +82,8 @@ impl Recorder {
         self.next_minute().is_some()
     }
 
-    /// A correction of the clock may return to the previous minute, whose rows can't change.
+    /// The minute to start, if the running one is over. Ignores a clock correction back to the
+    /// previous minute, because that minute's rows can't change.
     fn next_minute(&self) -> Option<i64> {
         let minute = self.clock.as_ref()?.minute();
         (minute != self.running_minute && minute + 1 != self.running_minute).then_some(minute)
@@ -151,8 +152,8 @@ impl Recorder {
         self.clock = Some(StoreClock { time, received_at: Instant::now() });
     }
 
-    /// If the host starts during an outage of the store, the whole outage would otherwise count as
-    /// one minute.
+    /// Drops the counts while the store's time is unknown. Otherwise a host that starts during an
+    /// outage of the store would put the whole outage into one minute.
     pub(super) fn drop_undated_counts(&mut self) {
         if self.clock.is_none() {
             self.counts.clear();

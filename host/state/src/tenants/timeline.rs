@@ -1,4 +1,4 @@
-//! The last hour of a single host. After a restart, it counts as another host.
+//! The last hour of a single host. Each start uses a new host id, so rows still need adding up.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +39,7 @@ const SELECT_DEPLOYMENTS: &str = "
 impl Timeline for TenantDatabase {
     fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp> {
         Box::pin(async move {
-            // The time is also available if the disk is full.
+            // Skip an empty write, so that the caller gets the time even if the disk is full.
             if !rows.is_empty() {
                 self.run_if_room(move |sql| add(sql, host, &rows)).await?;
             }

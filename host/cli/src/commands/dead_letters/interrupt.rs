@@ -1,4 +1,4 @@
-//! Keeps signals from ending the command while its job runs, because the job would continue.
+//! Catches signals while a job runs, so that the command can cancel the job before it exits.
 
 use std::io;
 use std::sync::atomic::AtomicBool;
@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::exit::note;
 
-/// For a job whose id or state the command doesn't know.
+/// The hint for a job whose id or state the command doesn't know.
 pub(super) const MAY_CONTINUE: &str = "the job may continue on the host; `pumphouse dead-letters \
     jobs` shows it, and `--cancel ID` stops it";
 
@@ -46,7 +46,7 @@ pub(super) fn is_requested() -> bool {
     IS_REQUESTED.load(SeqCst)
 }
 
-/// Installs the handlers before it returns, so that no job can start without them.
+/// Installs the signal handlers before it returns, so that no job can start without them.
 fn listen() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
@@ -68,7 +68,7 @@ fn listen() -> io::Result<()> {
 
 fn on_signal(kind: SignalKind) {
     if HAS_JOB.load(SeqCst) {
-        // Shells and `timeout` send the other signals twice.
+        // Only a second Ctrl-C exits: shells and `timeout` may send SIGTERM or SIGHUP twice.
         let is_repeated = IS_REQUESTED.swap(true, SeqCst);
         if !is_repeated || kind != SignalKind::interrupt() {
             return;
@@ -80,7 +80,8 @@ fn on_signal(kind: SignalKind) {
     std::process::exit(128 + kind.as_raw_value());
 }
 
-/// Whether the command runs under `nohup`, which a handler would undo. Only Linux tells.
+/// Whether SIGHUP is ignored, as under `nohup`. A signal handler would undo that. Always false
+/// without Linux's `/proc`.
 fn is_hangup_ignored() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

@@ -99,8 +99,8 @@ pub(super) fn run(
 
     let id = &job.id.clone();
     let status = std::thread::scope(|scope| {
-        // Needs its own thread, because printing blocks while a pager doesn't read.
-        let (_is_following, following) = channel();
+        // Cancel on a separate thread, because this one blocks if a pager stops reading.
+        let (_sender, following) = channel();
         scope.spawn(move || cancel_on_request(client, id, &following));
         follow(client, job, on_result)
     });
@@ -136,8 +136,9 @@ fn follow(
     }
 }
 
-/// Waits until the sender of `following` is dropped. Ends the program if it can't cancel the job,
-/// because the user has asked it to stop.
+/// Cancels the job after a signal or a closed pipe. Returns without cancelling if the sender of
+/// `following` is dropped first. Exits the program if the cancellation fails, because the user has
+/// asked it to stop.
 fn cancel_on_request(client: &Client, id: &str, following: &Receiver<()>) {
     while !interrupt::is_requested() {
         if following.recv_timeout(CANCEL_INTERVAL) != Err(RecvTimeoutError::Timeout) {
@@ -162,7 +163,7 @@ fn how_to_stop(id: &str) -> String {
     )
 }
 
-/// If only the answer was lost, the job has started.
+/// Adds a hint if the request may have reached the host, because the job may then be running.
 fn explain_failed_start(error: anyhow::Error) -> anyhow::Error {
     let may_have_started = match error.downcast_ref::<ureq::Error>() {
         Some(ureq::Error::Io(cause)) => matches!(

@@ -50,7 +50,7 @@ Type a line to send it as a message. Save a file to rebuild. Ctrl-C stops.
     }
 }
 
-/// Each build replaces the host, and with it the codes in its memory.
+/// A link ends with the next build, because the new host doesn't have the old one's codes.
 pub(super) fn link(link: &Link) {
     let limits = format!("(works once, for {} or until you save)", link.lifetime());
     print(format!("  Web UI: {} {}", link.url, paint(Style::Dim, &limits)));
