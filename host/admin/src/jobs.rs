@@ -228,7 +228,7 @@ pub(crate) async fn wait_for_job(
     wait(ports, &id, query?.0).await
 }
 
-/// Cancels a job after the dead letters that it has begun
+/// Cancels a job, which still finishes the dead letters in progress
 #[utoipa::path(delete, path = "/v1/jobs/{id}",
     responses((status = NO_CONTENT, description = "The job is stopping"), Problem))]
 pub(crate) async fn cancel_job(caller: Caller, Path(id): Path<String>) -> ApiResult<StatusCode> {

@@ -39,7 +39,7 @@
 //! # The way of a redrive
 //!
 //! 1. `service.rs` starts a job. `job.rs` has its rate and its audit log, and `progress.rs` its
-//!    results. `job_list.rs` limits the jobs, and `access.rs` watches their tokens.
+//!    results. `job_registry.rs` limits the jobs, and `access.rs` watches their tokens.
 //! 2. `plan.rs` chooses the destinations, and `selection.rs` says which dead letters are meant.
 //! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
 //! 4. `pass/state.rs` decides what happens to each, and in which order. It does no I/O.
@@ -60,7 +60,7 @@ mod catalog;
 mod context;
 mod depth;
 mod job;
-mod job_list;
+mod job_registry;
 mod lease;
 mod overflow;
 mod owner;

@@ -16,7 +16,7 @@ use tokio_util::task::TaskTracker;
 use crate::catalog::Catalog;
 use crate::context::{Context, MAX_CONCURRENT_DESTINATIONS};
 use crate::job::Job;
-use crate::job_list::JobList;
+use crate::job_registry::JobRegistry;
 use crate::plan::Plan;
 use crate::progress::Progress;
 use crate::{access, pass, query, sharing};
@@ -26,7 +26,7 @@ pub struct DeadLetterService {
     context: Arc<Context>,
     /// `None` unless the store is shared.
     cluster: Option<Arc<dyn Cluster>>,
-    jobs: Arc<Mutex<JobList>>,
+    jobs: Arc<Mutex<JobRegistry>>,
     tasks: TaskTracker,
 }
 

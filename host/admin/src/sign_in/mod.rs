@@ -40,13 +40,13 @@ pub(crate) struct SignInRequest {
 
 #[derive(Serialize, ToSchema)]
 struct SignInResponse {
-    /// The bearer token that has created the code.
+    /// The bearer token that created the code.
     token: String,
 }
 
 /// Creates a code that can be exchanged for the caller's token
 ///
-/// A token has at most 16 codes. A further one replaces the oldest.
+/// A token has at most 16 codes. A new one replaces the oldest.
 #[utoipa::path(post, path = "/v1/sign-in-codes",
     responses((status = CREATED, description = "The code", body = NewSignInCode), Problem))]
 pub(crate) async fn create_sign_in_code(
@@ -64,7 +64,7 @@ pub(crate) async fn create_sign_in_code(
     Ok(json_response(StatusCode::CREATED, NewSignInCode { code, expires_in_seconds }))
 }
 
-/// Exchanges a code for the token that has created it
+/// Exchanges a code for the token that created it
 ///
 /// A code works once, on any host that shares the store. If the store was unavailable when the
 /// code was created, it works only on the host that created it.

@@ -40,7 +40,7 @@ pub(crate) enum Command {
     Peek(Peek),
     /// Show the state of subscriptions and handlers, on all hosts that share a store
     Status(Status),
-    /// Open the web UI in a browser, signed in; if the output is no terminal, only print the link
+    /// Open the web UI in a browser, signed in; if the output isn't a terminal, only print the link
     Ui(Ui),
     /// Show the deliveries of one host as they happen
     Tail(Tail),

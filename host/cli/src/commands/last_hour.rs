@@ -12,10 +12,10 @@ use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::table;
 use crate::exit::{Exit, print};
 
-/// How often to read all subscriptions, if a new minute begins meanwhile.
+/// If a new minute begins between two batches, the command starts again, up to this many attempts.
 const MAX_ATTEMPTS: usize = 3;
 
-/// The first one is only for minutes without outcomes.
+/// The lowest bar means that the minute had no outcomes.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 pub(super) fn show(client: &Client, subscriptions: &[String], as_json: bool) -> Result<Exit> {
@@ -32,7 +32,7 @@ pub(super) fn show(client: &Client, subscriptions: &[String], as_json: bool) -> 
     Ok(Exit::Done)
 }
 
-/// Reads the subscriptions in batches. All must be about the same minutes.
+/// Reads the subscriptions in batches, which must all cover the same minutes.
 fn read(client: &Client, subscriptions: &[String]) -> Result<LastHour> {
     let get = |names: &[String]| -> Result<LastHour> {
         client.get(&format!("/v1/activity?subscriptions={}", encode(&names.join(","))))
@@ -77,7 +77,8 @@ fn describe_deployments(hour: &LastHour) -> Option<String> {
 
     let marks = hour.total.deployments.iter().filter(|mark| handlers.contains(&mark.handler));
     let rows = Vec::from_iter(marks.map(|mark| {
-        let at = start_of(minute_of(hour.start) + mark.minute as i64).rfc3339();
+        let start = start_of(minute_of(hour.start) + mark.minute as i64).rfc3339();
+        let at = start.replace(":00.000Z", "Z");
         [&at, &mark.handler, &mark.version].map(|text| Escaped(text).to_string()).to_vec()
     }));
 

@@ -22,7 +22,9 @@ pub(super) fn run(arguments: &DeadLetters, cancel: Option<&str>) -> Result<Exit>
     let client = Client::find(&arguments.host)?;
     if let Some(id) = cancel {
         job::cancel(&client, id)?;
-        note(format!("job {id} begins no further dead letters"));
+        note(format!(
+            "job {id} is cancelled, unless it had ended; messages in progress will finish"
+        ));
         return Ok(Exit::Done);
     }
 

@@ -10,19 +10,19 @@ use crate::progress::Progress;
 const MAX_RUNNING: usize = 16;
 /// The same for each tenant, so that none can use up the jobs of the others.
 const MAX_RUNNING_PER_TENANT: usize = 4;
-/// A job is forgotten when this many similar ones have ended after it.
+/// A job is forgotten after this many later jobs. [`JobRegistry::finish`] says which jobs count.
 const MAX_LATER_JOBS: usize = 100;
-/// It is also forgotten when their results have this size.
+/// A job is also forgotten when the results of the later jobs reach this size.
 const MAX_LATER_BYTES: usize = 32 << 20;
 
 #[derive(Default)]
-pub(crate) struct JobList {
+pub(crate) struct JobRegistry {
     running: Vec<Arc<Progress>>,
     /// In the order in which they ended.
     ended: Vec<Arc<Progress>>,
 }
 
-impl JobList {
+impl JobRegistry {
     /// Returns false if the job's tenant, or the operator, has too many running jobs.
     pub(crate) fn try_add(&mut self, job: &Arc<Progress>) -> bool {
         let tenant = tenant_of_job(&job.id);
@@ -45,8 +45,8 @@ impl JobList {
 
     /// Records a job's end. Forgets older jobs to make room, and returns their ids.
     ///
-    /// A job displaces only those of its own tenant. Dry runs and scans never displace an action,
-    /// because its results can't be produced again.
+    /// A job displaces only jobs of the same tenant. Dry runs and scans never displace a redrive or
+    /// discard, whose results can't be produced again.
     pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
         self.running.retain(|other| other.id != job.id);
         self.ended.push(job.clone());
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn running_jobs_count_only_against_their_own_tenant() {
-        let mut jobs = JobList::default();
+        let mut jobs = JobRegistry::default();
 
         for (tenant, expected) in [(Some("acme"), 4), (Some("globex"), 4), (None, 16)] {
             let added = (0..20).filter(|_| jobs.try_add(&discard(tenant, false))).count();
@@ -107,7 +107,7 @@ mod tests {
             ("acme", true, 200, 0, true),
             ("globex", false, 200, 0, true),
         ] {
-            let (mut jobs, first) = (JobList::default(), discard(Some("acme"), false));
+            let (mut jobs, first) = (JobRegistry::default(), discard(Some("acme"), false));
             let mut forgotten = jobs.finish(&first);
 
             for _ in 0..count {
