@@ -10,6 +10,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 const FOLDER: &str = "ui";
+/// Browsers don't need these.
+const FOR_CONTRIBUTORS: [&str; 2] = ["README.md", "update.mjs"];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed={FOLDER}");
@@ -31,12 +33,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(fs::write(output, format!("&[{table}]"))?)
 }
 
-/// Skips hidden files, such as those of editors.
+/// Skips hidden files, such as those of editors, and those for contributors.
 fn list_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.file_name().as_encoded_bytes().starts_with(b".") {
+        let name = entry.file_name();
+        if name.as_encoded_bytes().starts_with(b".")
+            || FOR_CONTRIBUTORS.iter().any(|it| name == *it)
+        {
             continue;
         }
 

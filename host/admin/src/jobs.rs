@@ -25,6 +25,10 @@ use crate::caller::Caller;
 /// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
+/// The most ids in the filter of one job. Each gets a result, even if no dead letter has it, and
+/// the host keeps those in memory.
+pub const MAX_IDS_PER_JOB: usize = 100_000;
+
 type JsonObject = Result<Json<Map<String, Value>>, JsonRejection>;
 
 #[derive(Deserialize, IntoParams)]
@@ -63,7 +67,7 @@ impl IntoResponse for JobResponse {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScanRequest {
-    /// Skips destinations that can't have matching dead letters.
+    /// Skips destinations that can't have matching dead letters. It can have up to 100,000 ids.
     #[serde(default)]
     filter: Filter,
 }
@@ -71,7 +75,7 @@ pub(crate) struct ScanRequest {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RedriveRequest {
-    /// Needs a condition, unless `all` is true.
+    /// Needs a condition, unless `all` is true. It can have up to 100,000 ids.
     #[serde(default)]
     filter: Filter,
     /// Allows a filter without a condition, which selects all dead letters that the caller may see.
@@ -95,7 +99,7 @@ pub(crate) struct RedriveRequest {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DiscardRequest {
-    /// Needs a condition, unless `all` is true.
+    /// Needs a condition, unless `all` is true. It can have up to 100,000 ids.
     #[serde(default)]
     filter: Filter,
     /// Allows a filter without a condition, which selects all dead letters that the caller may see.
@@ -260,6 +264,10 @@ fn parse<T: DeserializeOwned>(body: JsonObject) -> ApiResult<T> {
         for (name, value) in fields {
             if value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty) {
                 return Err(invalid(format!("filter.{name} is null or empty")));
+            }
+            if value.as_array().is_some_and(|items| items.len() > MAX_IDS_PER_JOB) {
+                let error = format!("filter.{name} has more than {MAX_IDS_PER_JOB} items");
+                return Err(invalid(error + "; send several requests"));
             }
         }
     }

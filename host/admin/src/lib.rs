@@ -54,7 +54,7 @@ pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use hosts::{Hosts, Reports};
-pub use jobs::{JobList, RunningJob};
+pub use jobs::{JobList, MAX_IDS_PER_JOB, RunningJob};
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;

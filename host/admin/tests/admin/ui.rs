@@ -21,13 +21,18 @@ fn list_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
-async fn all_files_are_served_and_have_less_than_100_kb_compressed() {
+async fn the_files_for_browsers_are_served_and_have_less_than_100_kb_compressed() {
     let admin = Admin::start().await;
 
     let mut total = 0;
     for file in list_files(Path::new(FOLDER)) {
         let path = format!("/ui/{}", file.strip_prefix(FOLDER).unwrap().display());
         let response = get_without_token(&admin, &path, "accept-encoding: br, gzip\r\n").await;
+        if ["/ui/README.md", "/ui/vendor/update.mjs"].contains(&&*path) {
+            assert_eq!(response.status, 404, "{path}");
+            continue;
+        }
+
         assert_eq!(response.header("content-encoding"), Some("gzip"), "{path}");
         total += response.bytes.len();
 
@@ -37,10 +42,10 @@ async fn all_files_are_served_and_have_less_than_100_kb_compressed() {
 
         let media_type = match file.extension().and_then(|it| it.to_str()) {
             Some("html") => "text/html",
-            Some("js" | "mjs") => "text/javascript",
+            Some("js") => "text/javascript",
             Some("css") => "text/css",
             Some("svg") => "image/svg+xml",
-            Some("md" | "txt") | None => "text/plain",
+            None => "text/plain",
             Some(_) => "a type that `media_type` doesn't know yet",
         };
         assert_eq!(response.header("content-type").unwrap().split(';').next(), Some(media_type));

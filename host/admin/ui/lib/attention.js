@@ -11,8 +11,14 @@ const MIN_GROWTH = 100;
 /** A backlog must grow in two periods of this length in a row, so that a burst doesn't count. */
 const GROWTH_MINUTES = 3;
 
+/** Rejections must be the majority in this many minutes in a row. Idle minutes don't count. */
+const REJECTING_MINUTES = 3;
+
+/** Older rejections don't count. */
+const RECENT_MINUTES = 15;
+
 /** The limit of `GET /v1/activity`. */
-const MAX_BACKLOGS = 100;
+const MAX_SERIES = 100;
 
 const EXPLANATIONS = new Map([
   ["starting", "its broker hasn't answered yet"],
@@ -36,16 +42,24 @@ export function findAttention(status, summary, activity) {
     ...each(summary?.destinations, unknownItems),
     ...each(status.subscriptions, (it) => subscriptionItems(it, handlers.get(it.handler))),
     ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
+    ...each(status.subscriptions, (it) => rejectionItems(it, seriesOf(activity, it.name), summary)),
     ...each(status.unread_queues, queueItems),
   ];
   return items.sort((a, b) => (b.level === "error") - (a.level === "error"));
 }
 
 /** The subscriptions whose activity `findAttention` needs. */
-export function largestBacklogs(subscriptions) {
-  const candidates = subscriptions.filter((it) => it.waiting >= MIN_GROWTH && isRunning(it));
-  const largest = candidates.sort((a, b) => b.waiting - a.waiting).slice(0, MAX_BACKLOGS);
+export function subscriptionsToWatch(subscriptions) {
+  const weight = ({ waiting, rejected }) => (waiting >= MIN_GROWTH ? waiting : 0) + rejected;
+  const candidates = subscriptions.filter((it) => weight(it) > 0 && isRunning(it));
+  const largest = candidates.sort((a, b) => weight(b) - weight(a)).slice(0, MAX_SERIES);
   return largest.map((it) => it.name).sort();
+}
+
+/** The destinations that may have dead letters which the host doesn't know. */
+export function uncountedDestinations(summary) {
+  const uncounted = summary?.destinations.filter((it) => it.is_configured && it.depth == null);
+  return uncounted?.map((it) => it.name) ?? [];
 }
 
 /** A subscription may have a name such as `constructor`. */
@@ -179,6 +193,25 @@ function* backlogItems(subscription, series) {
     const before = `${number(first)} about ${2 * GROWTH_MINUTES} minutes ago`;
     yield item("warning", "backlog", name, "has a growing backlog", {
       detail: `${number(waiting)} messages wait, up from ${before}`,
+      link: showHandler(handler),
+    });
+  }
+}
+
+/** Rejections leave no dead letters here if they have no destination, or one that tenants share. */
+function* rejectionItems({ name, handler }, series, summary) {
+  if (!series || !summary || summary.groups.some((group) => group.handler === handler)) return;
+
+  const minutes = series.rejected.map((rejected, at) => ({
+    rejected,
+    handled: series.handled[at],
+  }));
+  const active = minutes.slice(-RECENT_MINUTES).filter((it) => it.rejected + it.handled > 0);
+  const latest = active.slice(-REJECTING_MINUTES);
+  if (latest.filter((it) => it.rejected > it.handled).length === REJECTING_MINUTES) {
+    const rejected = number(sum(active.map((it) => it.rejected)));
+    yield item("warning", "rejections", name, "has rejected most of its latest messages", {
+      detail: `${rejected} in the last ${RECENT_MINUTES} minutes`,
       link: showHandler(handler),
     });
   }

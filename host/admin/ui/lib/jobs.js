@@ -8,7 +8,7 @@ import { get, path, request, withQuery } from "./api.js";
 import { download } from "./bytes.js";
 import { size } from "./format.js";
 
-/** Keeps a request below the host's size limit. */
+/** The host's limit for one job. */
 export const MAX_IDS = 100_000;
 
 const WAIT_MS = 500;

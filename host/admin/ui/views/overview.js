@@ -1,10 +1,11 @@
 // Answers "is everything all right, and if not, what do I do?"
 
 import { useMemo, useState } from "../vendor/preact.js";
-import { findAttention, largestBacklogs } from "../lib/attention.js";
+import { findAttention, subscriptionsToWatch, uncountedDestinations } from "../lib/attention.js";
 import { count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { isFresh, useClock } from "../lib/poll.js";
+import { links } from "../lib/router.js";
 import {
   Badge,
   Button,
@@ -37,7 +38,8 @@ const HOST_COLUMNS = [
 
 export function Overview({ status, summary }) {
   const { subscriptions, hosts = [] } = status.data;
-  const activity = useActivity(largestBacklogs(subscriptions));
+  const activity = useActivity(subscriptionsToWatch(subscriptions));
+  const uncounted = uncountedDestinations(summary.data);
   const items = useMemo(
     () => findAttention(status.data, summary.data, activity.data),
     [status.data, summary.data, activity.data],
@@ -52,7 +54,9 @@ export function Overview({ status, summary }) {
       total=${items.length}
       level=${items[0]?.level}
       sources=${[status, summary, activity]}
+      isCertain=${uncounted.length === 0}
     />
+    ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
     ${
       !status.error &&
       html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`
@@ -68,9 +72,9 @@ export function Overview({ status, summary }) {
   `;
 }
 
-function Verdict({ total, level, sources }) {
+function Verdict({ total, level, sources, isCertain }) {
   useClock();
-  const verdict = decide(total, level, sources);
+  const verdict = decide(total, level, sources, isCertain);
   useTitle(total > 0 ? `(${number(total)}) Overview` : "Overview");
 
   return html`<div class="verdict ${verdict.level}" aria-live="polite">
@@ -80,12 +84,21 @@ function Verdict({ total, level, sources }) {
 }
 
 /** Finding nothing is good news only if every source has just answered. */
-function decide(total, level, sources) {
+function decide(total, level, sources, isCertain) {
   if (total > 0) return { level, text: `${count(total, "thing needs", "things need")} attention` };
-  if (sources.every(isFresh)) return { level: "ok", text: "Everything is all right" };
+  if (sources.every(isFresh)) {
+    return { level: "ok", text: isCertain ? "Everything is all right" : "No known problems" };
+  }
 
   const hasFailed = sources.some((source) => source.error);
   return { level: "unknown", text: hasFailed ? "The current state is unknown" : "Checking…" };
+}
+
+function Uncounted({ names }) {
+  return html`<p class="muted">
+    <${Text} value=${names.join(", ")} max=${140} /> didn't report a number of dead letters.
+    ${" "}<a href=${links.groups()}>A scan finds any that the host doesn't know.</a>
+  </p>`;
 }
 
 function Attention({ items }) {

@@ -2,11 +2,15 @@
 
 use std::env;
 use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Result, ensure};
 use pumphouse_admin::NewSignInCode;
+use pumphouse_contract::tokens::SignInCode;
 
 use crate::args::Ui;
 use crate::commands::client::Client;
@@ -14,12 +18,19 @@ use crate::commands::render::count;
 use crate::exit::{Exit, note, print};
 use crate::host::is_terminal;
 
+/// Begins the name of each temporary file that redirects to a link.
+const FILE_PREFIX: &str = "pumphouse-ui-";
+
 pub(crate) fn ui(Ui { host }: &Ui) -> Result<Exit> {
     let link = Link::create(&Client::find(host)?)?;
     print(&link.url);
 
-    let action = if link.open() { "opening your browser" } else { "open this link in a browser" };
-    note(format!("{action}; the link works once, for {}", link.lifetime()));
+    let advice = if link.open() {
+        "opening your browser; if that fails, open this link"
+    } else {
+        "open this link in a browser"
+    };
+    note(format!("{advice}; it works once, for {}", link.lifetime()));
     Ok(Exit::Done)
 }
 
@@ -32,7 +43,7 @@ pub(super) struct Link {
 impl Link {
     pub(super) fn create(client: &Client) -> Result<Self> {
         let NewSignInCode { code, expires_in_seconds } = client.post_empty("/v1/sign-in-codes")?;
-        // The link goes to a terminal and to other programs, some of which are shell scripts.
+        // The link goes to a terminal, which acts on control characters.
         ensure!(code.chars().all(|c| c.is_ascii_alphanumeric()), "the host sent an invalid code");
         Ok(Self { url: format!("{}/#code={code}", client.url()), expires_in_seconds })
     }
@@ -45,11 +56,38 @@ impl Link {
     /// Starts the user's browser, unless a script reads the output. Returns whether it did.
     pub(super) fn open(&self) -> bool {
         let Some(program) = find_browser().filter(|_| is_terminal()) else { return false };
+        // Other users can read a program's arguments, and could use the link first.
+        let Ok(file) = write_redirect(&self.url) else { return false };
 
         let mut browser = Command::new(program);
-        browser.arg(&self.url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        browser.arg(file).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         // A later Ctrl-C in this terminal must not close the browser.
         browser.process_group(0).spawn().is_ok()
+    }
+}
+
+/// Writes a page that only this user can read, and that sends the browser to `url`.
+fn write_redirect(url: &str) -> io::Result<PathBuf> {
+    remove_expired_redirects();
+
+    let url = url.replace('&', "&amp;").replace('"', "&quot;");
+    let mut file = tempfile::Builder::new().prefix(FILE_PREFIX).suffix(".html").tempfile()?;
+    writeln!(file, r#"<!doctype html><meta http-equiv="refresh" content="0;url={url}">"#)?;
+    Ok(file.into_temp_path().keep()?)
+}
+
+/// A command can't remove its own file, because it may end before the browser has read it.
+fn remove_expired_redirects() {
+    let Ok(entries) = fs::read_dir(env::temp_dir()) else { return };
+    let redirects =
+        entries.flatten().filter(|it| it.file_name().to_string_lossy().starts_with(FILE_PREFIX));
+
+    for redirect in redirects {
+        let modified = redirect.metadata().and_then(|metadata| metadata.modified());
+        if modified.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > SignInCode::LIFETIME)) {
+            // It may belong to another user.
+            let _ = fs::remove_file(redirect.path());
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! What ends a dead-letter job, and what doesn't.
 
+use std::fs::{self, File};
 use std::process::{Child, Stdio};
 
 use pumphouse_e2e::script::{done, done_after, reject_until_redriven};
@@ -15,6 +16,8 @@ pumphouse_e2e::tests! {
     d_6_a_job_outlives_its_command_and_another_command_cancels_it,
     a_termination_or_a_closed_pipe_cancels_the_job,
     a_second_ctrl_c_does_not_wait_for_the_call_in_progress,
+    a_signal_during_its_scan_ends_an_export,
+    a_job_takes_a_limited_number_of_ids,
     a_command_that_loses_contact_says_how_to_stop_its_job,
     a_tenants_job_stops_with_its_token_or_its_destination,
 }
@@ -107,12 +110,18 @@ fn a_termination_or_a_closed_pipe_cancels_the_job() {
     }
 }
 
-fn a_second_ctrl_c_does_not_wait_for_the_call_in_progress() {
+/// Returns when the redrive's only call has begun. It holds the destination.
+fn start_with_endless_redrive() -> (TestEnv, Host, Child) {
     let env = TestEnv::new(&work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"deadline = "10m""#));
     let host = env.start();
     poison(&env, &host, &[reject_until_redriven(&done_after(600_000))]);
     let (command, _) = spawn_slow_redrive(&env, &host, &env.token());
     host.wait_until(TIMEOUT, "the second call", || env.calls().len() == 2);
+    (env, host, command)
+}
+
+fn a_second_ctrl_c_does_not_wait_for_the_call_in_progress() {
+    let (_env, host, command) = start_with_endless_redrive();
 
     send(&command, Signal::INT);
     host.wait_for_line("dead-letter job cancelled");
@@ -121,6 +130,32 @@ fn a_second_ctrl_c_does_not_wait_for_the_call_in_progress() {
     let (code, stderr) = finish(&host, command);
     assert!(code == Some(130) && stderr.contains("may continue"), "{code:?} {stderr}");
     host.kill();
+}
+
+fn a_signal_during_its_scan_ends_an_export() {
+    let (env, host, _redrive) = start_with_endless_redrive();
+    let mut export = env.pumphouse(&["dead-letters", "export", "--all"]);
+    let output = File::create(env.path("export.json")).unwrap();
+    let export = export.stdout(output).stderr(Stdio::piped()).spawn().unwrap();
+    host.wait_until(TIMEOUT, "the scan", || running_jobs(&env, &env.token()).len() == 2);
+
+    send(&export, Signal::TERM);
+
+    let (code, stderr) = finish(&host, export);
+    assert!(code == Some(1) && stderr.contains("interrupted"), "{code:?} {stderr}");
+    assert_eq!(fs::read_to_string(env.path("export.json")).unwrap(), "");
+    host.kill();
+}
+
+fn a_job_takes_a_limited_number_of_ids() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let _host = env.start();
+    let body = json!({ "filter": { "ids": vec!["a"; 100_001] } });
+
+    for operation in ["scan", "redrive", "discard"] {
+        let url = format!("{}/v1/dead-letters/{operation}", env.admin());
+        assert_eq!(request("POST", &url, &env.token(), &body).status, 400, "{operation}");
+    }
 }
 
 fn a_command_that_loses_contact_says_how_to_stop_its_job() {

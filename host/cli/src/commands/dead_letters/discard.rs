@@ -8,6 +8,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
+use pumphouse_admin::MAX_IDS_PER_JOB;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{DeadLetterResult, Entry, Filter, Page};
 use pumphouse_pump::SystemClock;
@@ -18,9 +19,6 @@ use super::leftovers::Leftovers;
 use super::{Selected, check_withheld, show};
 use crate::args::dead_letters::DiscardOptions;
 use crate::exit::{Exit, note};
-
-/// Keeps a request below the host's size limit.
-const MAX_IDS_PER_JOB: usize = 100_000;
 
 /// How `discard --save` has ended.
 struct LastRound {
@@ -55,10 +53,10 @@ impl Selected<'_> {
             stdin().is_terminal(),
             "can't ask for confirmation without a terminal; add --yes or --save FILE"
         );
-        let mut ids = BTreeSet::new();
+        let mut ids = Vec::new();
         let plan =
             job::run(self.client, "discard", &self.request(true), |report| match report.result {
-                DeadLetterResult::Planned => _ = ids.insert(report.id),
+                DeadLetterResult::Planned => ids.push(report.id),
                 _ => note(job::line(&report)),
             })?;
         let planned = plan.report();
@@ -75,8 +73,13 @@ impl Selected<'_> {
             bail!("not confirmed; nothing was discarded");
         }
 
-        let discarded = self.run_and_print("discard", &self.request_for(ids))?;
-        Ok(if planned == Exit::Done { discarded } else { planned })
+        let (mut results, mut leftovers) = (Results::new(self.as_json), Leftovers::default());
+        let is_complete = self.discard_ids(ids, &mut leftovers, &mut results)?;
+        leftovers.into_reports().for_each(|report| results.print(&report));
+
+        let exit = if is_complete && !results.has_failures() { planned } else { Exit::Failed };
+        self.print_totals(&results, exit);
+        Ok(exit)
     }
 
     /// Works in rounds, because an ordered destination shows a message only after the one before it
@@ -90,8 +93,6 @@ impl Selected<'_> {
 
         let last_round = loop {
             let scan = round.scan()?;
-            ensure!(!scan.was_interrupted, "interrupted; it is safe to repeat the command");
-
             let Page { mut entries, withheld, .. } = round.entries(usize::MAX)?;
             if saved.is_empty() {
                 self.check_ids(&entries)?;
@@ -103,7 +104,7 @@ impl Selected<'_> {
             self.save(&entries, &mut file).with_context(cannot_save)?;
             let before = leftovers.len();
             let ids = entries.iter().map(|entry| entry.id.clone()).chain(leftovers.ids()).collect();
-            let was_cut_short = !self.discard_saved(ids, &mut leftovers, &mut results)?;
+            let was_cut_short = !self.discard_ids(ids, &mut leftovers, &mut results)?;
 
             let has_seen_all = withheld.is_empty() && (scan.is_success() || self.is_exact());
             let has_progressed = !entries.is_empty() || leftovers.len() < before;
@@ -124,8 +125,8 @@ impl Selected<'_> {
     }
 
     /// Returns false if a job was interrupted or lost its broker. The failure of a single dead
-    /// letter doesn't stop the others: each of them is saved.
-    fn discard_saved(
+    /// letter doesn't stop the others: each of them is saved or confirmed.
+    fn discard_ids(
         &self,
         ids: Vec<String>,
         leftovers: &mut Leftovers,

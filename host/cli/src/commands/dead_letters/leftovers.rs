@@ -1,6 +1,6 @@
-//! Remembers the dead letters that `discard --save` has saved and discarded, but couldn't remove.
+//! Remembers the dead letters that `discard` has discarded by their ids, but couldn't remove.
 //!
-//! Usually an earlier one with the same key blocks them, and a later round removes both.
+//! Usually an earlier one with the same key blocks them, and a later round of `--save` removes both.
 
 use std::collections::BTreeMap;
 

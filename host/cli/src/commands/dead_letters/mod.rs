@@ -126,8 +126,11 @@ impl Selected<'_> {
         if entries.is_empty() && withheld.is_empty() { Err(error) } else { Ok(()) }
     }
 
+    /// Fails after a signal, because that must also stop what follows the scan.
     fn scan(&self) -> Result<Ending> {
-        job::run(self.client, "scan", &json!({ "filter": self.filter }), drop)
+        let scan = job::run(self.client, "scan", &json!({ "filter": self.filter }), drop)?;
+        ensure!(!scan.was_interrupted, "interrupted; it is safe to repeat the command");
+        Ok(scan)
     }
 
     fn summary(&self) -> Result<Summary> {
