@@ -7,6 +7,8 @@ use std::{env, fs, iter};
 
 use anyhow::{Context, Result};
 
+use crate::browser;
+use crate::debian::Packages;
 use crate::run::{check, root, target};
 use crate::tools::{self, Missing};
 
@@ -45,6 +47,7 @@ pub(crate) fn other_tools() -> Vec<Missing> {
         tools::NAMESPACES.install(check_namespaces),
         tools::PROMTOOL.install(promtool),
         tools::OPENAPI.install(openapi_tools),
+        tools::BROWSER.install(browser::install),
     ];
     missing.into_iter().flatten().collect()
 }
@@ -64,23 +67,11 @@ fn promtool() -> Result<()> {
         return Ok(());
     }
 
-    let folder = cache().join("promtool");
-    fs::create_dir_all(folder.join("lists/partial"))?;
-    let apt = |arguments: &[&str]| {
-        // Only root can update the system's lists of packages.
-        let lists = format!("Dir::State::Lists={}/lists", folder.display());
-        let cache = format!("Dir::Cache={}", folder.display());
-        let mut apt = Command::new("apt-get");
-        check(apt.args(["-qq", "-o", &lists, "-o", &cache]).args(arguments).current_dir(&folder))
-    };
-    // This also fails if an unrelated source is unreachable. The download then still works.
-    let _ = apt(&["update"]);
+    let packages = Packages::new(cache().join("promtool"))?;
     // Debian 12 has no separate package.
-    apt(&["download", "promtool"]).or_else(|_| apt(&["download", "prometheus"]))?;
+    packages.download(&["promtool"]).or_else(|_| packages.download(&["prometheus"]))?;
 
-    let unpack = "dpkg -x ./*.deb . && rm -r ./*.deb lists";
-    check(Command::new("sh").args(["-c", unpack]).current_dir(&folder))?;
-    add_to_search_path(&folder.join("usr/bin"), "promtool")?;
+    add_to_search_path(&packages.unpack()?.join("usr/bin/promtool"), "promtool")?;
     check_version()
 }
 
@@ -98,19 +89,19 @@ fn openapi_tools() -> Result<()> {
         fs::copy(&requirements, &installed)?;
     }
 
-    add_to_search_path(&folder.join("bin"), "schemathesis")?;
-    add_to_search_path(&folder.join("bin"), "openapi-spec-validator")
+    add_to_search_path(&folder.join("bin/schemathesis"), "schemathesis")?;
+    add_to_search_path(&folder.join("bin/openapi-spec-validator"), "openapi-spec-validator")
 }
 
 /// Links only this program. The others in its folder, such as `python3`, must not hide the
 /// system's.
-fn add_to_search_path(folder: &Path, program: &str) -> Result<()> {
+pub(crate) fn add_to_search_path(program: &Path, name: &str) -> Result<()> {
     let links = cache().join("bin");
     fs::create_dir_all(&links)?;
 
-    let link = links.join(program);
+    let link = links.join(name);
     // The link may not exist yet.
     let _ = fs::remove_file(&link);
-    std::os::unix::fs::symlink(folder.join(program), &link)
+    std::os::unix::fs::symlink(program, &link)
         .with_context(|| format!("can't create {}", link.display()))
 }

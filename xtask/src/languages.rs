@@ -95,7 +95,8 @@ fn folder() -> PathBuf {
     root().join("guests/target/languages")
 }
 
-fn node() -> Result<()> {
+/// Checks Node.js and npm.
+pub(crate) fn node() -> Result<()> {
     let is_usable = "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)";
     check(Command::new("node").args(["-e", is_usable]))?;
     check(Command::new("npm").arg("--version"))

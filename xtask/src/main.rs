@@ -2,6 +2,8 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
 mod bench;
+mod browser;
+mod debian;
 mod guests;
 mod install;
 mod languages;

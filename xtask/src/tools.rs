@@ -52,7 +52,7 @@ pub(crate) fn are_required() -> bool {
     std::env::var("CI").is_ok_and(|value| value == "true")
 }
 
-pub(crate) const ALL: [&Tool; 12] = [
+pub(crate) const ALL: [&Tool; 13] = [
     &SQS,
     &PUBSUB,
     &ROCKETMQ,
@@ -60,6 +60,7 @@ pub(crate) const ALL: [&Tool; 12] = [
     &MOTO,
     &PROMTOOL,
     &OPENAPI,
+    &BROWSER,
     &NAMESPACES,
     &C,
     &GO,
@@ -70,6 +71,7 @@ pub(crate) const ALL: [&Tool; 12] = [
 const CLOUD: &str = "pumphouse-e2e/cloud";
 const EMBEDDED: &str = "pumphouse-e2e/embedded";
 const LIBRARIES: &str = "pumphouse-e2e/libraries";
+const WEB_UI: &str = "pumphouse-e2e/browser";
 const LANGUAGES: &str = "pumphouse-sandbox/reuse";
 const EVERY_TEST: &str = "";
 
@@ -123,6 +125,7 @@ pub(crate) const POSTGRES: Tool = Tool {
         Tests { program: CLOUD, filter: "postgres" },
         Tests { program: EMBEDDED, filter: "effects_sql::" },
         Tests { program: EMBEDDED, filter: "sql_compiled::" },
+        Tests { program: WEB_UI, filter: "several-hosts" },
         Tests { program: LIBRARIES, filter: EVERY_TEST },
         Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
     ],
@@ -150,6 +153,14 @@ pub(crate) const OPENAPI: Tool = Tool {
     advice: PYTHON_ADVICE,
     broker: None,
     tests: &[Tests { program: EMBEDDED, filter: "openapi::" }],
+};
+
+pub(crate) const BROWSER: Tool = Tool {
+    name: "Chromium and Playwright",
+    advice: "install Node.js 20 or later with npm, and put `chromium` or `google-chrome` on the \
+             search path",
+    broker: None,
+    tests: &[Tests { program: WEB_UI, filter: EVERY_TEST }],
 };
 
 pub(crate) const NAMESPACES: Tool = Tool {

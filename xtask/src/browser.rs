@@ -1,0 +1,69 @@
+//! Installs Playwright and a browser for the tests of the web UI.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, fs};
+
+use anyhow::Result;
+
+use crate::debian::Packages;
+use crate::install::{add_to_search_path, cache, search_path};
+use crate::languages;
+use crate::run::{check, root};
+
+/// The tests start the program with this name.
+const CHROMIUM: &str = "chromium";
+
+/// The names of Chromium and Chrome on other systems.
+const OTHER_NAMES: [&str; 2] = ["google-chrome", "chromium-browser"];
+
+/// The browser, and the fonts in `tests/browser/chromium/fonts.conf`.
+const PACKAGES: [&str; 4] = ["chromium", "chromium-common", "fonts-inter", "fonts-dejavu-core"];
+
+/// Installs Playwright, and puts `chromium` on the tests' search path.
+pub(crate) fn install() -> Result<()> {
+    playwright()?;
+    if check_version(CHROMIUM).is_ok() {
+        return Ok(());
+    }
+
+    let program = installed_browser().map_or_else(unpack_chromium, Ok)?;
+    add_to_search_path(&program, CHROMIUM)?;
+    check_version(CHROMIUM)
+}
+
+fn playwright() -> Result<()> {
+    languages::node()?;
+
+    let folder = root().join("tests/browser");
+    let lock = folder.join("package-lock.json");
+    let installed = folder.join("node_modules/installed-lock.json");
+    if fs::read(&installed).ok() != Some(fs::read(&lock)?) {
+        check(Command::new("npm").args(["ci", "--ignore-scripts"]).current_dir(&folder))?;
+        fs::copy(&lock, &installed)?;
+    }
+    Ok(())
+}
+
+fn check_version(program: &str) -> Result<()> {
+    check(Command::new(program).arg("--version").env("PATH", search_path()?))
+}
+
+fn installed_browser() -> Option<PathBuf> {
+    let name = OTHER_NAMES.into_iter().find(|name| check_version(name).is_ok())?;
+    let path = env::var_os("PATH")?;
+    env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
+}
+
+/// Returns a script that starts the unpacked browser.
+fn unpack_chromium() -> Result<PathBuf> {
+    let packages = Packages::new(cache().join(CHROMIUM))?;
+    packages.download(&PACKAGES)?;
+    packages.download_libraries_of(CHROMIUM)?;
+    let folder = packages.unpack()?;
+
+    for file in ["fonts.conf", "run.sh"] {
+        fs::copy(root().join("tests/browser/chromium").join(file), folder.join(file))?;
+    }
+    Ok(folder.join("run.sh"))
+}
