@@ -1,15 +1,15 @@
-//! Installs Playwright and a browser for the tests of the web UI.
+//! Installs Playwright and a browser, and runs the tests of the web UI alone.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::debian::Packages;
 use crate::install::{add_to_search_path, cache, search_path};
-use crate::languages;
-use crate::run::{check, root};
+use crate::run::{cargo, check, root, run};
+use crate::{guests, languages, tools};
 
 /// The tests start the program with this name.
 const CHROMIUM: &str = "chromium";
@@ -19,6 +19,21 @@ const OTHER_NAMES: [&str; 2] = ["google-chrome", "chromium-browser"];
 
 /// The browser, and the fonts in `tests/browser/chromium/fonts.conf`.
 const PACKAGES: [&str; 4] = ["chromium", "chromium-common", "fonts-inter", "fonts-dejavu-core"];
+
+/// With a test, cargo chooses the same features for the dependencies as in `cargo xtask test`.
+const BUILD: &str = "build --workspace --bin pumphouse --bin pumphouse-test-brokers --test browser";
+
+/// Builds and installs what the tests need, and runs Playwright with these arguments.
+pub(crate) fn test(arguments: &[&str]) -> Result<()> {
+    install().context(tools::BROWSER.advice)?;
+    guests::build()?;
+    run(&mut cargo(&Vec::from_iter(BUILD.split(' '))))?;
+
+    let mut playwright = Command::new("npx");
+    playwright.args(["playwright", "test"]).args(arguments);
+    playwright.env("PATH", search_path()?).env("PUMPHOUSE_BINARY", guests::pumphouse());
+    run(playwright.current_dir(root().join("tests/browser")))
+}
 
 /// Installs Playwright, and puts `chromium` on the tests' search path.
 pub(crate) fn install() -> Result<()> {

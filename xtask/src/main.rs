@@ -27,6 +27,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   test                     install servers and tools, run the tests, and list those that lack a tool
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
+  browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance              run the conformance suite and write docs/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
@@ -69,6 +70,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["lint", "--quick"] => Some(lint::quick()),
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
+        ["browser", rest @ ..] => Some(browser::test(rest)),
         ["conformance"] => Some(test::write_conformance()),
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),

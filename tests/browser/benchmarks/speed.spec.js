@@ -1,0 +1,115 @@
+// Prints how long the page takes. Run it with `PUMPHOUSE_MEASURE=1 cargo xtask browser`.
+
+import os from "node:os";
+
+import { handler, service, subscription } from "../support/config.js";
+import { button, link, rows, signIn } from "../support/page.js";
+import { expect, test } from "../support/test.js";
+
+const LOADS = 11;
+const SUBSCRIPTIONS = 1_000;
+const DEAD_LETTERS = 100_000;
+const PUBLISHERS = 20;
+const IN_MEMORY = '[embedded]\nstore = "memory"\n';
+
+test("a small installation", async ({ browser, startHost }) => {
+  await measureLoads(browser, await startHost(service("acme/billing", "billing")));
+});
+
+test("1,000 subscriptions and 100,000 dead letters", async ({ browser, page, startHost }) => {
+  test.setTimeout(3_600_000);
+  const names = Array.from({ length: SUBSCRIPTIONS }, (_, index) => `queue-${index}`);
+  const subscriptions = names.map((name) => subscription(name, "acme/work"));
+  const host = await startHost(
+    IN_MEMORY + handler("acme/work", "conformance") + subscriptions.join(""),
+  );
+
+  const publish = (name) =>
+    host.publish(name, { body: { do: "reject", text: "no currency" } }, DEAD_LETTERS / PUBLISHERS);
+  await Promise.all(names.slice(0, PUBLISHERS).map(publish));
+  await expect.poll(() => host.countDeadLetters(), { timeout: 0 }).toBe(DEAD_LETTERS);
+  await measureLoads(browser, host);
+
+  await signIn(page, host);
+  const search = page.getByRole("searchbox", { name: "Search subscriptions" });
+  await measureStep("search subscriptions", () => search.fill("queue-777"), "tbody tr:only-child");
+  await measureStep(
+    "groups",
+    () => link(page, /^Dead letters/).click(),
+    "table[aria-label=Groups]",
+  );
+  await measureStep(
+    "list",
+    () => link(page, "List all").click(),
+    "table[aria-label='Dead letters']",
+  );
+  await measureStep("next page", () => button(page, "Next").click(), ":text('51–100')");
+  await measureStep(
+    "one dead letter",
+    () => rows(page, "Dead letters").getByRole("link").first().click(),
+    ".body",
+  );
+
+  await page.goBack();
+  await measureStep(
+    "preview of discarding all",
+    () => button(page, "Discard all").click(),
+    ":text('This will discard 100,000')",
+  );
+  await measureStep(
+    "discarding all",
+    () => button(page, "Discard 100,000 dead letters").click(),
+    ":text('Done: 100,000 discarded')",
+  );
+
+  /** Includes Playwright's own work for the step, so the page is a little faster than this. */
+  async function measureStep(name, step, selector) {
+    const start = performance.now();
+    await step();
+    await page.locator(selector).waitFor({ timeout: 0 });
+    report(name, `${Math.round(performance.now() - start)} ms`);
+  }
+});
+
+/** Each load has a new profile, so nothing is cached. It includes signing in with a code. */
+async function measureLoads(browser, host) {
+  const loads = [];
+  for (let count = 0; count < LOADS; count++) {
+    const page = await browser.newPage();
+    await page.addInitScript(watchFirstRows);
+
+    const { code } = await host.request("POST", "/v1/sign-in-codes");
+    await page.goto(`${host.url}/#code=${code}`);
+    loads.push(await page.evaluate(() => window.firstRows));
+    await page.close();
+  }
+
+  loads.sort((a, b) => a.ms - b.ms);
+  const [fastest, median, slowest] = [0, (LOADS - 1) / 2, LOADS - 1].map((index) => loads[index]);
+  report("overview", `median ${median.ms} ms, from ${fastest.ms} to ${slowest.ms} ms`);
+  report("its files", `${median.files} with ${median.bytes} bytes`);
+}
+
+/** Runs in the browser. Notes when the first frame with the subscriptions was painted. */
+function watchFirstRows() {
+  const measure = () => {
+    const resources = performance
+      .getEntriesByType("resource")
+      .filter((it) => it.name.includes("/ui/"));
+    const files = [...performance.getEntriesByType("navigation"), ...resources];
+    const bytes = files.reduce((total, file) => total + file.encodedBodySize, 0);
+    return { ms: Math.round(performance.now()), files: files.length, bytes };
+  };
+
+  window.firstRows = new Promise((resolve) => {
+    const onFrame = () => {
+      if (document.querySelector("tbody tr")) setTimeout(() => resolve(measure()));
+      else requestAnimationFrame(onFrame);
+    };
+    onFrame();
+  });
+}
+
+function report(name, result) {
+  console.log(`${name}: ${result} (load average ${os.loadavg()[0].toFixed(1)})`);
+}

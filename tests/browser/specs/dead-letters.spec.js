@@ -1,0 +1,200 @@
+// The story of docs/dead-letters.md, without a command.
+
+import { service } from "../support/config.js";
+import {
+  button,
+  download,
+  expectAccessible,
+  expectResult,
+  goTo,
+  heading,
+  link,
+  region,
+  rows,
+  signIn,
+} from "../support/page.js";
+import { expect, test } from "../support/test.js";
+
+const NO_CURRENCY = { body: { amount: 120 }, headers: [["type", "invoice"]] };
+const CAUSE = "missing key 'currency'";
+
+/** Starts a host on which the handler with the bug has rejected `count` invoices. */
+async function startBilling(startHost, count) {
+  const host = await startHost(service("acme/billing"));
+  await host.deploy("acme/billing", "billing");
+  await host.publish("billing", NO_CURRENCY, count);
+  await host.waitForDeadLetters(count);
+  return host;
+}
+
+test("from the alert to all handled", async ({ page, startHost }) => {
+  const host = await startBilling(startHost, 12);
+  await signIn(page, host);
+  await expect(region(page, "Needs attention")).toContainText(`has 12 dead letters: ${CAUSE}`);
+
+  await link(page, "Show dead letters").click();
+  await expect(heading(page)).toContainText(CAUSE);
+  await expect(rows(page, "Dead letters")).toHaveCount(12);
+  await expectAccessible(page, "list");
+
+  await rows(page, "Dead letters").getByRole("link").first().click();
+  await expect(region(page, "Error")).toContainText(`delivery 3 of 3 failed (error): ${CAUSE}`);
+  await expect(region(page, "Headers").getByRole("term")).toHaveText(["type"]);
+  await expect(region(page, "Headers").getByRole("definition")).toHaveText(["invoice"]);
+  await expect(page.getByRole("group", { name: "Content of the body" })).toHaveText(
+    '{"amount":120}',
+  );
+  await expectAccessible(page, "dead-letter");
+
+  await button(page, "Redrive").click();
+  await button(page, "Redrive 1 dead letter").click();
+  await expect(page.getByRole("list", { name: "failures" })).toContainText(CAUSE);
+  await expectAccessible(page, "redrive-failed");
+  await expectResult(page, "Ended with problems: 1 failed");
+  await expect(region(page, "Error of the last redrive")).toContainText(CAUSE);
+
+  await host.deploy("acme/billing", "bench");
+  await link(page, "Group").click();
+  await button(page, "Redrive all").click();
+  await expect(page.getByRole("dialog")).toContainText("planned to call acme/billing");
+  await expectAccessible(page, "redrive-preview");
+  expect(await host.countDeadLetters()).toBe(12);
+
+  await button(page, "Redrive 12 dead letters").click();
+  await expectResult(page, "Done: 12 handled");
+  await goTo(page, "Overview");
+  await expect(heading(page)).toHaveText("Everything is all right");
+});
+
+test("the handler gets a corrected body", async ({ page, startHost }) => {
+  const host = await startBilling(startHost, 2);
+  await signIn(page, host);
+  await link(page, "Show dead letters").click();
+  await rows(page, "Dead letters").getByRole("link").first().click();
+
+  await button(page, "Correct").click();
+  const body = page.getByRole("textbox", { name: "Corrected body" });
+  await expect(body).toHaveValue('{"amount":120}');
+  await body.fill('{"amount":120,"currency":"€"}');
+  await expectAccessible(page, "correct");
+
+  await button(page, "Preview").click();
+  await button(page, "Redrive 1 dead letter").click();
+  await expectResult(page, "Done: 1 handled");
+  await expect(page.getByText("The host doesn't know this dead letter")).toBeVisible();
+  await expect.poll(() => host.log()).toContain("charged 120 €");
+  expect(await host.countDeadLetters()).toBe(1);
+});
+
+test("a saved file equals the command's export", async ({ page, startHost }) => {
+  const host = await startBilling(startHost, 3);
+  await signIn(page, host, await host.createToken("acme/viewer", "read"));
+  await goTo(page, "Dead letters");
+  await expect(rows(page, "Groups")).toHaveCount(1);
+  await expectAccessible(page, "groups");
+
+  await button(page, "Save all").click();
+  const file = await download(page, button(page, "Save 3 dead letters"));
+  await expectAccessible(page, "saved");
+  await expectResult(page, "Done: 3 saved");
+
+  const lines = (text) => text.toString().trim().split("\n").sort().map(JSON.parse);
+  expect(lines(file)).toEqual(lines(await host.run(["dead-letters", "export", "--all"])));
+  expect(await host.countDeadLetters()).toBe(3);
+});
+
+test("a dead letter that arrives after the preview isn't discarded", async ({
+  page,
+  startHost,
+}) => {
+  const host = await startBilling(startHost, 3);
+  await signIn(page, host);
+  await link(page, "Show dead letters").click();
+  await expect(rows(page, "Dead letters")).toHaveCount(3);
+
+  await button(page, "Discard all").click();
+  await expect(button(page, "Discard 3 dead letters")).toBeVisible();
+  await host.publish("billing", { body: { amount: 999 } });
+  await host.waitForDeadLetters(4);
+
+  const copy = await download(page, button(page, "Save a copy"));
+  expect(copy.toString().trim().split("\n")).toHaveLength(3);
+  await expectAccessible(page, "discard-preview");
+  await button(page, "Discard 3 dead letters").click();
+  await expectResult(page, "Done: 3 discarded");
+
+  await expect(rows(page, "Dead letters")).toHaveCount(1);
+  const left = JSON.parse(await host.run(["dead-letters", "export", "--all"]));
+  expect(left.body).toBe('{"amount":999}');
+});
+
+test("a job continues after its tab has closed", async ({ page, context, startHost }) => {
+  const host = await startHost(service("acme/work", "conformance"));
+  await host.publish("work", { body: { do: "reject-until-redriven", text: "curable" } }, 5);
+  await host.publish("work", { body: { do: "reject", text: "hopeless" } }, 180);
+  await host.waitForDeadLetters(185);
+
+  await signIn(page, host, await host.createToken("acme/laptop", "operate"));
+  await goTo(page, "Dead letters");
+  await link(page, "curable").click();
+  await expect(rows(page, "Dead letters")).toHaveCount(5);
+  await button(page, "Redrive all").click();
+  await expect(button(page, "Redrive 5 dead letters")).toBeVisible();
+
+  // This job takes three minutes. The page's job waits for it, and so can't end before the tab.
+  const slow = { filter: { text: "hopeless" }, rate: 1 };
+  await host.request("POST", "/v1/dead-letters/redrive?wait_ms=0", slow);
+  await button(page, "Redrive 5 dead letters").click();
+  await expect(page.getByRole("dialog")).toContainText("waiting for");
+  await expectAccessible(page, "job-progress");
+  await page.close();
+
+  const other = await context.newPage();
+  await signIn(other, host);
+  await goTo(other, "Dead letters");
+  const jobs = region(other, "Jobs").getByRole("listitem");
+  await expect(jobs).toHaveCount(2);
+  await expectAccessible(other, "jobs");
+
+  await button(jobs.filter({ hasText: "Started by operator" }), "Cancel job").click();
+  await host.waitForDeadLetters(180);
+  await button(jobs.filter({ hasText: "Started by acme/laptop" }), "Show result").click();
+  await expectResult(other, "Done: 5 handled");
+});
+
+test("the keyboard is enough to discard one dead letter", async ({ page, startHost }) => {
+  const host = await startBilling(startHost, 2);
+  await signIn(page, host);
+
+  await tabTo(link(page, "Show dead letters"), "Enter");
+  await expect(heading(page)).toBeFocused();
+  await tabTo(rows(page, "Dead letters").getByRole("checkbox").first(), "Space");
+
+  const discard = button(page, "Discard 1 selected");
+  await tabTo(discard, "Enter");
+  await tabTo(button(page, "Discard 1 dead letter"), "Escape");
+  await expect(discard).toBeFocused();
+  expect(await host.countDeadLetters()).toBe(2);
+
+  await page.keyboard.press("Enter");
+  await tabTo(button(page, "Discard 1 dead letter"), "Enter");
+  await expect(page.getByRole("dialog").getByRole("status")).toHaveText("Done: 1 discarded");
+  await tabTo(button(page, "Close"), "Enter");
+
+  await expect(rows(page, "Dead letters")).toHaveCount(1);
+  await expect(heading(page)).toBeFocused();
+});
+
+/** Presses Tab until the target shows that it has the focus, and then presses `key`. */
+async function tabTo(target, key) {
+  const { keyboard } = target.page();
+  const isFocused = () => target.evaluate((element) => element === document.activeElement);
+
+  for (let presses = 0; presses < 50 && !(await isFocused()); presses++) {
+    await keyboard.press("Tab");
+  }
+
+  await expect(target).toBeFocused();
+  await expect(target).toHaveCSS("outline-style", "solid");
+  await keyboard.press(key);
+}

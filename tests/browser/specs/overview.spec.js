@@ -1,0 +1,63 @@
+// The screen that says whether everything is all right.
+
+import { handler, service, subscription } from "../support/config.js";
+import { button, expectAccessible, heading, region, rows, signIn } from "../support/page.js";
+import { expect, test } from "../support/test.js";
+
+const SHIPPING = service("acme/shipping", "conformance");
+
+test("a paused subscription needs attention until it is resumed", async ({ page, startHost }) => {
+  const host = await startHost(SHIPPING);
+  await signIn(page, host);
+
+  await button(page, "Pause shipping").click();
+  const attention = region(page, "Needs attention");
+  await expect(attention).toContainText("shipping is paused");
+  await host.publish("shipping", { body: "a parcel" }, 3);
+  expect(await host.subscription("shipping")).toMatchObject({ condition: "paused", handled: 0 });
+
+  await button(attention, "Resume shipping").click();
+  await expect(heading(page)).toHaveText("Everything is all right");
+  await expect(rows(page, "Subscriptions").getByRole("cell", { name: /^3$/ })).toBeVisible();
+  await host.waitForHandled("shipping", 3);
+});
+
+test("the page reports a lost connection, and recovers", async ({ page, startHost }) => {
+  const host = await startHost(SHIPPING);
+  await signIn(page, host);
+  await expect(heading(page)).toHaveText("Everything is all right");
+
+  await host.kill();
+  await expect(page.getByRole("alert")).toContainText("Connection lost");
+  await expect(heading(page)).toHaveText("The current state is unknown");
+  await expectAccessible(page, "connection-lost");
+
+  await button(page, "Pause shipping").click();
+  await expect(page.getByRole("dialog", { name: "Can't pause shipping" })).toBeVisible();
+  await expectAccessible(page, "pause-failed");
+  await button(page, "Close").click();
+
+  await host.start();
+  await expect(heading(page)).toHaveText("Everything is all right");
+  await expect(page.getByRole("alert")).toHaveCount(0);
+});
+
+test("1,000 subscriptions stay a small page", async ({ page, startHost }) => {
+  const names = Array.from({ length: 1_000 }, (_, index) => `queue-${index}`);
+  const subscriptions = names.map((name) => subscription(name, "acme/work", "paused = true"));
+  const config = `[embedded]\nstore = "memory"\n${handler("acme/work", "conformance")}`;
+  const host = await startHost(config + subscriptions.join(""));
+  await signIn(page, host);
+
+  await expect(heading(page)).toHaveText("1,000 things need attention");
+  await expect(rows(page, "Subscriptions").getByRole("img")).toHaveCount(25);
+  expect(await page.locator("*").count()).toBeLessThan(1_500);
+
+  const pager = page.getByRole("navigation", { name: "Pages of subscriptions" });
+  await button(pager, "Next").click();
+  await expect(pager).toContainText("26–50 of 1,000");
+
+  await page.getByRole("searchbox", { name: "Search subscriptions" }).fill("queue-777");
+  await expect(rows(page, "Subscriptions")).toHaveText([/queue-777/]);
+  await expectAccessible(page, "many-subscriptions");
+});

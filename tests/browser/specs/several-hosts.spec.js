@@ -1,0 +1,89 @@
+// Hosts that share PostgreSQL.
+
+import path from "node:path";
+
+import { service } from "../support/config.js";
+import { ROOT, waitFor } from "../support/host.js";
+import {
+  button,
+  DESKTOP,
+  expectAccessible,
+  goTo,
+  heading,
+  link,
+  PHONE,
+  region,
+  rows,
+  signIn,
+  WRITES_SCREENSHOTS,
+} from "../support/page.js";
+import { addHistory, breakShop, SHOP, startTraffic } from "../support/shop.js";
+import { expect, test } from "../support/test.js";
+
+test("one overview shows and controls all hosts", async ({ page, store, startHost }) => {
+  const config = service("acme/shipping", "conformance");
+  const first = await startHost(config, { store });
+  const second = await startHost(config, { store });
+  await first.publish("shipping", { body: "a parcel" }, 3);
+  await second.publish("shipping", { body: "a parcel" }, 4);
+
+  await signIn(page, first);
+  await expect(rows(page, "Hosts")).toHaveText([/running/, /running/]);
+  await expect(region(page, "Last hour")).toContainText("2 hosts");
+  await expect(rows(page, "Subscriptions").getByRole("cell", { name: /^7$/ })).toBeVisible();
+
+  await button(page, "Pause shipping").click();
+  const condition = async () =>
+    (await second.request("GET", "/status?local=true")).subscriptions[0].condition;
+  await waitFor("the other host is paused", condition, "paused");
+
+  await second.kill();
+  await expect(region(page, "Needs attention")).toContainText("has been silent");
+  await expectAccessible(page, "silent-host");
+});
+
+test("the views in the documentation", async ({ page, store, startHost }) => {
+  const host = await startHost(SHOP, { store });
+  await breakShop(host);
+  await host.deploy("acme/billing", "bench", {
+    canary: 10,
+    token: await host.createToken("acme/ana", "deploy"),
+  });
+  const stopTraffic = startTraffic(host);
+  await addHistory(store);
+
+  await signIn(page, host, await host.createToken("acme/laptop", "operate"));
+  await expect(heading(page)).toHaveText("2 things need attention");
+  await expect(page.getByRole("list", { name: "Deployments" })).toContainText("acme/billing");
+  const chart = region(page, "Last hour").getByRole("img");
+  await expect(chart).toHaveAccessibleName(/\d\d,\d{3} handled.* 46 rejected, 1 deployment/);
+  await expect(rows(page, "Subscriptions").getByRole("img")).toHaveCount(4);
+  await expectAccessible(page, "overview");
+  await writeScreenshot(page, "overview");
+  await writeScreenshot(page, "overview-phone", PHONE);
+
+  await goTo(page, "Dead letters");
+  await expect(rows(page, "Groups")).toHaveCount(3);
+  await writeScreenshot(page, "dead-letters");
+
+  await link(page, "missing key 'currency'").click();
+  await rows(page, "Dead letters").getByRole("link").first().click();
+  await button(page, "JSON").click();
+  await writeScreenshot(page, "dead-letter");
+
+  await link(region(page, "Details"), "acme/billing").click();
+  await expect(page.getByRole("log")).toContainText("charged 120 EUR");
+  await expect(rows(page, "Versions")).toHaveCount(3);
+  await writeScreenshot(page, "handler");
+  await stopTraffic();
+});
+
+/** Without a size, it shows the whole view on a desktop. */
+async function writeScreenshot(page, name, size) {
+  if (!WRITES_SCREENSHOTS) return;
+
+  await page.mouse.move(0, 0);
+  await page.setViewportSize(size ?? { ...DESKTOP, height: 300 });
+  await page.screenshot({ path: path.join(ROOT, `docs/images/${name}.png`), fullPage: !size });
+  await page.setViewportSize(DESKTOP);
+}

@@ -1,0 +1,90 @@
+// Steps and checks that several tests share.
+
+import fs from "node:fs";
+
+import { expect, test } from "@playwright/test";
+import axe from "axe-core";
+
+export const DESKTOP = { width: 1200, height: 800 };
+export const PHONE = { width: 375, height: 760 };
+
+export const WRITES_SCREENSHOTS = Boolean(process.env.PUMPHOUSE_WRITE_SCREENSHOTS);
+
+/** Opens the link that `pumphouse ui` prints, and returns it. */
+export async function signIn(page, host, token = host.token) {
+  const link = (await host.run(["ui"], { PUMPHOUSE_URL: host.url, PUMPHOUSE_TOKEN: token })).trim();
+  await page.goto(link);
+  await expect(button(page, "Sign out")).toBeVisible();
+  return link;
+}
+
+/** Follows a link of the main navigation. */
+export async function goTo(page, name) {
+  await page.getByRole("navigation", { name: "Main" }).getByRole("link", { name }).click();
+}
+
+export const button = (parent, name) => parent.getByRole("button", { name, exact: true });
+export const link = (parent, name) => parent.getByRole("link", { name });
+export const region = (page, name) => page.getByRole("region", { name, exact: true });
+export const heading = (page) => page.getByRole("heading", { level: 1 });
+
+/** The rows of a table, without its head. */
+export function rows(page, name) {
+  const all = page.getByRole("table", { name, exact: true }).getByRole("row");
+  return all.filter({ has: page.getByRole("cell") });
+}
+
+/** Waits until the open dialog reports this, such as "Done: 2 handled", and closes it. */
+export async function expectResult(page, text) {
+  const dialog = page.getByRole("dialog");
+  await expect(dialog.getByRole("status")).toHaveText(text);
+  await button(dialog, "Close").click();
+}
+
+/** Clicks, and returns the contents of the file that the browser saves. */
+export async function download(page, target) {
+  const [file] = await Promise.all([page.waitForEvent("download"), target.click()]);
+  return fs.readFileSync(await file.path());
+}
+
+/** Checks what the page shows now: light and dark, on a phone and on a desktop. */
+export async function expectAccessible(page, name) {
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(axe.source);
+
+  for (const [device, size] of Object.entries({ phone: PHONE, desktop: DESKTOP })) {
+    await page.setViewportSize(size);
+
+    for (const colorScheme of ["dark", "light"]) {
+      const label = `${name}-${device}-${colorScheme}`;
+      await page.emulateMedia({ colorScheme });
+      expect.soft(await page.evaluate(findViolations, colorScheme), label).toEqual([]);
+
+      const path = test.info().outputPath(`${label}.png`);
+      if (WRITES_SCREENSHOTS) await page.screenshot({ path, fullPage: true });
+    }
+    expect.soft(await page.evaluate(findOverflow), `${name} on a ${device}`).toEqual([]);
+  }
+}
+
+/** Runs in the browser. The dark scheme changes only colors, so it needs only their rules. */
+async function findViolations(colorScheme) {
+  const { violations } = await window.axe.run({
+    runOnly: colorScheme === "dark" ? ["cat.color"] : undefined,
+    rules:
+      colorScheme === "dark"
+        ? { "color-contrast-enhanced": { enabled: false } }
+        : { "target-size": { enabled: true } },
+    resultTypes: ["violations"],
+  });
+
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`),
+  );
+}
+
+/** Runs in the browser. Finds what scrolls sideways, or is cut off at the edge of a card. */
+function findOverflow() {
+  const frames = Array.from(document.querySelectorAll("html, dialog, .card"));
+  const tooWide = frames.filter((frame) => frame.scrollWidth > frame.clientWidth);
+  return tooWide.map((frame) => frame.cloneNode().outerHTML);
+}
