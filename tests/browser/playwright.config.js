@@ -14,7 +14,11 @@ export default defineConfig({
   timeout: 10 * TIMEOUT,
   expect: { timeout: TIMEOUT },
   use: {
-    launchOptions: { executablePath: execSync("command -v chromium").toString().trim() },
+    launchOptions: {
+      // An emulated graphics card only costs processor time.
+      args: ["--disable-gpu"],
+      executablePath: execSync("command -v chromium").toString().trim(),
+    },
     actionTimeout: TIMEOUT,
     navigationTimeout: TIMEOUT,
     viewport: DESKTOP,

@@ -31,12 +31,14 @@ export function guest(name) {
   return path.join(ROOT, "guests/target/wasm32-wasip2/release", `${name}.wasm`);
 }
 
+function digestOf(name) {
+  const component = fs.readFileSync(guest(name));
+  return createHash("sha256").update(component).digest("hex");
+}
+
 /** The version of such a handler, as the commands and the page show it. */
 export function versionOf(name) {
-  return createHash("sha256")
-    .update(fs.readFileSync(guest(name)))
-    .digest("hex")
-    .slice(0, 12);
+  return digestOf(name).slice(0, 12);
 }
 
 /** A loopback address that no other test uses, even while its host is down. */
@@ -166,8 +168,8 @@ export class Host {
   /** Uploads a guest, and waits until every host runs it. `canary` is a percentage. */
   async deploy(handler, name, { canary, token } = {}) {
     const component = fs.readFileSync(guest(name));
-    const query = canary ? `?canary=${canary}` : "";
-    await this.request("POST", `/v1/handlers/${handler}/versions${query}`, component, token);
+    const query = new URLSearchParams({ digest: digestOf(name), ...(canary && { canary }) });
+    await this.request("POST", `/v1/handlers/${handler}/versions?${query}`, component, token);
     await this.waitForRollout(handler);
   }
 

@@ -22,7 +22,7 @@ export const test = base.extend({
     });
 
     for (const host of hosts) {
-      if (testInfo.errors.length > 0) console.log(`${host.url}:\n${host.log().slice(-3000)}`);
+      if (testInfo.errors.length > 0) console.log(`${host.url}:\n${host.log().slice(-2_000)}`);
       await host.remove();
     }
   },
