@@ -111,7 +111,7 @@ function Header({ caller, section, total }) {
       </a>
       <a href=${links.handlers} aria-current=${current("handlers")}>Handlers</a>
     </nav>
-    <span class="caller"><${Text} value=${caller.name} /> · ${caller.role}</span>
+    <span class="caller"><${Text} value=${caller.name} />${caller.tenant && ` · ${caller.role}`}</span>
     <${Button} kind="quiet small" onClick=${() => signOut()}>Sign out<//>
   </header>`;
 }

@@ -7,6 +7,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { expect } from "@playwright/test";
@@ -14,7 +15,7 @@ import { expect } from "@playwright/test";
 /** The limit for waits that take a few seconds on an idle machine. */
 export const TIMEOUT = 60_000;
 
-export const ROOT = path.resolve(import.meta.dirname, "../../..");
+export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
 const BINARY = process.env.PUMPHOUSE_BINARY ?? path.join(ROOT, "target/debug/pumphouse");
 const TARGET = path.resolve(BINARY, "../..");

@@ -50,6 +50,7 @@ export async function download(page, target) {
 /** Checks what the page shows now: light and dark, on a phone and on a desktop. */
 export async function expectAccessible(page, name) {
   if (await page.evaluate(() => !window.axe)) await page.evaluate(axe.source);
+  expect.soft(await page.locator("body").innerText()).not.toMatch(/NaN|undefined|\[object/);
 
   for (const [device, size] of Object.entries({ phone: PHONE, desktop: DESKTOP })) {
     await page.setViewportSize(size);

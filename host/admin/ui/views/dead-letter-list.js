@@ -11,6 +11,12 @@ import { ActionButtons, Filters, IndexNotices, useFiltered } from "./selection.j
 
 const PAGE_SIZE = 50;
 
+const HANDLER_COLUMN = {
+  title: "Handler",
+  kind: "name",
+  cell: (it) => html`<${Owner} ...${it} />`,
+};
+
 export function DeadLetterList({ filter, status, jobs, onAction }) {
   const summary = useFiltered("v1/dead-letters/summary", filter);
   const { total, groups = [] } = summary.data ?? {};
@@ -118,7 +124,8 @@ function Entries({ entries, filter, onAction }) {
       cell: ({ id }) => html`<a href=${links.deadLetter(id, filter)}><code>${id}</code></a>`,
     },
     { title: "Rejected", cell: (entry) => html`<${Time} value=${entry.rejected_at} />` },
-    { title: "Handler", kind: "name", cell: (entry) => html`<${Owner} ...${entry} />` },
+    // A group has one handler, which its heading names.
+    ...(filter.group ? [] : [HANDLER_COLUMN]),
     {
       title: "Redrives",
       kind: "number",
