@@ -12,7 +12,7 @@ use pumphouse_contract::logs::Logs;
 use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
-use pumphouse_contract::tokens::Tokens;
+use pumphouse_contract::tokens::{SignInCodes, Tokens};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
+use crate::activity::ActivityPort;
 use crate::hosts::Hosts;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
@@ -53,6 +54,8 @@ pub enum Readiness {
 pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
+    /// The rates, the last measured depths and the last hour.
+    pub activity: Arc<dyn ActivityPort>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,
     /// The dead letters.
@@ -81,6 +84,8 @@ pub struct AdminPorts {
     pub token: watch::Receiver<String>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
+    /// The sign-in codes in the shared store. `None` for a single host.
+    pub sign_in_codes: Option<Arc<dyn SignInCodes>>,
     /// The host's version.
     pub version: &'static str,
 }

@@ -18,9 +18,10 @@
 //!
 //! `routes.rs` lists the endpoints. Their comments and attributes become `/openapi.json`, of which
 //! `docs/openapi.json` is a copy. `access.rs` checks the token, `caller.rs` its role, and
-//! `tenant_view.rs` hides the other tenants.
+//! `tenant_view.rs` hides the other tenants. `ui.rs` serves the web UI from the folder `ui/`.
 
 mod access;
+mod activity;
 mod api;
 mod caller;
 mod dead_letters;
@@ -35,6 +36,7 @@ mod queues;
 mod report;
 mod routes;
 mod server;
+mod sign_in;
 mod stages;
 mod status;
 mod tenant_view;
@@ -43,19 +45,23 @@ mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
+mod ui;
 mod values;
 mod versions;
 
+pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_SERIES};
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use hosts::{Hosts, Reports};
+pub use jobs::{JobList, RunningJob};
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
 pub use server::{
     CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
 };
+pub use sign_in::NewSignInCode;
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use values::{

@@ -28,7 +28,9 @@ mod logs;
 mod prepared;
 mod purge;
 mod schema;
+mod sign_in_codes;
 mod state;
+mod timeline;
 mod tokens;
 mod url;
 mod values;
@@ -46,7 +48,9 @@ use crate::dead_letters::PostgresIndex;
 pub use crate::handlers::databases;
 use crate::jobs::PostgresJobs;
 use crate::logs::PostgresLogs;
+use crate::sign_in_codes::PostgresSignInCodes;
 use crate::state::PostgresState;
+use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
 use crate::values::PostgresValues;
@@ -60,9 +64,12 @@ const SUSPECT_CONNECTIONS: usize = 1;
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
 const TOKEN_CONNECTIONS: usize = 1;
+const SIGN_IN_CONNECTIONS: usize = 1;
 const VALUE_CONNECTIONS: usize = 1;
 /// For writing log lines, and as many for reading them.
 const LOG_CONNECTIONS: usize = 1;
+/// For writing the last hour, and as many for reading it.
+const TIMELINE_CONNECTIONS: usize = 1;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -106,12 +113,17 @@ pub async fn open(
     // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
     let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
     let jobs = PostgresJobs::new(pool(JOB_CONNECTIONS));
-    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs));
+    let codes = PostgresSignInCodes(pool(SIGN_IN_CONNECTIONS));
+    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs, codes));
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
         logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),
+        timeline: Arc::new(PostgresTimeline::new(
+            pool(TIMELINE_CONNECTIONS),
+            pool(TIMELINE_CONNECTIONS),
+        )),
         versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),

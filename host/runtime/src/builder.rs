@@ -11,6 +11,7 @@ use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{CompileMode, CompileWorker, LoadedHandler, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
+use tokio::net::TcpListener;
 
 use crate::active::{ActiveConfig, Customize, Services};
 use crate::admin::Listeners;
@@ -26,6 +27,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
 use crate::watch::SCAN_INTERVAL;
@@ -41,6 +43,7 @@ pub struct Builder {
     sts: Option<Arc<dyn Sts>>,
     databases: Option<Arc<dyn Databases>>,
     customize: Option<Customize>,
+    admin_listener: Option<TcpListener>,
     is_paused: bool,
 }
 
@@ -56,6 +59,7 @@ impl Host {
             sts: None,
             databases: None,
             customize: None,
+            admin_listener: None,
             is_paused: false,
         }
     }
@@ -104,6 +108,13 @@ impl Builder {
         self
     }
 
+    /// Serves the admin API on this listener, which must be bound to `host.admin.listen`. With a
+    /// duplicate of one socket, a host can replace another without a gap.
+    pub fn admin_listener(mut self, listener: TcpListener) -> Self {
+        self.admin_listener = Some(listener);
+        self
+    }
+
     /// Whether all subscriptions start paused. The default is `false`.
     pub fn paused(mut self, is_paused: bool) -> Self {
         self.is_paused = is_paused;
@@ -135,7 +146,7 @@ impl Builder {
 
         let lock = StateLock::acquire(&config.host.state).await?;
         // Bind before any message is received, so that a port in use costs no deliveries.
-        let listeners = Listeners::bind(&config.host).await?;
+        let listeners = Listeners::bind(&config.host, self.admin_listener).await?;
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
@@ -169,6 +180,7 @@ impl Builder {
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
 
         let indexed_depths = IndexedDepths::new(store.dead_letters.clone(), clock.clone());
+        let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
         let services = Services {
             clock,
             sandbox,
@@ -181,6 +193,7 @@ impl Builder {
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             indexed_depths: Arc::new(indexed_depths),
+            timeline,
             tail: Arc::default(),
             customize: self.customize,
             shutdown_timeout: registry.active().config.host.shutdown_timeout,

@@ -5,6 +5,7 @@
 mod hosts;
 mod server;
 mod tenants;
+mod ui;
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -13,8 +14,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Readiness,
-    Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
+    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
+    Metrics, Readiness, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
@@ -72,6 +73,25 @@ impl Subscriptions for FakeHost {
     }
 }
 
+/// The end-to-end tests use a real last hour.
+impl ActivityPort for FakeHost {
+    fn rates(&self) -> BTreeMap<String, f64> {
+        [("orders".to_owned(), 0.1)].into()
+    }
+
+    fn last_depths(&self) -> BTreeMap<String, u64> {
+        [("orders".to_owned(), 9)].into()
+    }
+
+    fn last_hour<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        _: BTreeMap<String, String>,
+    ) -> StoreResult<'a, LastHour> {
+        Box::pin(pending())
+    }
+}
+
 impl Deliveries for FakeHost {
     fn read(&self, _: Option<&str>, _: Option<u64>) -> DeliveryPage {
         DeliveryPage::default()
@@ -98,6 +118,10 @@ impl DeadLetters for FakeHost {
 
     fn start(&self, _: JobRequest) -> IndexResult<'_, Option<String>> {
         Box::pin(async { Ok(None) })
+    }
+
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+        Box::pin(async { Ok(Vec::new()) })
     }
 
     fn wait<'a>(&'a self, _: &'a str, _: usize, _: Duration) -> IndexResult<'a, Option<JobStatus>> {
@@ -286,6 +310,7 @@ impl Admin {
         let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
         let ports = AdminPorts {
             subscriptions: host.clone(),
+            activity: host.clone(),
             deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),
@@ -301,6 +326,7 @@ impl Admin {
             }),
             token: watch::channel(TOKEN.to_owned()).1,
             tokens: host.clone(),
+            sign_in_codes: None,
             deployments: host.clone(),
             dead_letters: host.clone(),
             version: "1.2.3",
@@ -350,6 +376,8 @@ struct Response {
     status: u16,
     head: String,
     body: String,
+    /// The exact body, which may be compressed.
+    bytes: Vec<u8>,
 }
 
 impl Response {
@@ -357,10 +385,16 @@ impl Response {
     async fn read(stream: &mut TcpStream) -> Self {
         let mut bytes = Vec::new();
         stream.read_to_end(&mut bytes).await.unwrap();
-        let text = String::from_utf8(bytes).unwrap();
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
+        let bytes = bytes.split_off(head.len() + 4);
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        Self { status, head: head.to_lowercase(), body: body.into() }
+        Self { status, head: head.to_lowercase(), body: body.into(), bytes }
+    }
+
+    /// The value, in lowercase.
+    fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
     fn json(&self) -> Value {

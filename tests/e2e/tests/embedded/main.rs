@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod activity;
 mod canary;
 mod commands;
 mod common;
@@ -21,6 +22,7 @@ mod disk;
 mod effects;
 #[cfg(feature = "cloud")]
 mod effects_sql;
+mod jobs;
 mod kill;
 mod logs;
 mod new_project;
@@ -33,6 +35,7 @@ mod sandbox;
 mod secrets;
 mod session;
 mod shutdown;
+mod sign_in;
 mod soak;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
@@ -60,6 +63,7 @@ fn main() -> std::process::ExitCode {
             dev::TESTS,
             canary::TESTS,
             access::TESTS,
+            activity::TESTS,
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,
@@ -69,6 +73,7 @@ fn main() -> std::process::ExitCode {
             effects::TESTS,
             #[cfg(feature = "cloud")]
             effects_sql::TESTS,
+            jobs::TESTS,
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,
@@ -79,6 +84,7 @@ fn main() -> std::process::ExitCode {
             secrets::TESTS,
             session::TESTS,
             shutdown::TESTS,
+            sign_in::TESTS,
             status::TESTS,
             stored_logs::TESTS,
             tenants::TESTS,

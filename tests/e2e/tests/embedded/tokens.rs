@@ -118,23 +118,32 @@ impl Names {
             ]),
             "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
+            "read_activity" => queries(&["", &format!("subscriptions={subscription}")]),
             "status" => queries(&["", "waiting=true"]),
             "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
             "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
             "publish" => bodies(&[json!({ "body": "" })]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
+            "sign_in" => bodies(&[json!({ "code": tenant })]),
             name if operation.get("requestBody").is_some() => panic!("no body for {name}"),
             _ => queries(&[""]),
         }
     }
 
-    /// The answer without the names that the request had, and without its own job's id.
+    /// The answer without the names that the request had, and without its own job's id or code.
     fn anonymize(&self, response: &Response) -> String {
         let Self { tenant, dead_letter, job } = self;
         let mut text = response.text.replace(dead_letter, "ID").replace(job, "JOB");
         if let Some(own_job) = response.json()["id"].as_str() {
             text = text.replace(own_job, "OWN JOB");
+        }
+        // The caller's own total moves with the clock.
+        if response.json()["start"].is_string() {
+            text = response.json()["subscriptions"].to_string();
+        }
+        if let Some(own_code) = response.json()["code"].as_str() {
+            text = text.replace(own_code, "OWN CODE");
         }
         format!("{} {}", response.status, text.replace(tenant, "TENANT"))
     }
@@ -157,6 +166,10 @@ fn state_of_victim(env: &TestEnv) -> Vec<Value> {
     let paths = paths.map(str::to_owned).into_iter().chain(of_handler);
 
     let mut state = Vec::from_iter(paths.map(|path| get(&(env.admin() + &path)).unwrap().json()));
+    // The rates fall without any request.
+    for subscription in state[0]["subscriptions"].as_array_mut().unwrap() {
+        subscription["messages_per_second"].take();
+    }
     state.extend(["victim-source", "victim-dead", "shared"].map(|it| env.peek(it).len().into()));
     state
 }
@@ -216,6 +229,8 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     assert_eq!(state_of_victim(&env), before);
 
     // The same requests reach something with the victim's own token. Reads come first, and jobs last.
+    // Signing in takes a code instead of a token.
+    operations.retain(|(_, path, _)| path != "/v1/sign-in");
     operations.sort_by_key(|(method, ..)| ["GET", "DELETE"].map(|first| method != first));
     for operation in &operations {
         for answer in answers(&victim, &own_token, operation) {

@@ -30,6 +30,8 @@ mod leases;
 mod logs;
 mod pauses;
 mod shared;
+mod sign_in_codes;
+mod timeline;
 mod tokens;
 mod transfer;
 mod values;
