@@ -10,7 +10,6 @@ const LOADS = 11;
 const SUBSCRIPTIONS = 1_000;
 const DEAD_LETTERS = 100_000;
 const PUBLISHERS = 20;
-const IN_MEMORY = '[embedded]\nstore = "memory"\n';
 
 test("a small installation", async ({ browser, startHost }) => {
   await measureLoads(browser, await startHost(service("acme/billing", "billing")));
@@ -20,9 +19,7 @@ test("1,000 subscriptions and 100,000 dead letters", async ({ browser, page, sta
   test.setTimeout(3_600_000);
   const names = Array.from({ length: SUBSCRIPTIONS }, (_, index) => `queue-${index}`);
   const subscriptions = names.map((name) => subscription(name, "acme/work"));
-  const host = await startHost(
-    IN_MEMORY + handler("acme/work", "conformance") + subscriptions.join(""),
-  );
+  const host = await startHost(handler("acme/work", "conformance") + subscriptions.join(""));
 
   const publish = (name) =>
     host.publish(name, { body: { do: "reject", text: "no currency" } }, DEAD_LETTERS / PUBLISHERS);

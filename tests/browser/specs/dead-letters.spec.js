@@ -1,6 +1,7 @@
 // The story of docs/dead-letters.md, without a command.
 
 import { service } from "../support/config.js";
+import { waitFor } from "../support/host.js";
 import {
   button,
   download,
@@ -129,37 +130,55 @@ test("a dead letter that arrives after the preview isn't discarded", async ({
 });
 
 test("a job continues after its tab has closed", async ({ page, context, startHost }) => {
+  // The job takes five minutes, so it still runs at the end of the test.
+  const total = 300;
   const host = await startHost(service("acme/work", "conformance"));
-  await host.publish("work", { body: { do: "reject-until-redriven", text: "curable" } }, 5);
-  await host.publish("work", { body: { do: "reject", text: "hopeless" } }, 180);
-  await host.waitForDeadLetters(185);
+  await host.publish("work", { body: { do: "reject-until-redriven", text: "not yet" } }, total);
+  await host.waitForDeadLetters(total);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
   await goTo(page, "Dead letters");
-  await link(page, "curable").click();
-  await expect(rows(page, "Dead letters")).toHaveCount(5);
   await button(page, "Redrive all").click();
-  await expect(button(page, "Redrive 5 dead letters")).toBeVisible();
-
-  // This job takes three minutes. The page's job waits for it, and so can't end before the tab.
-  const slow = { filter: { text: "hopeless" }, rate: 1 };
-  await host.request("POST", "/v1/dead-letters/redrive?wait_ms=0", slow);
-  await button(page, "Redrive 5 dead letters").click();
-  await expect(page.getByRole("dialog")).toContainText("waiting for");
+  await page.getByLabel("Maximum rate per second").fill("1");
+  await button(page, `Redrive ${total} dead letters`).click();
+  await expect(page.getByRole("dialog")).toContainText(/\d+ of \d+ done/);
   await expectAccessible(page, "job-progress");
+
   await page.close();
+  const left = await host.countDeadLetters();
+  await waitFor("more are redriven", async () => (await host.countDeadLetters()) <= left - 3);
 
   const other = await context.newPage();
   await signIn(other, host);
   await goTo(other, "Dead letters");
-  const jobs = region(other, "Jobs").getByRole("listitem");
-  await expect(jobs).toHaveCount(2);
+  await expect(region(other, "Jobs")).toContainText("acme/laptop");
   await expectAccessible(other, "jobs");
 
-  await button(jobs.filter({ hasText: "Started by operator" }), "Cancel job").click();
-  await host.waitForDeadLetters(180);
-  await button(jobs.filter({ hasText: "Started by acme/laptop" }), "Show result").click();
-  await expectResult(other, "Done: 5 handled");
+  await button(other, "Show progress").click();
+  const dialog = other.getByRole("dialog");
+  await button(dialog, "Cancel job").click();
+  await expect(dialog.getByRole("status")).toContainText("Cancelled");
+  await expectResult(other, `Cancelled: ${total - (await host.countDeadLetters())} handled`);
+});
+
+test("a scan finds another program's dead letter", async ({ page, startHost }) => {
+  const host = await startBilling(startHost, 0);
+  await host.publish("billing-dead-letter", { body: { amount: 120, currency: "EUR" } });
+  await signIn(page, host);
+  await expect(region(page, "Needs attention")).toContainText("that the host hasn't read");
+
+  await link(page, "Show dead letters").click();
+  await button(page, "Scan").click();
+  await expectResult(page, "Done: 1 dead letter read");
+  await link(page, "no error text").click();
+  await page.getByLabel("Select this page").check();
+
+  await button(page, "Redrive 1 selected").click();
+  await page.getByRole("dialog").getByRole("combobox").selectOption("billing");
+  await expectAccessible(page, "choose-subscription");
+  await button(page, "Preview").click();
+  await button(page, "Redrive 1 dead letter").click();
+  await expectResult(page, "Done: 1 handled");
 });
 
 test("the keyboard is enough to discard one dead letter", async ({ page, startHost }) => {

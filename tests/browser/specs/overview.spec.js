@@ -45,8 +45,7 @@ test("the page reports a lost connection, and recovers", async ({ page, startHos
 test("1,000 subscriptions stay a small page", async ({ page, startHost }) => {
   const names = Array.from({ length: 1_000 }, (_, index) => `queue-${index}`);
   const subscriptions = names.map((name) => subscription(name, "acme/work", "paused = true"));
-  const config = `[embedded]\nstore = "memory"\n${handler("acme/work", "conformance")}`;
-  const host = await startHost(config + subscriptions.join(""));
+  const host = await startHost(handler("acme/work", "conformance") + subscriptions.join(""));
   await signIn(page, host);
 
   await expect(heading(page)).toHaveText("1,000 things need attention");

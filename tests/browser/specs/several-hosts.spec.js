@@ -53,7 +53,7 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   await addHistory(store);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
-  await expect(heading(page)).toHaveText("2 things need attention");
+  await expect(heading(page)).toHaveText("3 things need attention");
   await expect(page.getByRole("list", { name: "Deployments" })).toContainText("acme/billing");
   const chart = region(page, "Last hour").getByRole("img");
   await expect(chart).toHaveAccessibleName(/\d\d,\d{3} handled.* 46 rejected, 1 deployment/);
@@ -72,9 +72,9 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   await writeScreenshot(page, "dead-letter");
 
   await link(region(page, "Details"), "acme/billing").click();
-  await expect(page.getByRole("log")).toContainText("charged 120 EUR");
+  await expect(page.getByRole("log")).toContainText(/charged \d+ EUR/);
   await expect(rows(page, "Versions")).toHaveCount(3);
-  await writeScreenshot(page, "handler");
+  await writeScreenshot(page, "handler", { ...DESKTOP, height: 1_320 });
   await stopTraffic();
 });
 

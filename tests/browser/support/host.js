@@ -21,6 +21,9 @@ const BINARY = process.env.PUMPHOUSE_BINARY ?? path.join(ROOT, "target/debug/pum
 const TARGET = path.resolve(BINARY, "../..");
 const OPERATOR_TOKEN = randomBytes(32).toString("hex");
 
+/** No canary is promoted during a test. */
+const CANARY_SECONDS = 900;
+
 /** Below the ports of the Rust tests and of outgoing connections. It is part of a host's name. */
 let nextPort = 16_000;
 
@@ -76,6 +79,7 @@ export class Host {
   /** `config` follows the table `[host]`. `store` is the URL of a database. */
   constructor(config, { store } = {}) {
     const head = [
+      'embedded.store = "memory"',
       "[host]",
       `admin.listen = "${this.#address}"`,
       'admin.token = { env = "PUMPHOUSE_TOKEN" }',
@@ -169,7 +173,8 @@ export class Host {
   /** Uploads a guest, and waits until every host runs it. `canary` is a percentage. */
   async deploy(handler, name, { canary, token } = {}) {
     const component = fs.readFileSync(guest(name));
-    const query = new URLSearchParams({ digest: digestOf(name), ...(canary && { canary }) });
+    const plan = canary && { canary, min_seconds: CANARY_SECONDS };
+    const query = new URLSearchParams({ digest: digestOf(name), ...plan });
     await this.request("POST", `/v1/handlers/${handler}/versions?${query}`, component, token);
     await this.waitForRollout(handler);
   }

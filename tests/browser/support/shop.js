@@ -1,8 +1,11 @@
 // A small shop with an hour of history, for the screenshots in the documentation.
 
+import { randomInt } from "node:crypto";
+
 import postgres from "postgres";
 
 import { service } from "./config.js";
+import { versionOf, waitFor } from "./host.js";
 
 export const SHOP = [
   service("acme/billing"),
@@ -17,7 +20,7 @@ const RATES = { billing: 4, emails: 2, orders: 7, shipping: 3 };
 /** How many minutes ago the bug was deployed. */
 const BUG_AGE = 9;
 
-const ORDER = { id: "A-10482", quantity: 2, amount: 120, currency: "EUR" };
+const newOrder = () => ({ id: "A-10482", quantity: 2, amount: randomInt(8, 400), currency: "EUR" });
 
 const INVOICE = {
   body: {
@@ -33,7 +36,7 @@ const INVOICE = {
   content_type: "application/json",
 };
 
-/** Deploys a version of billing that has a bug, and causes dead letters. */
+/** Deploys a version of billing that has a bug, causes dead letters, and pauses shipping. */
 export async function breakShop(host) {
   const token = await host.createToken("acme/ci", "deploy");
   await host.deploy("acme/billing", "version_one", { token });
@@ -43,15 +46,23 @@ export async function breakShop(host) {
   for (const id of ["A-10417", "A-10433", "A-10460"]) {
     await host.publish("orders", { body: { id, quantity: 0 } });
   }
-  await host.publish("orders", { body: { ...ORDER, cancelled: true } });
+  await host.publish("orders", { body: { ...newOrder(), cancelled: true } });
   await host.waitForDeadLetters(46);
+  await host.run(["pause", "shipping"]);
+
+  // A mark that the host reports later would appear next to the one in the invented history.
+  await waitFor("every version is marked", async () => {
+    const { deployments } = (await host.request("GET", "/v1/activity")).total;
+    const versions = new Map(deployments.map((it) => [it.handler, it.version]));
+    return versions.size === 4 && versions.get("acme/billing") === versionOf("billing");
+  });
 }
 
 /** Publishes good messages at the usual rates, until the returned function is called. */
 export function startTraffic(host) {
   const requests = [];
   const timers = Object.entries(RATES).map(([queue, rate]) =>
-    setInterval(() => requests.push(host.publish(queue, { body: ORDER })), 1_000 / rate),
+    setInterval(() => requests.push(host.publish(queue, { body: newOrder() })), 1_000 / rate),
   );
 
   return async () => {

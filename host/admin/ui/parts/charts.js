@@ -42,16 +42,14 @@ export function Sparkline({ series }) {
   if (!series) return html`<svg class="sparkline" aria-hidden="true" />`;
 
   const tops = stack(series);
-  const scale = (SPARKLINE_HEIGHT - 2) / Math.max(1, ...tops.at(-1));
+  const scale = (SPARKLINE_HEIGHT - 2) / Math.max(1, ...tops.flat());
   const bar = (top, minute) =>
     top ? `M${minute + 0.5} ${SPARKLINE_HEIGHT}v${-Math.max(1, top * scale)}` : "";
   const marks = series.deployments.map(({ minute }) => `M${minute + 0.5} 0V${SPARKLINE_HEIGHT}`);
 
-  // An outcome's bar covers those below it, so it is drawn only where it has messages.
-  const layers = OUTCOMES.map((outcome, index) => {
-    const bars = tops[index].map((top, minute) => bar(series[outcome][minute] && top, minute));
-    return html`<path class=${outcome} d=${bars.join("")} />`;
-  });
+  const layers = OUTCOMES.map(
+    (outcome, index) => html`<path class=${outcome} d=${tops[index].map(bar).join("")} />`,
+  );
 
   return html`<svg
     class="sparkline"
@@ -70,12 +68,14 @@ function describe(series) {
   return `Last hour: ${totals.join(", ")}, ${count(series.deployments.length, "deployment")}`;
 }
 
-/** For each outcome, the height of its top in each minute. */
+/**
+ * For each outcome, the height of its top in each minute. It is null if the outcome has no messages,
+ * because its color would show at the edges of the bars that cover it.
+ */
 function stack(series) {
-  let below = [];
-  return OUTCOMES.map(
-    (it) => (below = series[it].map((value, minute) => value + (below[minute] ?? 0))),
-  );
+  const heights = series.handled.map(() => 0);
+  const top = (value, minute) => (value > 0 ? (heights[minute] += value) : null);
+  return OUTCOMES.map((outcome) => series[outcome].map(top));
 }
 
 function Deployments({ deployments, timeOf }) {
