@@ -9,7 +9,7 @@ import { expect, test } from "../support/test.js";
 const LOADS = 11;
 const SUBSCRIPTIONS = 1_000;
 const DEAD_LETTERS = 100_000;
-const PUBLISHERS = 20;
+const MESSAGES_PER_CALL = 100;
 
 test("a small installation", async ({ browser, startHost }) => {
   await measureLoads(browser, await startHost(service("acme/billing", "billing")));
@@ -17,14 +17,7 @@ test("a small installation", async ({ browser, startHost }) => {
 
 test("1,000 subscriptions and 100,000 dead letters", async ({ browser, page, startHost }) => {
   test.setTimeout(3_600_000);
-  const names = Array.from({ length: SUBSCRIPTIONS }, (_, index) => `queue-${index}`);
-  const subscriptions = names.map((name) => subscription(name, "acme/work"));
-  const host = await startHost(handler("acme/work", "conformance") + subscriptions.join(""));
-
-  const publish = (name) =>
-    host.publish(name, { body: { do: "reject", text: "no currency" } }, DEAD_LETTERS / PUBLISHERS);
-  await Promise.all(names.slice(0, PUBLISHERS).map(publish));
-  await expect.poll(() => host.countDeadLetters(), { timeout: 0 }).toBe(DEAD_LETTERS);
+  const host = await startLargeHost(startHost);
   await measureLoads(browser, host);
 
   await signIn(page, host);
@@ -67,6 +60,30 @@ test("1,000 subscriptions and 100,000 dead letters", async ({ browser, page, sta
     report(name, `${Math.round(performance.now() - start)} ms`);
   }
 });
+
+/** The handler itself publishes the messages that it rejects, which is faster than the API. */
+async function startLargeHost(startHost) {
+  const names = Array.from({ length: SUBSCRIPTIONS }, (_, index) => `queue-${index}`);
+  const host = await startHost(
+    [
+      'log.level = "error"',
+      handler("acme/work", "conformance"),
+      'reuse_instances = true\ngrants.logging = false\ngrants.publish.next.embedded.queue = "queue-1"',
+      ...names.map((name) => subscription(name, "acme/work")),
+    ].join("\n"),
+  );
+
+  const rejected = { do: "reject", text: "missing key 'currency'" };
+  const body = { do: "publish", to: "next", times: MESSAGES_PER_CALL, body: rejected };
+  await host.publish("queue-0", { body }, DEAD_LETTERS / MESSAGES_PER_CALL);
+
+  const count = async () => (await host.subscription("queue-1")).rejected;
+  await expect.poll(count, { timeout: 0, intervals: [5_000] }).toBe(DEAD_LETTERS);
+
+  // The index skips rejections that come faster than it can write them.
+  if ((await host.countDeadLetters()) < DEAD_LETTERS) await host.run(["dead-letters", "--scan"]);
+  return host;
+}
 
 /** Each load has a new profile, so nothing is cached. It includes signing in with a code. */
 async function measureLoads(browser, host) {

@@ -134,7 +134,9 @@ test("a job continues after its tab has closed", async ({ page, context, startHo
   const total = 300;
   const host = await startHost(service("acme/work", "conformance"));
   await host.publish("work", { body: { do: "reject-until-redriven", text: "not yet" } }, total);
-  await host.waitForDeadLetters(total);
+
+  // A busy index may skip some of so many. The preview reads the destination, and finds them all.
+  await waitFor("rejected", async () => (await host.subscription("work")).rejected, total);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
   await goTo(page, "Dead letters");
@@ -170,7 +172,7 @@ test("a scan finds another program's dead letter", async ({ page, startHost }) =
   await link(page, "Show dead letters").click();
   await button(page, "Scan").click();
   await expectResult(page, "Done: 1 dead letter read");
-  await link(page, "no error text").click();
+  await link(page, "another program put it there").click();
   await page.getByLabel("Select this page").check();
 
   await button(page, "Redrive 1 selected").click();
