@@ -9,7 +9,7 @@ import { expect, test } from "../support/test.js";
 const LOADS = 11;
 const SUBSCRIPTIONS = 1_000;
 const DEAD_LETTERS = 100_000;
-const MESSAGES_PER_CALL = 100;
+const MESSAGES_PER_CALL = 1_000;
 
 test("a small installation", async ({ browser, startHost }) => {
   await measureLoads(browser, await startHost(service("acme/billing", "billing")));
@@ -61,21 +61,24 @@ test("1,000 subscriptions and 100,000 dead letters", async ({ browser, page, sta
   }
 });
 
-/** The handler itself publishes the messages that it rejects, which is faster than the API. */
+/** A handler publishes the messages, which is faster than the API. */
 async function startLargeHost(startHost) {
-  const names = Array.from({ length: SUBSCRIPTIONS }, (_, index) => `queue-${index}`);
-  const host = await startHost(
-    [
-      'log.level = "error"',
-      handler("acme/work", "conformance"),
-      'reuse_instances = true\ngrants.logging = false\ngrants.publish.next.embedded.queue = "queue-1"',
-      ...names.map((name) => subscription(name, "acme/work")),
-    ].join("\n"),
-  );
+  const names = Array.from({ length: SUBSCRIPTIONS - 1 }, (_, index) => `queue-${index}`);
+  const config = [
+    'log.level = "error"',
+    handler("acme/sender", "conformance"),
+    'grants.publish.next.embedded.queue = "queue-1"',
+    subscription("sender", "acme/sender"),
+    handler("acme/work", "conformance"),
+    "reuse_instances = true",
+    "grants.logging = false",
+    ...names.map((name) => subscription(name, "acme/work")),
+  ];
+  const host = await startHost(config.join("\n"));
 
   const rejected = { do: "reject", text: "missing key 'currency'" };
   const body = { do: "publish", to: "next", times: MESSAGES_PER_CALL, body: rejected };
-  await host.publish("queue-0", { body }, DEAD_LETTERS / MESSAGES_PER_CALL);
+  await host.publish("sender", { body }, DEAD_LETTERS / MESSAGES_PER_CALL);
 
   const count = async () => (await host.subscription("queue-1")).rejected;
   await expect.poll(count, { timeout: 0, intervals: [5_000] }).toBe(DEAD_LETTERS);
