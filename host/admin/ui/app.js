@@ -14,7 +14,7 @@ import { duration, number } from "./lib/format.js";
 import { html } from "./lib/html.js";
 import { SLOW_MS, useClock, usePoll } from "./lib/poll.js";
 import { links, takeCode, useRoute } from "./lib/router.js";
-import { Caller, signIn, signOut, useSession } from "./lib/session.js";
+import { Caller, currentToken, signIn, signOut, useSession } from "./lib/session.js";
 import { Button, ErrorNotice, Notice, PageHeader, Text } from "./parts/basics.js";
 import { DeadLetters } from "./views/dead-letters.js";
 import { Handler } from "./views/handler.js";
@@ -52,7 +52,10 @@ function useSignInCode() {
     request("POST", "v1/sign-in", { body: { code }, token: null })
       .then(
         ({ token }) => signIn(token),
-        (error) => signOut(describe(error)),
+        (error) => {
+          // A bad link must not end a session, because any site can open one.
+          if (!currentToken()) signOut(describe(error));
+        },
       )
       .finally(() => setCode(null));
   }, [code]);

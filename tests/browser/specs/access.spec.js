@@ -26,6 +26,11 @@ test("a link signs in once, and leaves no secret in the history", async ({ page,
   await other.goto(address);
   await expect(other.getByRole("alert")).toContainText("expired or was already used");
   await expect(heading(other)).toHaveText("Sign in");
+
+  const refused = page.waitForResponse((it) => it.url().endsWith("/v1/sign-in"));
+  await page.goto(address);
+  await (await refused).finished();
+  await expect(heading(page)).toHaveText("Everything is all right");
 });
 
 test("a token signs in until the user signs out", async ({ page, startHost }) => {

@@ -14,7 +14,7 @@ const SPARKLINE_HEIGHT = 24;
 const MAX_LISTED_DEPLOYMENTS = 3;
 const FONT = "12px system-ui, sans-serif";
 
-/** Messages a minute by outcome. The legend has the hour's totals, or the minute pointed at. */
+/** Outcomes per minute. The legend has the hour's totals, or the minute pointed at. */
 export function ActivityChart({ start, series }) {
   const [minute, setMinute] = useState(null);
   const timeOf = (minute) => Date.parse(start) + minute * 60_000;
@@ -29,7 +29,7 @@ export function ActivityChart({ start, series }) {
       )}
     </dl>
     <p class="note">
-      ${minute === null ? "Messages a minute" : `Messages at ${timeOfDay(timeOf(minute))}`}
+      ${minute === null ? "Outcomes per minute" : `Outcomes at ${timeOfDay(timeOf(minute))}`}
       ${isEmpty && ": none in the last hour"}
     </p>
     <${Plot} series=${series} timeOf=${timeOf} onPoint=${setMinute} />

@@ -24,7 +24,7 @@ export function Progress({ label, progress }) {
     ${
       interruption &&
       html`<${Notice} level="warning">
-        <${Text} value="No news: ${interruption}. The page keeps trying." />
+        <${Text} value="Connection lost: ${interruption}. The page keeps trying." />
       <//>`
     }
   </div>`;

@@ -23,7 +23,7 @@ const ACTIONS = {
   correct: {
     title: "Correct and redrive",
     verb: "redrive",
-    effect: "The handler gets the corrected body. If it confirms it, the dead letter is removed.",
+    effect: "The handler gets the corrected body. After an ack, the dead letter is removed.",
   },
   discard: {
     title: "Discard dead letters",
