@@ -113,18 +113,19 @@ impl Context {
         self.catalog.destinations().into_iter().map(|destination| destination.name).collect()
     }
 
-    /// Visits all entries of the index, oldest first.
+    /// Visits the entries of one destination or of all, oldest first.
     ///
     /// The dead letters of a renamed or removed destination appear as missing, so that an operator
     /// can still save and erase their copies. They wait again if the name returns.
     pub(crate) async fn for_each_entry(
         &self,
+        destination: Option<&str>,
         mut visit: impl FnMut(Entry),
     ) -> Result<(), StateError> {
         let configured = self.destination_names();
         let mut after = None;
         loop {
-            let page = self.index.page(after, PAGE_SIZE).await?;
+            let page = self.index.page(destination.map(str::to_owned), after, PAGE_SIZE).await?;
             after = page.get(PAGE_SIZE - 1).map(|last| last.id.clone());
 
             for mut entry in page {

@@ -28,7 +28,7 @@ impl<'a> Plan<'a> {
 
         let mut matches = Matches { configured: context.destination_names(), ..Matches::default() };
         if *filter != Filter::default() {
-            context.for_each_entry(|entry| matches.add(filter, entry)).await?;
+            context.for_each_entry(None, |entry| matches.add(filter, entry)).await?;
         }
         let has_found_all =
             filter.ids.as_ref().is_some_and(|ids| ids.len() == matches.known_ids.len());

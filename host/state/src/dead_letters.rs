@@ -76,10 +76,6 @@ const INSERT_MESSAGE: &str = "
 
 const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
 
-const SELECT_PAGE: &str = "
-    SELECT * FROM entries WHERE state != 2 AND (rejected_at, sequence) > (?, ?)
-    ORDER BY rejected_at, sequence LIMIT ?";
-
 const SELECT_LETTER: &str = "
     SELECT * FROM entries JOIN messages USING (sequence) WHERE id = ?1 OR message_id = ?1
     ORDER BY id != ?1, state LIMIT 1";
@@ -239,12 +235,13 @@ impl Index for SqliteIndex {
         self.transaction(move |sql| ids.iter().map(|id| read_stored(sql, id)).collect())
     }
 
-    fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
-        self.transaction(move |sql| {
-            let (time, sequence) = read_position(sql, after)?;
-            let parameters = [time, sequence, limit.try_into().unwrap_or(i64::MAX)];
-            sql.prepare_cached(SELECT_PAGE)?.query_map(parameters, read_entry)?.collect()
-        })
+    fn page(
+        &self,
+        destination: Option<String>,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>> {
+        self.transaction(move |sql| query::page(sql, destination, after, limit))
     }
 
     fn list(

@@ -36,7 +36,7 @@ async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refu
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
-        DROP INDEX entries_by_group; PRAGMA user_version = 1;
+        DROP INDEX entries_by_group; DROP INDEX entries_by_destination; PRAGMA user_version = 1;
         ALTER TABLE entries DROP group_id; ALTER TABLE entries DROP cause_hash;";
     file.execute_batch(downgrade).unwrap();
 
@@ -55,9 +55,9 @@ async fn a_damaged_index_works_again_after_it_is_deleted() {
     let file = folder.path().join("dead-letters.db");
     std::fs::write(&file, [7; 4096]).unwrap();
     let index = SqliteIndex::open(Some(folder.path())).unwrap();
-    assert!(index.page(None, 1).await.unwrap_err().text.contains("delete it"));
+    assert!(index.page(None, None, 1).await.unwrap_err().text.contains("delete it"));
     std::fs::remove_file(file).unwrap();
-    assert_eq!(index.page(None, 1).await, Ok(vec![]));
+    assert_eq!(index.page(None, None, 1).await, Ok(vec![]));
 }
 
 fn letter_of(tenant: &str, number: usize, body: String) -> DeadLetter {

@@ -74,9 +74,14 @@ pub trait Index: Send + Sync {
     /// Returns what the index has for each id, in order.
     fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>>;
 
-    /// Returns the next `limit` entries after the one with the id `after`, oldest first. Omits
-    /// those that are [`EntryState::Removed`].
-    fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>>;
+    /// Returns the next `limit` entries of one destination or of all, after the one with the id
+    /// `after`, oldest first. Omits those that are [`EntryState::Removed`].
+    fn page(
+        &self,
+        destination: Option<String>,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>>;
 
     /// Like [`page`](Self::page), with only the entries that match.
     fn list(

@@ -182,13 +182,13 @@ impl<'a> Pass<'a> {
     }
 
     async fn load_index(&mut self) -> JobResult {
-        let context = self.context;
+        let (context, name) = (self.context, &self.destination.name);
         let add = |entry: Entry| {
-            if entry.destination == self.destination.name && self.state.add_indexed(entry) {
+            if self.state.add_indexed(entry) {
                 self.job.progress.add_selected(1);
             }
         };
-        Ok(context.for_each_entry(add).await?)
+        Ok(context.for_each_entry(Some(name), add).await?)
     }
 
     async fn read_initial_depth(&self) -> InitialDepth {

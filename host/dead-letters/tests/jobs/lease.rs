@@ -82,7 +82,7 @@ async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
         }
         assert!(status.errors[0].starts_with("dead: the job lost its lease"), "{status:?}");
 
-        let state = host.index.page(None, 1).await.unwrap().pop().map(|entry| entry.state);
+        let state = host.index.page(None, None, 1).await.unwrap().pop().map(|entry| entry.state);
         let redrives = host.handler.calls().len() as u64 + host.depth("work");
         effects.push((
             state,

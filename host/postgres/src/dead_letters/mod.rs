@@ -136,8 +136,15 @@ impl Index for PostgresIndex {
         Box::pin(async move { query::stored(self.caught_up().await, &ids).await })
     }
 
-    fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
-        Box::pin(async move { query::page(self.caught_up().await, after, limit).await })
+    fn page(
+        &self,
+        destination: Option<String>,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>> {
+        Box::pin(
+            async move { query::page(self.caught_up().await, destination, after, limit).await },
+        )
     }
 
     fn list(

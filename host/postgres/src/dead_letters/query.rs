@@ -70,11 +70,14 @@ pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadL
 
 pub(super) async fn page(
     database: &Database,
+    destination: Option<String>,
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let statement = select_page("state != 2", "$1", limit);
-    let rows = database.query(&statement, &[(&as_bytes(&after), Type::BYTEA)]).await?;
+    let statement = select_page("state != 2 AND ($1 IS NULL OR destination = $1)", "$2", limit);
+    let after = as_bytes(&after);
+    let parameters = [(&destination as _, Type::TEXT), (&after as _, Type::BYTEA)];
+    let rows = database.query(&statement, &parameters).await?;
     read_all(database, &rows, Columns::entry)
 }
 

@@ -11,8 +11,8 @@ use super::{from_sql, read_entry, read_position};
 use crate::store::to_sql;
 
 const SELECT_COUNTS: &str = "
-    SELECT destination, state, count(*), min(rejected_at) FROM entries WHERE state != 2
-    GROUP BY destination, state";
+    SELECT destination, state, count(*), min(rejected_at) FROM entries INDEXED BY entries_by_group
+    WHERE state != 2 GROUP BY destination, state";
 
 // All conditions have one parameter.
 
@@ -62,13 +62,37 @@ pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
     sql.prepare(&statement)?.query_map(params_from_iter(values), read_group)?.collect()
 }
 
+pub(super) fn page(
+    sql: &Connection,
+    destination: Option<String>,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Vec<Entry>> {
+    let matches = match destination {
+        Some(_) => "FROM entries INDEXED BY entries_by_destination WHERE destination = ?",
+        None => "FROM entries INDEXED BY entries_by_time WHERE true",
+    };
+    read_page(sql, matches, Vec::from_iter(destination.map(Value::from)), after, limit)
+}
+
 pub(super) fn list(
     sql: &Connection,
     query: &Query,
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let (matches, mut values) = select(query, Some("entries_by_time"));
+    let (matches, values) = select(query, Some("entries_by_time"));
+    read_page(sql, &matches, values, after, limit)
+}
+
+/// `matches` is `FROM` and `WHERE`, and `values` are their parameters.
+fn read_page(
+    sql: &Connection,
+    matches: &str,
+    mut values: Vec<Value>,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Vec<Entry>> {
     let (time, sequence) = read_position(sql, after)?;
     values.extend([time, sequence, limit.try_into().unwrap_or(i64::MAX)].map(Value::from));
 

@@ -15,7 +15,8 @@ const SETTINGS: &str = "
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: &[fn(&Connection) -> Result<()>] = &[create_tables, add_groups];
+const MIGRATIONS: &[fn(&Connection) -> Result<()>] =
+    &[create_tables, add_groups, index_destinations];
 
 pub(super) fn connect(path: &Path) -> Result<Connection> {
     let mut connection = Connection::open(path)?;
@@ -54,4 +55,8 @@ fn add_groups(sql: &Connection) -> Result<()> {
         update.execute(params![entry.group_id(), entry.cause_hash(), entry.id])?;
     }
     Ok(())
+}
+
+fn index_destinations(sql: &Connection) -> Result<()> {
+    sql.execute_batch(include_str!("3_destinations.sql"))
 }

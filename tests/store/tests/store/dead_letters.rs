@@ -18,6 +18,7 @@ on_every_store!(
     a_rejection_is_visible_with_all_its_bytes,
     a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not,
     pages_are_sorted_by_time_and_continue_after_a_removed_entry,
+    a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
@@ -126,7 +127,7 @@ async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry(hosts: Host
 
     let index = &hosts.b.dead_letters;
     let (mut after, mut order) = (None, String::new());
-    while let Some(entry) = index.page(after.clone(), 1).await.unwrap().pop() {
+    while let Some(entry) = index.page(None, after.clone(), 1).await.unwrap().pop() {
         let listed = index.list(query(Filter::default()), after, 1).await.unwrap();
         assert_eq!(names(&listed), entry.message_id);
 
@@ -140,6 +141,15 @@ async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry(hosts: Host
 
     let removed = add(&hosts.b, vec![plain("b", 2)]).await.pop().unwrap();
     assert_eq!((removed.state, &*removed.error), (Removed, ""), "an error may quote the message");
+}
+
+async fn a_page_can_have_only_one_destination(hosts: Hosts) {
+    add_examples(&hosts.a).await;
+
+    for (destination, expected) in [(DESTINATION, "abcdeg"), ("sqs former", "f"), ("other", "")] {
+        let page = hosts.b.dead_letters.page(Some(destination.into()), None, 10).await.unwrap();
+        assert_eq!(names(&page), expected);
+    }
 }
 
 /// `a` to `d` wait. `e` is missing, `f` has a former destination, and the others are done.
@@ -362,7 +372,7 @@ async fn postgres_refuses_every_write_of_a_job_whose_lease_has_ended() {
             index.set_leased(&lease, "free".into(), true).await.err(),
         ];
 
-        assert_eq!(index.page(None, 10).await, Ok(before), "{end}");
+        assert_eq!(index.page(None, None, 10).await, Ok(before), "{end}");
         let next = job_lease(&store).await;
         assert_eq!(index.set_leased(&next, "leased".into(), true).await, Ok(true), "{end}");
         assert_eq!(index.set_leased(&next, "free".into(), true).await, Ok(false), "{end}");
@@ -381,7 +391,8 @@ async fn only_resolved_entries_stay_in_postgres_after_31_days() {
     add(&store, vec![plain("a", 1)]).await;
 
     let index = open(&url).await.dead_letters;
-    let is_purged = async || (names(&index.page(None, 10).await.unwrap()) == "ag").then_some(());
+    let is_purged =
+        async || (names(&index.page(None, None, 10).await.unwrap()) == "ag").then_some(());
     eventually("old entries are purged", is_purged).await;
 }
 
@@ -400,9 +411,9 @@ async fn rejections_during_an_outage_are_indexed_afterwards_and_no_tenant_displa
     assert!(index.counts().await.is_err());
 
     server.restart().await.unwrap();
-    let has_three = async || index.page(None, 10).await.ok()?.get(2).map(drop);
+    let has_three = async || index.page(None, None, 10).await.ok()?.get(2).map(drop);
     eventually("the rejections are indexed", has_three).await;
-    assert_eq!(names(&index.page(None, 10).await.unwrap()), "greedy-0modest-0greedy-1");
+    assert_eq!(names(&index.page(None, None, 10).await.unwrap()), "greedy-0modest-0greedy-1");
 }
 
 #[tokio::test]

@@ -81,7 +81,7 @@ async fn the_index_moves_with_states_errors_and_messages() {
 
     let contents = async |Store { dead_letters: index, .. }: &Store| {
         let letters = ["own", "0", "1", "3", "599", "bare"].map(|name| index.get(name.into()));
-        (index.page(None, 1_000).await.unwrap(), join_all(letters).await)
+        (index.page(None, None, 1_000).await.unwrap(), join_all(letters).await)
     };
     let before = contents(&single).await;
     drop((lease, single));
