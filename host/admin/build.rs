@@ -1,4 +1,4 @@
-//! Compresses the files in `ui/`, and lists them for `src/ui.rs`.
+//! Compresses the files in `ui/public`, and lists them for `src/ui.rs`.
 
 use std::fmt::Write as _;
 use std::hash::{DefaultHasher, Hasher};
@@ -9,15 +9,13 @@ use std::{env, fs, io};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-const FOLDER: &str = "ui";
-/// Browsers don't need these.
-const FOR_CONTRIBUTORS: [&str; 2] = ["README.md", "update.mjs"];
+const FOLDER: &str = "ui/public";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed={FOLDER}");
 
     let mut table = String::new();
-    for path in list_files(Path::new(FOLDER))? {
+    for path in list_files()? {
         let name = path.strip_prefix(FOLDER)?;
         let plain = fs::read(&path)?;
         writeln!(
@@ -33,20 +31,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(fs::write(output, format!("&[{table}]"))?)
 }
 
-/// Skips hidden files, such as those of editors, and those for contributors.
-fn list_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+/// Skips hidden files, such as those of editors.
+fn list_files() -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(FOLDER)? {
         let entry = entry?;
-        let name = entry.file_name();
-        if name.as_encoded_bytes().starts_with(b".")
-            || FOR_CONTRIBUTORS.iter().any(|it| name == *it)
-        {
-            continue;
+        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+            files.push(entry.path());
         }
-
-        let path = entry.path();
-        files.extend(if path.is_dir() { list_files(&path)? } else { vec![path] });
     }
 
     files.sort();

@@ -11,6 +11,9 @@ use crate::install::{add_to_search_path, cache, search_path};
 use crate::run::{cargo, check, root, run};
 use crate::{guests, languages, tools};
 
+const UI: &str = "host/admin/ui";
+const TESTS: &str = "tests/browser";
+
 /// The tests start the program with this name.
 const CHROMIUM: &str = "chromium";
 
@@ -26,18 +29,22 @@ const BUILD: &str = "build --workspace --bin pumphouse --bin pumphouse-test-brok
 /// Builds and installs what the tests need, and runs Playwright with these arguments.
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     install().context(tools::BROWSER.advice)?;
+    run(Command::new("npm").args(["run", "build"]).current_dir(root().join(UI)))?;
     guests::build()?;
     run(&mut cargo(&Vec::from_iter(BUILD.split(' '))))?;
 
     let mut playwright = Command::new("npx");
     playwright.args(["playwright", "test"]).args(arguments);
     playwright.env("PATH", search_path()?).env("PUMPHOUSE_BINARY", guests::pumphouse());
-    run(playwright.current_dir(root().join("tests/browser")))
+    run(playwright.current_dir(root().join(TESTS)))
 }
 
-/// Installs Playwright, and puts `chromium` on the tests' search path.
+/// Installs the bundler and Playwright, and puts `chromium` on the tests' search path.
 pub(crate) fn install() -> Result<()> {
-    playwright()?;
+    languages::node()?;
+    install_packages(UI)?;
+    install_packages(TESTS)?;
+
     if check_version(CHROMIUM).is_ok() {
         return Ok(());
     }
@@ -47,10 +54,8 @@ pub(crate) fn install() -> Result<()> {
     check_version(CHROMIUM)
 }
 
-fn playwright() -> Result<()> {
-    languages::node()?;
-
-    let folder = root().join("tests/browser");
+fn install_packages(folder: &str) -> Result<()> {
+    let folder = root().join(folder);
     let lock = folder.join("package-lock.json");
     let installed = folder.join("node_modules/installed-lock.json");
     if fs::read(&installed).ok() != Some(fs::read(&lock)?) {

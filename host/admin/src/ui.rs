@@ -24,9 +24,8 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
     ("x-content-type-options", "nosniff"),
 ];
 
-/// A file in `ui/`. The build script generates the list.
+/// A file in `ui/public`. The build script generates the list.
 struct File {
-    /// The path below that folder.
     name: &'static str,
     /// A weak tag, because the plain and the compressed file share it.
     etag: &'static str,

@@ -1,13 +1,7 @@
 // The root of the page: signs in, and shows the view that the address selects.
 
-import {
-  render,
-  useEffect,
-  useErrorBoundary,
-  useLayoutEffect,
-  useRef,
-  useState,
-} from "./vendor/preact.js";
+import { render } from "preact";
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { request } from "./lib/api.js";
 import { focusHeading, keepFocus } from "./lib/focus.js";
 import { duration, number } from "./lib/format.js";

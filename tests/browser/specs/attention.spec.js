@@ -1,24 +1,18 @@
 // The rules that need minutes of history, or a broker that doesn't count. These tests call them
 // directly.
 
-import { service } from "../support/config.js";
-import { expect, test } from "../support/test.js";
+import { expect, test } from "@playwright/test";
 
-test.beforeEach(async ({ page, startHost }) => {
-  const host = await startHost(service("acme/shipping", "conformance"));
-  await page.goto(host.url);
-});
+// The page reads its address when its modules load.
+globalThis.location = { pathname: "/" };
+const { findAttention, subscriptionsToWatch, uncountedDestinations } =
+  await import("../../../host/admin/ui/lib/attention.js");
 
-function call(page, name, ...values) {
-  const run = async ([name, values]) => (await import("/ui/lib/attention.js"))[name](...values);
-  return page.evaluate(run, [name, values]);
-}
-
-test("what leaves no known dead letters isn't taken for good news", async ({ page }) => {
+test("what leaves no known dead letters isn't taken for good news", () => {
   const subscription = { name: "a", handler: "acme/a", healthy: true, condition: "running" };
   const status = { handlers: [], subscriptions: [{ ...subscription, rejected: 9 }] };
   const summary = { total: 0, groups: [], destinations: [] };
-  expect(await call(page, "subscriptionsToWatch", status.subscriptions)).toEqual(["a"]);
+  expect(subscriptionsToWatch(status.subscriptions)).toEqual(["a"]);
 
   const hour = (last) => [...Array(60 - last.length).fill(0), ...last];
   for (const [rejected, handled, items] of [
@@ -29,7 +23,7 @@ test("what leaves no known dead letters isn't taken for good news", async ({ pag
     [[3, 3, 3, ...Array(15).fill(0)], [], 0],
   ]) {
     const a = { rejected: hour(rejected), handled: hour(handled), waiting: hour([]) };
-    const found = await call(page, "findAttention", status, summary, { subscriptions: { a } });
+    const found = findAttention(status, summary, { subscriptions: { a } });
     expect(found, `${rejected} and ${handled}`).toHaveLength(items);
   }
 
@@ -38,5 +32,5 @@ test("what leaves no known dead letters isn't taken for good news", async ({ pag
     { name: "silent", is_configured: true, depth: null },
     { name: "removed", is_configured: false, depth: null },
   ];
-  expect(await call(page, "uncountedDestinations", { destinations })).toEqual(["silent"]);
+  expect(uncountedDestinations({ destinations })).toEqual(["silent"]);
 });

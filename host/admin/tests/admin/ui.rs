@@ -2,22 +2,15 @@
 
 use std::fs;
 use std::io::Read;
-use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
 
 use crate::{Admin, Response};
 
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ui");
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ui/public");
 
 async fn get_without_token(admin: &Admin, path: &str, headers: &str) -> Response {
     admin.send(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n").as_bytes()).await
-}
-
-fn list_files(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let paths = paths.filter(|path| !path.file_name().unwrap().to_string_lossy().starts_with('.'));
-    paths.flat_map(|path| if path.is_dir() { list_files(&path) } else { vec![path] }).collect()
 }
 
 #[tokio::test]
@@ -25,14 +18,10 @@ async fn the_files_for_browsers_are_served_and_have_less_than_100_kb_compressed(
     let admin = Admin::start().await;
 
     let mut total = 0;
-    for file in list_files(Path::new(FOLDER)) {
+    for entry in fs::read_dir(FOLDER).unwrap() {
+        let file = entry.unwrap().path();
         let path = format!("/ui/{}", file.strip_prefix(FOLDER).unwrap().display());
         let response = get_without_token(&admin, &path, "accept-encoding: br, gzip\r\n").await;
-        if ["/ui/README.md", "/ui/vendor/update.mjs"].contains(&&*path) {
-            assert_eq!(response.status, 404, "{path}");
-            continue;
-        }
-
         assert_eq!(response.header("content-encoding"), Some("gzip"), "{path}");
         total += response.bytes.len();
 
@@ -45,8 +34,8 @@ async fn the_files_for_browsers_are_served_and_have_less_than_100_kb_compressed(
             Some("js") => "text/javascript",
             Some("css") => "text/css",
             Some("svg") => "image/svg+xml",
-            None => "text/plain",
-            Some(_) => "a type that `media_type` doesn't know yet",
+            Some("txt") => "text/plain",
+            _ => "a type that `media_type` doesn't know yet",
         };
         assert_eq!(response.header("content-type").unwrap().split(';').next(), Some(media_type));
     }

@@ -1,6 +1,6 @@
 // Keeps data from the host up to date.
 
-import { useEffect, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { get } from "./api.js";
 
 export const FAST_MS = 2_000;

@@ -1,6 +1,6 @@
 // The fragment selects the view, such as `#/dead-letters/list?group=3fa1c27be904`.
 
-import { useLayoutEffect, useState } from "../vendor/preact.js";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { path, withQuery } from "./api.js";
 
 export const links = {

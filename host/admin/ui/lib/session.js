@@ -1,6 +1,7 @@
 // The token of this tab. It isn't a cookie, so no other site can act with it.
 
-import { createContext, useContext, useLayoutEffect, useState } from "../vendor/preact.js";
+import { createContext } from "preact";
+import { useContext, useLayoutEffect, useState } from "preact/hooks";
 
 /** Hosts behind one proxy share the storage, and must not get each other's tokens. */
 const KEY = `pumphouse-token:${location.pathname}`;

@@ -1,6 +1,6 @@
 // The small parts that all views use.
 
-import { useEffect, useState } from "../vendor/preact.js";
+import { useEffect, useState } from "preact/hooks";
 import { escapeAll, INVISIBLE } from "../lib/bytes.js";
 import { capitalize, dateTime, number, shortDigest, shorten } from "../lib/format.js";
 import { html } from "../lib/html.js";

@@ -1,7 +1,7 @@
 // The last hour, from the series of `GET /v1/activity`.
 
-import { useLayoutEffect, useRef, useState } from "../vendor/preact.js";
-import uPlot from "../vendor/uplot.js";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
 import { compact, count, number, sum, timeOfDay } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { HandlerLink, Version } from "./basics.js";

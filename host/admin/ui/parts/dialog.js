@@ -1,6 +1,6 @@
 // A modal dialog. The browser keeps the focus inside it, and closes it on Escape.
 
-import { useLayoutEffect, useRef } from "../vendor/preact.js";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { focusHeading } from "../lib/focus.js";
 import { html } from "../lib/html.js";
 

@@ -1,6 +1,6 @@
 // Tables and their pages. On a narrow screen, each row becomes a block with labels.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { number } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { Button } from "./basics.js";

@@ -1,6 +1,6 @@
 // Asks for what a redrive needs before its preview: a corrected body, or a subscription.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { isJson, toBase64, utf8 } from "../lib/bytes.js";
 import { size } from "../lib/format.js";
 import { html } from "../lib/html.js";

@@ -1,7 +1,7 @@
 // The dialog of an action on dead letters. Its steps are form, preview, progress and result.
 // An action gets the ids that its preview planned, so it never touches any others.
 
-import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { command, deadLetterCommand, selectsAll } from "../lib/commands.js";
 import { capitalize, deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";

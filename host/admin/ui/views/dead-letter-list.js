@@ -1,6 +1,6 @@
 // The dead letters of a group or a filter, one page at a time.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { links } from "../lib/router.js";

@@ -1,6 +1,6 @@
 // One dead letter: why it failed, its headers, and its exact body.
 
-import { useMemo, useState } from "../vendor/preact.js";
+import { useMemo, useState } from "preact/hooks";
 import { path } from "../lib/api.js";
 import { bodyBytes, download, hexDump, indentJson, isJson } from "../lib/bytes.js";
 import { deadLetterCommand } from "../lib/commands.js";

@@ -1,7 +1,7 @@
 // The frame of the three views of dead letters. It owns the dialog, which must outlive the rows
 // that its action removes.
 
-import { useEffect, useState } from "../vendor/preact.js";
+import { useEffect, useState } from "preact/hooks";
 import { readFilter, toApiFilter } from "../lib/filter.js";
 import { html } from "../lib/html.js";
 import { ActionDialog } from "./action.js";

@@ -1,6 +1,6 @@
 // A handler's last errors and its live logs, from all hosts.
 
-import { useLayoutEffect, useMemo, useRef, useState } from "../vendor/preact.js";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { get, handlerPath, withQuery } from "../lib/api.js";
 import { command } from "../lib/commands.js";
 import { count, shortDigest } from "../lib/format.js";

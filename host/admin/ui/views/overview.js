@@ -1,6 +1,6 @@
 // Answers "is everything all right, and if not, what do I do?"
 
-import { useMemo, useState } from "../vendor/preact.js";
+import { useMemo, useState } from "preact/hooks";
 import { findAttention, subscriptionsToWatch, uncountedDestinations } from "../lib/attention.js";
 import { count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";

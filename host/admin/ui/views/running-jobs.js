@@ -1,6 +1,6 @@
 // The jobs of all hosts, including those that a command or another tab has started.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { get } from "../lib/api.js";
 import { capitalize, count, number } from "../lib/format.js";
 import { html } from "../lib/html.js";

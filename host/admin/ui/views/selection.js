@@ -1,6 +1,6 @@
 // What the groups and the list share: the filters, the buttons, and notices about the index.
 
-import { useEffect, useState } from "../vendor/preact.js";
+import { useEffect, useState } from "preact/hooks";
 import { get, withQuery } from "../lib/api.js";
 import { PERIODS, toApiFilter } from "../lib/filter.js";
 import { capitalize, deadLetters, number } from "../lib/format.js";

@@ -1,6 +1,6 @@
 // What the page shows until it has a token that works.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { request } from "../lib/api.js";
 import { html } from "../lib/html.js";
 import { signIn, signOut } from "../lib/session.js";

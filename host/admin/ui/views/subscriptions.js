@@ -1,6 +1,6 @@
 // The table of subscriptions, and pausing them.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { path, request, withQuery } from "../lib/api.js";
 import { canResume, isRunning, seriesOf } from "../lib/attention.js";
 import { command } from "../lib/commands.js";

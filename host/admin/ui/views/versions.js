@@ -1,6 +1,6 @@
 // A handler's history, its canary, and rollbacks.
 
-import { useState } from "../vendor/preact.js";
+import { useState } from "preact/hooks";
 import { handlerPath, request } from "../lib/api.js";
 import { command } from "../lib/commands.js";
 import { count, duration, number, shortDigest } from "../lib/format.js";

@@ -1,0 +1,12 @@
+// The bundle is in the repository, so that building the host needs no Node.js.
+
+import { execFileSync } from "node:child_process";
+import path from "node:path";
+
+import { test } from "@playwright/test";
+
+import { ROOT } from "../support/host.js";
+
+test("the bundle is up to date", () => {
+  execFileSync(process.execPath, [path.join(ROOT, "host/admin/ui/bundle.js"), "--check"]);
+});
