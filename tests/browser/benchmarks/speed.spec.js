@@ -88,23 +88,33 @@ async function startLargeHost(startHost) {
   return host;
 }
 
-/** Each load has a new profile, so nothing is cached. It includes signing in with a code. */
+/**
+ * The first load has a new profile, so nothing is cached, and it includes signing in with a code.
+ * The second one is a reload.
+ */
 async function measureLoads(browser, host) {
-  const loads = [];
+  const [firstLoads, reloads] = [[], []];
   for (let count = 0; count < LOADS; count++) {
     const page = await browser.newPage();
     await page.addInitScript(watchFirstRows);
 
     const { code } = await host.request("POST", "/v1/sign-in-codes");
     await page.goto(`${host.url}/#code=${code}`);
-    loads.push(await page.evaluate(() => window.firstRows));
+    firstLoads.push(await page.evaluate(() => window.firstRows));
+
+    await page.reload();
+    reloads.push(await page.evaluate(() => window.firstRows));
     await page.close();
   }
 
-  loads.sort((a, b) => a.ms - b.ms);
-  const [fastest, median, slowest] = [0, (LOADS - 1) / 2, LOADS - 1].map((index) => loads[index]);
-  report("overview", `median ${median.ms} ms, from ${fastest.ms} to ${slowest.ms} ms`);
-  report("its files", `${median.files} with ${median.bytes} bytes`);
+  reportLoads("overview in a new profile", firstLoads);
+  reportLoads("overview after a reload", reloads);
+  report("its files", `${firstLoads[0].files} with ${firstLoads[0].bytes} bytes`);
+}
+
+function reportLoads(name, loads) {
+  const times = loads.map((load) => load.ms).sort((a, b) => a - b);
+  report(name, `median ${times[(LOADS - 1) / 2]} ms, from ${times[0]} to ${times.at(-1)} ms`);
 }
 
 /** Runs in the browser. Notes when the first frame with the subscriptions was painted. */
