@@ -140,7 +140,9 @@ function* handlerItems({ name, problem, canary_error }) {
 function* groupItems({ groups, total }) {
   const others = total - sum(groups.map((group) => group.count));
 
-  for (const [owner, own] of Map.groupBy(groups, (it) => it.handler ?? it.destination)) {
+  const ownerOf = (group) => group.handler ?? group.destination;
+  for (const owner of new Set(groups.map(ownerOf))) {
+    const own = groups.filter((group) => ownerOf(group) === owner);
     const [{ id, handler, cause }] = own;
     const amount = (others > 0 ? "at least " : "") + deadLetters(sum(own.map((it) => it.count)));
     const isOnlyGroup = own.length === 1;
