@@ -8,7 +8,7 @@ globalThis.location = { pathname: "/" };
 const { findAttention, subscriptionsToWatch, uncountedDestinations } =
   await import("../../../host/admin/ui/lib/attention.js");
 
-test("what leaves no known dead letters isn't taken for good news", () => {
+test("rejections without dead letters and uncounted destinations are reported", () => {
   const subscription = { name: "a", handler: "acme/a", healthy: true, condition: "running" };
   const status = { handlers: [], subscriptions: [{ ...subscription, rejected: 9 }] };
   const summary = { total: 0, groups: [], destinations: [] };
