@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use crate::{Count, FaultKind, Outcome, Timestamp};
 
-/// What a subscription has done since the host started it.
+/// What a subscription, or one of its bindings, has done since the host started it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Activity {
-    /// Deliveries whose acknowledgements the broker confirmed.
+    /// Acknowledgements that the broker or the store has confirmed.
     pub handled: u64,
     /// Calls that the handler answered with `defer`.
     pub deferred: u64,
@@ -33,16 +33,19 @@ pub struct RecentError {
     pub at: Timestamp,
 }
 
-/// What happened to one delivery.
+/// What happened to one delivery in one binding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeliveryRecord {
     /// The time of the decision.
     pub at: Timestamp,
     /// The subscription's name.
     pub subscription: Arc<str>,
+    /// The handler's full name, or [`all_handlers`](crate::routing::all_handlers) if no handler got
+    /// the message.
+    pub handler: Arc<str>,
     /// The message's id.
     pub message_id: String,
-    /// The digest of the handler's version for this delivery.
+    /// The digest of the handler's version for this delivery. Empty if no handler got it.
     pub version: String,
     /// The delivery count that the handler saw.
     pub count: Count,

@@ -324,9 +324,9 @@ pub fn to_dead_letter(
 /// Lets a destination drop a second dead letter of the same message. Two different messages must
 /// never get the same id, because one would be lost.
 fn deduplication_id(message: &Message, reason: Reason, origin: RejectionOrigin<'_>) -> String {
-    // Two subscriptions can reject the same message, for example two consumer groups of a topic.
-    let subscription = origin.rejected_by.split('/').next().unwrap_or_default();
-    let id = format!("{subscription}/{}/{}/{}", origin.source, message.id, reason.wire_name());
+    // Two bindings can reject the same message. Their versions may differ between hosts.
+    let binding = origin.rejected_by.split('@').next().unwrap_or_default();
+    let id = format!("{binding}/{}/{}/{}", origin.source, message.id, reason.wire_name());
 
     match origin.position {
         Some(position) => format!("{id}/{position}"),

@@ -105,6 +105,8 @@ pub enum RejectionCause {
     },
     /// The transport couldn't decode the message.
     Undecodable(String),
+    /// No binding wants the message (S-4).
+    Unmatched,
 }
 
 /// Starts the description of an undecodable message. It is part of the format of dead letters, and
@@ -157,6 +159,7 @@ impl fmt::Display for RejectionCause {
                 "not handed to the handler: the host was killed during {calls} earlier calls for this message"
             ),
             Self::Undecodable(text) => write!(f, "{UNDECODABLE_MARKER}{text}"),
+            Self::Unmatched => f.write_str("the message matches the `when` of no handler"),
         }
     }
 }

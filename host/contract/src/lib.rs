@@ -54,6 +54,7 @@ pub mod observe;
 pub mod outcome;
 pub mod policy;
 pub mod ports;
+pub mod routing;
 pub mod settings;
 pub mod store;
 pub mod time;

@@ -38,6 +38,8 @@ pub enum Event<'a> {
     ReleasedWithoutCall,
     /// A duplicate was acknowledged without calling the handler (S-5).
     Duplicate,
+    /// No binding wants a message (S-4).
+    Unmatched,
     /// A handler asked for a longer delay than the broker supports (S-2).
     DelayShortened,
     /// A destination confirmed a handler's message. It is named as in `grants.publish`.

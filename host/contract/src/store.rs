@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 use crate::logs::Logs;
+use crate::routing::BindingStates;
 use crate::timeline::Timeline;
 use crate::tokens::{SignInCodes, Tokens};
 use crate::values::Values;
@@ -23,6 +24,8 @@ pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Store {
     /// Leases, handled messages and unfinished calls.
     pub state: Arc<dyn State>,
+    /// How far the handlers of a subscription have come with a message.
+    pub binding_states: Arc<dyn BindingStates>,
     /// The index of dead letters.
     pub dead_letters: Arc<dyn Index>,
     /// The paused subscriptions.

@@ -31,7 +31,7 @@ pub fn start_of(minute: i64) -> Timestamp {
 /// The outcomes in some period. They mean the same as in [`Activity`](crate::activity::Activity).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counts {
-    /// Deliveries whose acknowledgements the broker confirmed.
+    /// Acknowledgements that the broker or the store has confirmed.
     pub handled: u64,
     /// Calls that the handler answered with `defer`.
     pub deferred: u64,

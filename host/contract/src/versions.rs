@@ -17,6 +17,12 @@ use crate::store::{StateError, StoreResult};
 /// A store keeps a component in chunks of this size, so that each request is short.
 pub const CHUNK_BYTES: usize = 1 << 20;
 
+/// The start of a digest, as logs, dead letters and commands show it.
+#[must_use]
+pub fn short_digest(digest: &str) -> &str {
+    digest.get(..SHORT_DIGEST_LENGTH).unwrap_or(digest)
+}
+
 /// The number of different components that a history keeps.
 pub const MAX_COMPONENTS: usize = 10;
 /// Limits a history that names the same components again and again.
@@ -53,7 +59,7 @@ impl Digest {
     /// Enough digits to distinguish versions.
     #[must_use]
     pub fn short(&self) -> &str {
-        self.0.get(..SHORT_DIGEST_LENGTH).unwrap_or(&self.0)
+        short_digest(&self.0)
     }
 }
 

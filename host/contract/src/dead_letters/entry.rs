@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use crate::copy::{clean, is_dead_letter, names, shorten};
 use crate::decide::UNDECODABLE_MARKER;
+use crate::routing::is_all_handlers;
 use crate::{HeaderValue, Message, Reason, Timestamp};
 
 /// The maximum length of an entry's texts, in bytes. The message has the whole texts.
@@ -121,6 +122,7 @@ impl DeadLetter {
         let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
         let (subscription, rest) = rejected_by.split_once('/').unzip();
         let (handler, version) = rest.and_then(|rest| rest.rsplit_once('@')).unzip();
+        let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
         let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
         let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
         let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));

@@ -64,9 +64,23 @@ pub struct SubscriptionStatus {
     pub in_flight: usize,
     /// How long the oldest of them has been in progress.
     pub oldest_in_progress: Option<Duration>,
-    /// The handler's name.
+    /// The handler's full name, if one handler gets all messages. Otherwise
+    /// [`all_handlers`](crate::routing::all_handlers).
     pub handler: String,
-    /// What it has done so far.
+    /// What it has done so far: the total of its bindings and its unmatched messages.
+    pub activity: Activity,
+    /// Its bindings, in the order in which they are called.
+    pub bindings: Vec<BindingStatus>,
+    /// How many messages it has removed because no handler could get them.
+    pub unmatched: u64,
+}
+
+/// The status of one handler of a subscription.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BindingStatus {
+    /// The handler's full name.
+    pub handler: String,
+    /// What it has done so far in this subscription.
     pub activity: Activity,
 }
 

@@ -1,0 +1,141 @@
+//! Several handlers for one subscription (C-20).
+//!
+//! A binding is one handler of a subscription. Its [`MessageCondition`] says which messages it
+//! gets. If several bindings get a message, each has a [`BindingState`], and [`combine`] turns
+//! their states into one settlement.
+
+mod condition;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sha2::{Digest, Sha256};
+
+pub use self::condition::{Field, MessageCondition, MessageFields};
+use crate::ports::Action;
+use crate::store::StoreResult;
+
+/// How long the store keeps a [`BindingState`] that nobody removes. No cloud broker keeps a message
+/// for longer.
+pub const STATE_TTL: Duration = Duration::from_hours(31 * 24);
+
+/// What happens to a message that no binding wants (S-4).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Unmatched {
+    /// It is rejected as `unacceptable`.
+    #[default]
+    Reject,
+    /// It is acknowledged.
+    Ack,
+}
+
+/// `TENANT/*`, which stands for a subscription's handlers as a whole: in its status, in its
+/// metrics, and in the dead letters of messages that no handler got.
+#[must_use]
+pub fn all_handlers(tenant: &str) -> String {
+    format!("{tenant}/*")
+}
+
+/// Whether a name comes from [`all_handlers`].
+#[must_use]
+pub fn is_all_handlers(name: &str) -> bool {
+    name.ends_with("/*")
+}
+
+/// How far one binding has come with one message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BindingState {
+    /// It has acknowledged the message, or its rejection is complete.
+    Done,
+    /// It gets the message after this time. Zero if it is due now.
+    DueIn(Duration),
+}
+
+impl From<Action> for BindingState {
+    /// The state of a binding that would settle the message this way if it were the only one.
+    fn from(action: Action) -> Self {
+        match action {
+            Action::Ack => Self::Done,
+            Action::Release(delay) => Self::DueIn(delay),
+        }
+    }
+}
+
+/// Acknowledges a message if all its bindings are done. Otherwise, releases it until the first one
+/// is due.
+#[must_use]
+pub fn combine(states: impl IntoIterator<Item = BindingState>) -> Action {
+    let delays = states.into_iter().filter_map(|state| match state {
+        BindingState::Done => None,
+        BindingState::DueIn(delay) => Some(delay),
+    });
+    delays.min().map_or(Action::Ack, Action::Release)
+}
+
+/// Identifies a message of a subscription in all its deliveries.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct MessageKey {
+    /// `tenant/subscription`.
+    pub scope: Arc<str>,
+    /// A hash of the message's id and body. It is part of the store's schema.
+    pub hash: [u8; 16],
+}
+
+impl MessageKey {
+    /// Includes the body, because an id alone may belong to several messages: a sender can choose
+    /// it on RocketMQ.
+    #[must_use]
+    pub fn new(scope: Arc<str>, id: &str, body: &[u8]) -> Self {
+        let digest = Sha256::new().chain_update((id.len() as u64).to_le_bytes());
+        let digest = digest.chain_update(id).chain_update(body).finalize();
+        Self { scope, hash: digest.first_chunk().copied().unwrap_or_default() }
+    }
+}
+
+/// Remembers the states of a message's bindings between its deliveries.
+///
+/// It needs no lease: a binding without a state is due, so a lost or late write can repeat a call,
+/// but never skip one.
+pub trait BindingStates: Send + Sync {
+    /// The states that were saved for a message, by the handler's full name.
+    fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, BTreeMap<String, BindingState>>;
+
+    /// Saves a state for [`STATE_TTL`], and returns when it is on disk. Never replaces
+    /// [`BindingState::Done`]. It is safe to repeat after an error.
+    fn save<'a>(
+        &'a self,
+        key: &'a MessageKey,
+        handler: &'a str,
+        state: BindingState,
+    ) -> StoreResult<'a, ()>;
+
+    /// Removes the states of a message in the background. If that fails, they expire.
+    fn forget(&self, key: MessageKey);
+
+    /// The handlers that have a state for some message in this [scope](MessageKey::scope).
+    fn handlers<'a>(&'a self, scope: &'a str) -> StoreResult<'a, Vec<String>>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::BindingState::{Done, DueIn};
+    use super::*;
+
+    const S: fn(u64) -> Duration = Duration::from_secs;
+
+    #[test]
+    fn a_message_returns_for_the_first_binding_that_is_due() {
+        assert_eq!(combine([Done, Done]), Action::Ack);
+        assert_eq!(combine([DueIn(S(10)), Done, DueIn(S(1))]), Action::Release(S(1)));
+        assert_eq!(combine([Done, DueIn(S(0))]), Action::Release(S(0)));
+    }
+
+    #[test]
+    fn messages_with_the_same_id_but_different_bodies_have_different_keys() {
+        let key = |id, body: &str| MessageKey::new("acme/orders".into(), id, body.as_bytes());
+        assert_eq!(key("m-1", "a"), key("m-1", "a"));
+        assert_ne!(key("m-1", "a"), key("m-1", "b"));
+        assert_ne!(key("m-1", "a"), key("m-", "1a"));
+    }
+}
