@@ -17,12 +17,6 @@ use crate::store::{StateError, StoreResult};
 /// A store keeps a component in chunks of this size, so that each request is short.
 pub const CHUNK_BYTES: usize = 1 << 20;
 
-/// The start of a digest, as logs, dead letters and commands show it.
-#[must_use]
-pub fn short_digest(digest: &str) -> &str {
-    digest.get(..SHORT_DIGEST_LENGTH).unwrap_or(digest)
-}
-
 /// The number of different components that a history keeps.
 pub const MAX_COMPONENTS: usize = 10;
 /// Limits a history that names the same components again and again.
@@ -61,6 +55,12 @@ impl Digest {
     pub fn short(&self) -> &str {
         short_digest(&self.0)
     }
+}
+
+/// The start of a digest, as logs, dead letters and commands show it.
+#[must_use]
+pub fn short_digest(digest: &str) -> &str {
+    digest.get(..SHORT_DIGEST_LENGTH).unwrap_or(digest)
 }
 
 impl TryFrom<String> for Digest {

@@ -56,7 +56,8 @@ pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
 pub use redrive::RedriveError;
 pub use settings::{
-    CrashGuard, Deduplicate, DeduplicationKey, EffectGrants, Settings, Sinks, Subscription,
+    BindingSettings, CrashGuard, Deduplicate, DeduplicationKey, EffectGrants, Routing, Settings,
+    Sinks, Subscription,
 };
 pub use shared_limit::SharedLimit;
 pub use tail::Tail;

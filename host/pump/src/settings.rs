@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State, Tracer};
+use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched};
 use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -27,7 +28,8 @@ pub struct Settings {
     /// Whether the source holds dead letters, which keep the delivery counts of their originals
     /// (C-7).
     pub reads_dead_letters: bool,
-    /// The lease, and the time limits for settling and publishing.
+    /// The lease, and the time limits for settling and publishing. Its deadline is the sum of the
+    /// bindings' deadlines.
     pub lease: LeaseBudget,
     /// The maximum wait of a receive. A shutdown may take this long.
     pub receive_wait: Duration,
@@ -103,6 +105,69 @@ pub struct CrashGuard {
     pub suspect_lock: Arc<Mutex<()>>,
 }
 
+/// One handler of a subscription, with everything that its calls need.
+#[derive(Clone)]
+pub struct BindingSettings {
+    /// The message handler.
+    pub handler: Arc<dyn Handler>,
+    /// Which messages it gets.
+    pub condition: MessageCondition,
+    /// Its `limits.deadline`.
+    pub deadline: Duration,
+    /// What it may change when it acknowledges a message.
+    pub grants: EffectGrants,
+    /// How duplicates are recognized, if they are.
+    pub deduplicate: Option<Deduplicate>,
+    /// Finds messages that kill the host. Without it, they are retried forever.
+    pub crash_guard: Option<CrashGuard>,
+    /// The handler's limit on concurrent calls, which its other subscriptions share.
+    pub limit: Option<Arc<SharedLimit>>,
+    /// Records the events of its calls and rejections.
+    pub observer: Arc<dyn Observer>,
+}
+
+impl BindingSettings {
+    /// A binding that gets every message, and has no grants, no limit and no store.
+    #[must_use]
+    pub fn new(handler: Arc<dyn Handler>, deadline: Duration, observer: Arc<dyn Observer>) -> Self {
+        Self {
+            handler,
+            condition: MessageCondition::default(),
+            deadline,
+            grants: EffectGrants::default(),
+            deduplicate: None,
+            crash_guard: None,
+            limit: None,
+            observer,
+        }
+    }
+
+    /// Whether each transaction of the handler includes the mark of its message (T-2).
+    #[must_use]
+    pub fn has_marks_in_database(&self) -> bool {
+        self.deduplicate.is_some() && self.grants.database.is_some()
+    }
+
+    /// The settings for deduplication, if its marks are in the state store.
+    pub(crate) fn deduplication_in_store(&self) -> Option<&Deduplicate> {
+        self.deduplicate.as_ref().filter(|_| self.grants.database.is_none())
+    }
+}
+
+/// The settings for messages that don't have exactly one binding (C-20).
+#[derive(Clone, Default)]
+pub struct Routing {
+    /// What happens to a message that no binding wants.
+    pub unmatched: Unmatched,
+    /// Remembers which bindings are done with a message. Without it, a redelivery calls all.
+    pub states: Option<Arc<dyn BindingStates>>,
+    /// `tenant/subscription`.
+    pub scope: Arc<str>,
+    /// Whether a handler that is no longer a binding has left states. The one remaining binding of
+    /// such a message may be done already, so each redelivery asks the store.
+    pub has_removed_handler: bool,
+}
+
 /// A subscription with everything that its pump needs.
 #[derive(Clone)]
 pub struct Subscription {
@@ -112,24 +177,19 @@ pub struct Subscription {
     pub source_name: Arc<str>,
     /// Where messages come from.
     pub source: Arc<dyn Source>,
-    /// The message handler.
-    pub handler: Arc<dyn Handler>,
+    /// Its handlers, in the order in which a message gets to them. They have the same tenant.
+    pub bindings: Vec<BindingSettings>,
+    /// What happens if a message has several bindings, or none.
+    pub routing: Routing,
     /// Where rejected messages go.
     pub sinks: Sinks,
-    /// What the handler may change when it acknowledges a message.
-    pub grants: EffectGrants,
-    /// How duplicates are recognized, if they are.
-    pub deduplicate: Option<Deduplicate>,
-    /// Finds messages that kill the host. Without it, they are retried forever.
-    pub crash_guard: Option<CrashGuard>,
-    /// Limits on concurrent calls that other subscriptions share: first the handler's, then the
-    /// tenant's.
+    /// Limits on concurrent calls that all bindings share with other subscriptions: the tenant's.
     pub limits: Vec<Arc<SharedLimit>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
-    /// Called when the handler asks for a hold, to tell other hosts. Must not block.
+    /// Called when a handler asks for a hold, to tell other hosts. Must not block.
     pub on_hold: Option<Arc<dyn Fn(Duration) + Send + Sync>>,
-    /// Records events.
+    /// Records the events of receiving and settling, and of messages that no handler gets.
     pub observer: Arc<dyn Observer>,
     /// Records spans. `None` if traces are off.
     pub tracer: Option<Arc<dyn Tracer>>,
@@ -142,15 +202,10 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// Whether each transaction of the handler includes the mark of its message (T-2).
+    /// Whether one handler gets every message.
     #[must_use]
-    pub fn has_marks_in_database(&self) -> bool {
-        self.deduplicate.is_some() && self.grants.database.is_some()
-    }
-
-    /// The settings for deduplication, if its marks are in the state store.
-    pub(crate) fn deduplication_in_store(&self) -> Option<&Deduplicate> {
-        self.deduplicate.as_ref().filter(|_| self.grants.database.is_none())
+    pub fn has_single_handler(&self) -> bool {
+        matches!(&*self.bindings, [only] if only.condition.is_empty())
     }
 
     /// Whether the message is a dead letter that keeps the delivery count of its original (C-7).
