@@ -1,4 +1,4 @@
-//! Counts a subscription's outcomes and its handler's errors.
+//! Counts a binding's outcomes and its handler's errors.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::timeline::Counts;
-use pumphouse_contract::{Fault, FaultKind, Timestamp};
+use pumphouse_contract::{Decision, Fault, FaultKind, Timestamp};
 
 /// How many different errors are counted. A new one replaces the least recent.
 const MAX_ERRORS: usize = 16;
@@ -19,16 +19,16 @@ impl Counter {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn get(&self) -> u64 {
+    fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct ActivityRecorder {
-    pub(crate) handled: Counter,
+    handled: Counter,
     pub(crate) deferred: Counter,
-    pub(crate) rejected: Counter,
+    rejected: Counter,
     failed: Counter,
     /// The counters at the last [`Self::take_counts`].
     taken: Mutex<Counts>,
@@ -56,32 +56,44 @@ impl ActivityRecorder {
         times
     }
 
+    /// Counts an acknowledgement or a rejection that is final.
+    pub(crate) fn record_done(&self, decision: &Decision) {
+        match decision {
+            Decision::Ack => self.handled.increment(),
+            Decision::Reject(..) => self.rejected.increment(),
+            Decision::Release { .. } => {}
+        }
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        Counts {
+            handled: self.handled.get(),
+            deferred: self.deferred.get(),
+            failed: self.failed.get(),
+            rejected: self.rejected.get(),
+        }
+    }
+
     /// The outcomes since the last call.
     pub(crate) fn take_counts(&self) -> Counts {
         let mut taken = self.taken.lock();
-        let take = |counter: &Counter, taken: &mut u64| {
-            let now = counter.get();
-            now - std::mem::replace(taken, now)
-        };
+        let now = self.counts();
+        let before = std::mem::replace(&mut *taken, now);
 
         Counts {
-            handled: take(&self.handled, &mut taken.handled),
-            deferred: take(&self.deferred, &mut taken.deferred),
-            failed: take(&self.failed, &mut taken.failed),
-            rejected: take(&self.rejected, &mut taken.rejected),
+            handled: now.handled - before.handled,
+            deferred: now.deferred - before.deferred,
+            failed: now.failed - before.failed,
+            rejected: now.rejected - before.rejected,
         }
     }
 
     /// The counts, and the last error of the version with this digest.
     pub(crate) fn snapshot(&self, digest: &str) -> Activity {
+        let Counts { handled, deferred, failed, rejected } = self.counts();
         let errors = self.errors();
-        Activity {
-            handled: self.handled.get(),
-            deferred: self.deferred.get(),
-            failed: self.failed.get(),
-            rejected: self.rejected.get(),
-            last_error: errors.iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone()),
-        }
+        let last_error = errors.iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone());
+        Activity { handled, deferred, failed, rejected, last_error }
     }
 }
 

@@ -11,8 +11,9 @@ use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::binding::{Limits, Slot};
 use crate::context::Context;
+use crate::limits::{Limits, Slot};
+use crate::settings::BindingSettings;
 use crate::shared_limit::acquire;
 
 /// After this time without messages, a receive lends its slots to other subscriptions.
@@ -33,7 +34,7 @@ pub(crate) struct Reservation {
     _receive_lock: Option<OwnedMutexGuard<()>>,
 }
 
-/// Reserves slots for receives, within the binding's limits.
+/// Reserves slots for receives, within the subscription's limits.
 pub(crate) struct Capacity {
     context: Arc<Context>,
     /// One permit for each message that the subscription may process at the same time.
@@ -53,7 +54,7 @@ impl Capacity {
     pub(crate) fn new(context: Arc<Context>) -> Self {
         let capabilities = *context.capabilities();
         Self {
-            own: Arc::new(Semaphore::new(context.binding.limits().concurrency())),
+            own: Arc::new(Semaphore::new(context.limits.concurrency())),
             context,
             // A deferral releases later messages with its key, which counts against their
             // `max_deliveries` (C-18).
@@ -119,14 +120,18 @@ impl Capacity {
         (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))
     }
 
-    /// How many more calls the handler can start. `None` means any number.
+    /// How many more calls each of the handlers can start. `None` means any number.
     async fn handler_room(&self) -> Option<NonZeroUsize> {
-        let handler = &self.context.subscription.handler;
-        match handler.wait_for_room().now_or_never() {
-            Some(room) => room,
-            None if self.is_connecting() => Some(NonZeroUsize::MIN),
-            None => handler.wait_for_room().await,
+        let mut least = None;
+        for BindingSettings { handler, .. } in &self.context.subscription.bindings {
+            let room = match handler.wait_for_room().now_or_never() {
+                Some(room) => room,
+                None if self.is_connecting() => Some(NonZeroUsize::MIN),
+                None => handler.wait_for_room().await,
+            };
+            least = least.into_iter().chain(room).min();
         }
+        least
     }
 
     /// Adds free slots, up to `max`. If receives are expensive, waits briefly for more.
@@ -200,6 +205,6 @@ impl Capacity {
     }
 
     fn limits(&self) -> &Limits {
-        self.context.binding.limits()
+        &self.context.limits
     }
 }

@@ -7,9 +7,13 @@ use pumphouse_contract::{Message, Mono};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::binding::{Binding, Carryover};
+use crate::activity::ActivityRecorder;
+use crate::binding::Binding;
+use crate::carryover::Carryover;
 use crate::health::Health;
+use crate::hold::Hold;
 use crate::lanes::Lanes;
+use crate::limits::Limits;
 use crate::pause::Pause;
 use crate::progress::Progress;
 use crate::receives::Receives;
@@ -20,13 +24,17 @@ use crate::stall::StallDetector;
 /// belongs to that part.
 pub(crate) struct Context {
     pub(crate) subscription: Arc<Subscription>,
-    pub(crate) binding: Binding,
+    pub(crate) bindings: Vec<Binding>,
+    /// `TENANT/*`, the name for messages that no handler gets.
+    pub(crate) all_handlers: Arc<str>,
+    /// Counts those messages.
+    pub(crate) unmatched: Arc<ActivityRecorder>,
+    pub(crate) limits: Arc<Limits>,
     pub(crate) lanes: Lanes,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
-    /// Outlasts a reload.
-    pub(crate) stalls: Arc<StallDetector>,
+    pub(crate) carryover: Arc<Carryover>,
     pub(crate) pause: Pause,
     /// Everything that a shutdown waits for.
     pub(crate) tasks: TaskTracker,
@@ -39,23 +47,25 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(crate) fn new(
-        subscription: Subscription,
-        carryover: Arc<Carryover>,
-        stalls: Arc<StallDetector>,
-    ) -> Self {
+    pub(crate) fn new(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let subscription = Arc::new(subscription);
+        let limits = Arc::new(Limits::new(&subscription));
         let health = Arc::new(Health::default());
         let drain = CancellationToken::new();
 
+        let bind = |settings| Binding::new(settings, &subscription, &limits, &health, &carryover);
+        let all_handlers = subscription.all_handlers();
         Self {
-            binding: Binding::new(subscription.clone(), health.clone(), carryover),
+            bindings: subscription.bindings.iter().map(bind).collect(),
+            unmatched: carryover.activity_of(&all_handlers),
+            all_handlers,
             subscription,
+            limits,
             lanes: Lanes::default(),
             receives: Receives::default(),
             progress: Arc::default(),
             health,
-            stalls,
+            carryover,
             pause: Pause::new(),
             tasks: TaskTracker::new(),
             stop_receiving: drain.child_token(),
@@ -74,6 +84,19 @@ impl Context {
     pub(crate) fn lane_of(&self, message: &Message) -> Option<String> {
         let key = message.ordering_key.as_ref()?;
         (self.capabilities().ordering == Ordering::Key).then(|| key.clone())
+    }
+
+    /// Adds a handler's name to a text about it, unless the subscription has only that one.
+    pub(crate) fn about(&self, handler: &str, text: &str) -> String {
+        if self.bindings.len() > 1 { format!("{handler}: {text}") } else { text.to_owned() }
+    }
+
+    pub(crate) fn hold(&self) -> &Hold {
+        &self.carryover.hold
+    }
+
+    pub(crate) fn stalls(&self) -> &StallDetector {
+        &self.carryover.stalls
     }
 
     pub(crate) fn capabilities(&self) -> &Capabilities {

@@ -25,11 +25,24 @@ pub(crate) const OUTAGE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Something that a subscription needs to handle its messages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Dependency {
+    /// The store, for deduplication.
     StateStore,
-    /// The handler's database.
-    Database,
-    /// The destination with this name in `grants.publish`.
-    Destination(Arc<str>),
+    /// The store, for messages that have several bindings.
+    BindingStates,
+    /// A handler's database.
+    Database { handler: Arc<str> },
+    /// The destination with this name in a handler's `grants.publish`.
+    Destination { handler: Arc<str>, name: Arc<str> },
+}
+
+impl Dependency {
+    /// The handler that needs it, unless all do.
+    pub(crate) fn handler(&self) -> Option<&str> {
+        match self {
+            Self::StateStore | Self::BindingStates => None,
+            Self::Database { handler } | Self::Destination { handler, .. } => Some(handler),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -62,12 +75,16 @@ impl Health {
         self.0.lock()
     }
 
-    /// The condition, and why the pump waits.
-    pub(crate) fn status(&self) -> (Condition, Option<String>) {
+    /// The condition, and why the pump waits. `describe` adds a handler's name to its problem.
+    pub(crate) fn status(
+        &self,
+        describe: impl Fn(&str, &str) -> String,
+    ) -> (Condition, Option<String>) {
         let state = self.state();
-        match (state.condition, state.outages.values().next()) {
-            (Condition::Starting | Condition::Running, Some(error)) => {
-                (Condition::Waiting, Some(error.clone()))
+        match (state.condition, state.outages.first_key_value()) {
+            (Condition::Starting | Condition::Running, Some((dependency, error))) => {
+                let described = dependency.handler().map(|handler| describe(handler, error));
+                (Condition::Waiting, described.or_else(|| Some(error.clone())))
             }
             (condition, _) => (condition, state.receive_error.as_ref().map(ToString::to_string)),
         }
@@ -145,15 +162,22 @@ impl Health {
             return;
         }
 
+        let handler = dependency.handler();
         match dependency {
-            Dependency::StateStore => {
+            Dependency::StateStore | Dependency::BindingStates => {
                 error!(subscription, problem, "state store failed; receiving stops until it works");
             }
-            Dependency::Database => {
-                error!(subscription, problem, "database failed; receiving stops until it works");
+            Dependency::Database { .. } => {
+                error!(
+                    subscription,
+                    handler, problem, "database failed; receiving stops until it works"
+                );
             }
-            Dependency::Destination(_) => {
-                error!(subscription, problem, "destination failed; receiving stops until it works");
+            Dependency::Destination { .. } => {
+                error!(
+                    subscription,
+                    handler, problem, "destination failed; receiving stops until it works"
+                );
             }
         }
     }
@@ -163,11 +187,14 @@ impl Health {
             return;
         }
 
+        let handler = dependency.handler();
         match dependency {
-            Dependency::StateStore => info!(subscription, "state store works again"),
-            Dependency::Database => info!(subscription, "database works again"),
-            Dependency::Destination(name) => {
-                info!(subscription, destination = &**name, "destination works again");
+            Dependency::StateStore | Dependency::BindingStates => {
+                info!(subscription, "state store works again")
+            }
+            Dependency::Database { .. } => info!(subscription, handler, "database works again"),
+            Dependency::Destination { name, .. } => {
+                info!(subscription, handler, destination = &**name, "destination works again");
             }
         }
     }

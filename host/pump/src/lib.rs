@@ -1,4 +1,4 @@
-//! The message pump: receives the messages of a subscription, calls its handler, and settles them
+//! The message pump: receives the messages of a subscription, calls its handlers, and settles them
 //! (acknowledges or releases them).
 //!
 //! ```no_run
@@ -20,15 +20,19 @@
 //!
 //! A binding owns the call: the handler, its limits and its policy. Start at `handle` in
 //! `binding/mod.rs`. The pure functions [`admit`](pumphouse_contract::admit()) and
-//! [`decide`](pumphouse_contract::decide()) make its decisions.
+//! [`decide`](pumphouse_contract::decide()) make its decisions. A subscription has one binding for
+//! each of its handlers, and `router.rs` chooses those that get a message.
 
 mod activity;
 mod binding;
 mod capacity;
+mod carryover;
 mod clock;
 mod context;
 mod health;
+mod hold;
 mod lanes;
+mod limits;
 mod log;
 mod outbox;
 mod outcomes;
@@ -42,6 +46,8 @@ mod receiver;
 mod receives;
 mod redrive;
 mod reject;
+mod router;
+mod schedule;
 mod settings;
 mod settle;
 mod shared_limit;

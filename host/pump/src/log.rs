@@ -7,6 +7,7 @@ use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Action, SettleFailure, Version};
 use pumphouse_contract::trace::TraceContext;
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Count, Fault, FaultKind, Message};
 use tracing::Span;
 
@@ -55,7 +56,7 @@ pub(crate) fn fault(fault: &Fault, times: u64, version: &dyn Version, span: impl
     let logs = fault.last_logs.join(" | ");
     let (_, last_logs) =
         logs.split_at(logs.ceil_char_boundary(logs.len().saturating_sub(MAX_LIST_BYTES)));
-    let (handler, digest) = (version.name(), version.digest().get(..12).unwrap_or_default());
+    let (handler, digest) = (version.name(), short_digest(version.digest()));
 
     if version.may_log_fault(fault.kind, error.len() + backtrace.len() + last_logs.len()) {
         let _span = span().entered();
@@ -99,7 +100,7 @@ pub(crate) fn canary_failed(
             error = failure.error,
             fault = fault.map(FaultKind::label),
             handler = version.name(),
-            version = version.digest().get(..12).unwrap_or_default(),
+            version = short_digest(version.digest()),
             backtrace = (!backtrace.is_empty()).then_some(backtrace),
             "canary failed; calling the current version"
         );
@@ -172,6 +173,15 @@ pub(crate) fn unmarked(subscription: &str, message: &Message) {
         subscription,
         message_id = short_id(message),
         "message handled but not marked, because the state store failed; it may be handled again"
+    );
+}
+
+pub(crate) fn state_not_saved(subscription: &str, handler: &str, message: &Message) {
+    tracing::warn!(
+        subscription,
+        handler,
+        message_id = short_id(message),
+        "handler's outcome not stored; it gets the message again"
     );
 }
 

@@ -4,16 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pumphouse_contract::activity::CallRecord;
+use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::{Action, Event, SettleError, SettleFailure};
+use pumphouse_contract::ports::{Action, DeliveryResult, Event, SettleError, SettleFailure};
 use pumphouse_contract::{Decision, Outcome};
 use tokio::sync::oneshot::error::RecvError;
 
-use crate::binding::{Attempt, Input};
+use crate::binding::{Attempt, Binding, Input};
 use crate::context::Context;
 use crate::log::{self, MAX_TEXT_BYTES, short_id};
 use crate::received::Received;
+use crate::settings::Subscription;
 use crate::settle::Settled;
 use crate::stall::Setback;
 use crate::tail::rejection;
@@ -76,48 +77,74 @@ impl Outcomes {
         self.record_stuck(message, &cause, delay);
     }
 
-    /// Records how a message is about to be settled.
+    /// Records a binding's decision, and what it means for the message.
     pub(crate) fn record_decision(
         &self,
+        binding: &Binding,
         message: &Received<'_>,
         attempt: &mut Attempt,
         decision: &Decision,
         action: Action,
     ) {
         if let Decision::Release { delay, is_shortened: true } = decision {
-            self.record_shortened_delay(message, *delay);
+            self.record_shortened_delay(binding, message, *delay);
+        }
+        if let Action::Release(delay) = action {
+            self.record_release(binding, attempt.call(), delay);
+        }
+        binding.show_in_tail(message, attempt, outcome(decision, action));
+    }
+
+    /// Records the decision about a message that no handler gets.
+    pub(crate) fn record_unmatched(
+        &self,
+        message: &Received<'_>,
+        decision: &Decision,
+        action: Action,
+    ) {
+        let Subscription { name, observer, tail, clock, .. } = &*self.context.subscription;
+        if message.is_decodable() {
+            observer.record(Event::Unmatched);
+        }
+        if let Decision::Reject(reason, _) = *decision {
+            observer.record(Event::RejectedWithoutCall { reason });
+        }
+        if let Some(span) = message.delivery_span().get() {
+            span.end(DeliveryResult::NotCalled(decision));
         }
 
-        let outcome = match (action, decision) {
-            // Also a rejected message whose copy couldn't be published.
-            (Action::Release(delay), _) => {
-                self.record_release(attempt.call(), delay);
-                Outcome::Defer(Some(delay))
-            }
-            (Action::Ack, Decision::Reject(reason, cause)) => rejection(*reason, cause),
-            (Action::Ack, _) => Outcome::Ack,
-        };
-        self.context.binding.show_in_tail(message, attempt, outcome);
+        if tail.is_watching(name) {
+            tail.push(DeliveryRecord {
+                at: clock.wall(),
+                subscription: name.clone(),
+                handler: self.context.all_handlers.clone(),
+                message_id: short_id(message.message()),
+                version: String::new(),
+                count: message.count(),
+                outcome: outcome(decision, action),
+                call: None,
+                published: Vec::new(),
+            });
+        }
     }
 
     /// Records the broker's answer to a settlement, and returns where the message is now.
     pub(crate) fn record_settlement(
         &self,
         message: &Received<'_>,
-        decision: &Decision,
         action: Action,
         settled: Result<Result<Settled, SettleError>, RecvError>,
     ) -> Disposition {
         match settled {
             Ok(Ok(Settled::ByPump)) if action == Action::Ack => {
-                self.record_removal(message, decision);
+                self.record_removal(message);
                 return Disposition::Acked;
             }
             Ok(Ok(Settled::ByPump)) => {}
             Ok(Ok(Settled::ByHandler)) => {
                 log::settled_by_handler(self.context.name(), message.message(), action);
                 if action == Action::Ack {
-                    self.record_removal(message, decision);
+                    self.record_removal(message);
                 }
                 // The next message with its key can start: SQS delivers it only after this one is gone.
                 return Disposition::Acked;
@@ -134,12 +161,12 @@ impl Outcomes {
     /// Records that a message can't be removed until an operator acts.
     pub(crate) fn record_stuck(&self, message: &Received<'_>, cause: &str, delay: Duration) {
         let cause = format!("message {} is stuck: {cause}", short_id(message.message()));
-        self.context.stalls.record_stuck(message.id(), self.setback(&cause, delay));
+        self.context.stalls().record_stuck(message.id(), self.setback(&cause, delay));
     }
 
     /// Logs only the first shortened delay. The metric counts all.
-    fn record_shortened_delay(&self, message: &Received<'_>, delay: Duration) {
-        self.context.subscription.observer.record(Event::DelayShortened);
+    fn record_shortened_delay(&self, binding: &Binding, message: &Received<'_>, delay: Duration) {
+        binding.settings().observer.record(Event::DelayShortened);
 
         if !self.logged_shortened_delay.swap(true, Ordering::Relaxed) {
             message.span().in_scope(|| log::delay_shortened(self.context.name(), delay));
@@ -147,26 +174,22 @@ impl Outcomes {
     }
 
     /// Records that a message goes back to its source after this delay.
-    fn record_release(&self, call: Option<&CallRecord>, delay: Duration) {
+    fn record_release(&self, binding: &Binding, call: Option<&CallRecord>, delay: Duration) {
         let cause = match call.map(|call| &call.fault) {
             Some(Some((kind, detail))) => format!("handler failed ({kind}): {detail}"),
             Some(None) => "the handler deferred a message".to_owned(),
             None => "a message was released without an answer from the handler".to_owned(),
         };
 
+        let cause = self.context.about(binding.name(), &cause);
         let is_deferral = call.is_some_and(|call| call.fault.is_none());
-        self.context.stalls.record_setback(Setback { is_deferral, ..self.setback(&cause, delay) });
+        self.context
+            .stalls()
+            .record_setback(Setback { is_deferral, ..self.setback(&cause, delay) });
     }
 
-    /// A message counts as handled or rejected only when the broker has confirmed its removal.
-    fn record_removal(&self, message: &Received<'_>, decision: &Decision) {
-        self.context.stalls.record_removal(message.id(), self.context.now());
-
-        let activity = self.context.binding.activity();
-        match decision {
-            Decision::Reject(..) => activity.rejected.increment(),
-            Decision::Ack | Decision::Release { .. } => activity.handled.increment(),
-        }
+    fn record_removal(&self, message: &Received<'_>) {
+        self.context.stalls().record_removal(message.id(), self.context.now());
     }
 
     fn record_unsettled(
@@ -185,10 +208,10 @@ impl Outcomes {
         let redelivery_in = message.delivery().lease.left(context.now());
         let verb = if action == Action::Ack { "remove" } else { "release" };
         let cause = format!("the broker didn't {verb} a message: {text}");
-        context.stalls.record_setback(self.setback(&cause, redelivery_in));
+        context.stalls().record_setback(self.setback(&cause, redelivery_in));
 
         if action == Action::Ack && failure != SettleFailure::Gone {
-            context.stalls.record_failed_removal(context.now());
+            context.stalls().record_failed_removal(context.now());
         }
         if failure == SettleFailure::Refused {
             let cause = format!("the broker refuses to {verb} it: {text}");
@@ -203,5 +226,15 @@ impl Outcomes {
             redelivery_in,
             is_deferral: false,
         }
+    }
+}
+
+/// How `tail` shows a decision.
+fn outcome(decision: &Decision, action: Action) -> Outcome {
+    match (action, decision) {
+        // Also a rejected message whose copy couldn't be published.
+        (Action::Release(delay), _) => Outcome::Defer(Some(delay)),
+        (Action::Ack, Decision::Reject(reason, cause)) => rejection(*reason, cause),
+        (Action::Ack, _) => Outcome::Ack,
     }
 }

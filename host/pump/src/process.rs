@@ -2,21 +2,29 @@
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Action, Event};
-use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause};
+use pumphouse_contract::routing::{BindingState, Unmatched};
+use pumphouse_contract::{
+    Admission, BrokerCount, Decision, Delivery, Reason, RejectionCause, admit,
+};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-use crate::binding::{Attempt, Input, Slot};
+use crate::binding::{Attempt, Binding, Input, MustRelease};
 use crate::context::Context;
 use crate::lanes::Requeued;
+use crate::limits::Slot;
+use crate::log;
 use crate::outcomes::{Disposition, Outcomes};
 use crate::progress::Undecided;
 use crate::received::Received;
-use crate::reject::Rejected;
+use crate::reject::{Rejected, Rejector};
+use crate::router::{Route, route};
+use crate::schedule::Schedule;
 use crate::settle::SettleQueue;
 
 /// Delay of a message whose delivery count can't be read (C-6).
@@ -24,6 +32,10 @@ const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
 /// The minimum time between two rejections of one message.
 const MIN_REJECTION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A message waits this long for a binding that is nearly due. Releasing it would cost a delivery,
+/// and a broker's clock never agrees exactly with the store's.
+const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 
 /// Takes each received message to its settlement.
 pub(crate) struct Processor {
@@ -33,7 +45,7 @@ pub(crate) struct Processor {
 }
 
 impl Processor {
-    /// Handles one message: checks it, lets the binding decide, and settles.
+    /// Handles one message: checks it, lets its bindings decide, and settles.
     ///
     /// Can be interrupted at any point. The message belongs to the broker until the broker confirms
     /// the settlement, and is delivered again when its lease ends. If the host dies between a
@@ -49,32 +61,191 @@ impl Processor {
             return Box::pin(self.release_without_call(message, slot, delay)).await;
         }
 
+        let binding = match self.route(message) {
+            Route::One(binding) => binding,
+            Route::Shared(bindings) => {
+                return Box::pin(self.process_shared(&bindings, message, slot, undecided)).await;
+            }
+            Route::Nobody => {
+                return Box::pin(self.process_unmatched(message, slot, undecided)).await;
+            }
+        };
+
         let mut attempt = Attempt::new(slot);
-        let decision = self.decide(message, &mut attempt).await;
+        let (decision, action) = self.handle(binding, message, &mut attempt).await;
+        drop(undecided); // other settlements no longer wait to share a request with this one
+
+        let disposition = self.settle(message, action, attempt.slot).await;
+        if is_removed(action, disposition) {
+            binding.activity().record_done(&decision);
+        }
+        disposition
+    }
+
+    /// Calls the bindings that are due, one after another (C-20).
+    ///
+    /// Saves each one's state before it goes on, so that a crash repeats only the call that it
+    /// interrupts. The last binding to finish needs no state, because the message is then removed.
+    async fn process_shared(
+        &self,
+        bindings: &[&Binding],
+        message: &mut Received<'_>,
+        mut slot: Slot,
+        undecided: Undecided,
+    ) -> Disposition {
+        let schedule = Schedule::load(&self.context, bindings, message, &mut slot).await;
+        let Ok(mut schedule) = schedule else {
+            drop(undecided);
+            return self.release_without_call(message, slot, Duration::ZERO).await;
+        };
+        if bindings.len() > 1 {
+            message.hide_receipt_handle();
+        }
+
+        let mut last = None;
+        let mut has_called = false;
+        for &binding in bindings {
+            let wait = match schedule.state(binding) {
+                BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
+                BindingState::DueIn(_) | BindingState::Done => continue,
+            };
+            if self.wait_until_due(wait, message, &mut slot).await.is_err() {
+                self.context.subscription.observer.record(Event::ReleasedWithoutCall);
+                break;
+            }
+            if mem::replace(&mut has_called, true) {
+                self.context.limits.add_received(1); // the receive has counted only one call
+            }
+
+            let mut attempt = Attempt::new(slot);
+            let (decision, action) = self.handle(binding, message, &mut attempt).await;
+            slot = attempt.slot;
+            slot.end_call();
+            message.forget_span();
+
+            schedule.set(binding, action.into());
+            if schedule.action() == Action::Ack {
+                last = Some((binding, decision));
+            } else if schedule.save(binding, message, &mut slot).await.is_err() {
+                log::state_not_saved(self.context.name(), binding.name(), message.message());
+                break;
+            } else if action == Action::Ack {
+                binding.activity().record_done(&decision);
+            }
+        }
+        drop(undecided);
+
+        let action = match schedule.action() {
+            Action::Release(delay) => Action::Release(delay.min(message.info().max_delay)),
+            Action::Ack => Action::Ack,
+        };
+        let disposition = self.settle(message, action, slot).await;
+        if is_removed(action, disposition) {
+            schedule.forget();
+            last.inspect(|(binding, decision)| binding.activity().record_done(decision));
+        }
+        disposition
+    }
+
+    /// Rejects or acknowledges a message that no handler gets (S-4).
+    async fn process_unmatched(
+        &self,
+        message: &mut Received<'_>,
+        slot: Slot,
+        undecided: Undecided,
+    ) -> Disposition {
+        let Context { subscription, all_handlers, unmatched, .. } = &*self.context;
+        let decision = match (admit(&message.info()), subscription.routing.unmatched) {
+            (Admission::Reject(reason, cause), _) => Decision::Reject(reason, cause),
+            (Admission::Call, Unmatched::Ack) => Decision::Ack,
+            (Admission::Call, Unmatched::Reject) => {
+                Decision::Reject(Reason::Unacceptable, RejectionCause::Unmatched)
+            }
+        };
+
+        let mut action = Action::Ack;
+        if let Decision::Reject(reason, cause) = &decision {
+            let observer = &*subscription.observer;
+            let by = Rejector { handler: all_handlers, version: None, observer };
+            action = self.publish_copy(message, by, *reason, cause).await;
+        }
+        self.outcomes.record_unmatched(message, &decision, action);
+        drop(undecided);
+
+        let disposition = self.settle(message, action, slot).await;
+        if is_removed(action, disposition) {
+            unmatched.record_done(&decision);
+        }
+        disposition
+    }
+
+    fn route(&self, message: &Received<'_>) -> Route<'_> {
+        // No condition can be tested. A single handler has none, and answers for every message.
+        if !message.is_decodable() && !self.context.subscription.has_single_handler() {
+            return Route::Nobody;
+        }
+        route(&self.context, message.message(), message.is_new())
+    }
+
+    /// Lets a binding decide, and publishes the copy if it rejects the message. Returns how the
+    /// message would be settled if it had no other binding.
+    async fn handle(
+        &self,
+        binding: &Binding,
+        message: &mut Received<'_>,
+        attempt: &mut Attempt,
+    ) -> (Decision, Action) {
+        message.set_deadline(binding.settings().deadline);
+        let decision = self.decide(binding, message, attempt).await;
         let action = match &decision {
             Decision::Ack => Action::Ack,
             Decision::Release { delay, .. } => Action::Release(*delay),
             Decision::Reject(reason, cause) => {
-                Box::pin(self.publish_copy(message, &attempt, *reason, cause)).await
+                let version = Some(binding.version_of(attempt));
+                let observer = &*binding.settings().observer;
+                let by = Rejector { handler: binding.name(), version, observer };
+                Box::pin(self.publish_copy(message, by, *reason, cause)).await
             }
         };
 
-        self.context.binding.end_span(&decision, message, &attempt);
-        self.outcomes.record_decision(message, &mut attempt, &decision, action);
-        drop(undecided); // other settlements no longer wait to share a request with this one
-
-        let settled = self.settle_queue.enqueue(message, action).await;
-        drop(attempt.slot); // the next message can start while this one is being settled
-        self.outcomes.record_settlement(message, &decision, action, settled.await)
+        binding.end_span(&decision, message, attempt);
+        self.outcomes.record_decision(binding, message, attempt, &decision, action);
+        (decision, action)
     }
 
-    /// Returns a delay if the message must go back to its source before the binding sees it.
-    async fn check(&self, message: &mut Received<'_>, slot: &mut Slot) -> Option<Duration> {
-        // A receive that began before a pause or a shutdown can still return messages.
+    async fn settle(&self, message: &Received<'_>, action: Action, slot: Slot) -> Disposition {
+        let settled = self.settle_queue.enqueue(message, action).await;
+        drop(slot); // the next message can start while this one is being settled
+        self.outcomes.record_settlement(message, action, settled.await)
+    }
+
+    /// Waits before the call of one of several bindings. Fails if the pump is paused or stops.
+    async fn wait_until_due(
+        &self,
+        wait: Duration,
+        message: &mut Received<'_>,
+        slot: &mut Slot,
+    ) -> Result<(), MustRelease> {
+        if !wait.is_zero() {
+            slot.lend();
+            message.wait_during_call(sleep(wait)).await?;
+        }
+
+        if self.must_release(message, slot).await { Err(MustRelease) } else { Ok(()) }
+    }
+
+    /// Whether no call may start, because the pump is paused or stops.
+    async fn must_release(&self, message: &mut Received<'_>, slot: &mut Slot) -> bool {
         if self.context.is_releasing() {
             Box::pin(message.wait_for_open_receives(slot)).await;
         }
-        if self.context.is_releasing() {
+        self.context.is_releasing()
+    }
+
+    /// Returns a delay if the message must go back to its source before a binding sees it.
+    async fn check(&self, message: &mut Received<'_>, slot: &mut Slot) -> Option<Duration> {
+        // A receive that began before a pause or a shutdown can still return messages.
+        if self.must_release(message, slot).await {
             return Some(Duration::ZERO);
         }
 
@@ -89,9 +260,12 @@ impl Processor {
 
     /// Lets the binding handle the message, and again after each hold that the handler asks for.
     /// If the binding is interrupted, the message is released.
-    async fn decide(&self, message: &mut Received<'_>, attempt: &mut Attempt) -> Decision {
-        let binding = &self.context.binding;
-
+    async fn decide(
+        &self,
+        binding: &Binding,
+        message: &mut Received<'_>,
+        attempt: &mut Attempt,
+    ) -> Decision {
         while let Ok(decision) = binding.handle(message, attempt).await {
             if !attempt.retries_after_hold() {
                 return decision;
@@ -133,15 +307,14 @@ impl Processor {
     async fn publish_copy(
         &self,
         message: &mut Received<'_>,
-        attempt: &Attempt,
+        by: Rejector<'_>,
         reason: Reason,
         cause: &RejectionCause,
     ) -> Action {
         self.slow_down_loop(message).await;
-        message.start_span();
+        message.start_span(by.handler);
 
-        let version = self.context.binding.version_of(attempt);
-        let rejected = Rejected { context: &self.context, message, version, reason, cause };
+        let rejected = Rejected { context: &self.context, message, by, reason, cause };
 
         match rejected.publish().await {
             Ok(()) => Action::Ack,
@@ -162,12 +335,7 @@ impl Processor {
         delay: Duration,
     ) -> Disposition {
         self.context.subscription.observer.record(Event::ReleasedWithoutCall);
-        drop(slot);
-
-        let decision = Decision::Release { delay, is_shortened: false };
-        let action = Action::Release(delay);
-        let settled = self.settle_queue.enqueue(message, action).await;
-        self.outcomes.record_settlement(message, &decision, action, settled.await)
+        self.settle(message, Action::Release(delay), slot).await
     }
 
     /// Processes a message after the earlier ones with its ordering key. If one of them returns to
@@ -250,4 +418,10 @@ impl Processor {
     pub(crate) fn has_left_unsettled(&self) -> bool {
         self.outcomes.has_left_unsettled()
     }
+}
+
+/// Whether the broker has confirmed the removal. Only then does a message count as handled or
+/// rejected.
+fn is_removed(action: Action, disposition: Disposition) -> bool {
+    action == Action::Ack && disposition == Disposition::Acked
 }

@@ -1,4 +1,4 @@
-//! Receives the messages of one subscription and passes them to its handler.
+//! Receives the messages of one subscription and passes them to its handlers.
 //!
 //! Start at [`run`]. What happens to a single message is in `process.rs`.
 
@@ -12,14 +12,13 @@ use pumphouse_contract::timeline::Counts;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::binding::Carryover;
+use crate::carryover::Carryover;
 use crate::context::Context;
 use crate::process::Processor;
 use crate::receiver::Receiver;
 use crate::redrive::{RedriveError, redrive};
 use crate::settings::Subscription;
 use crate::settle::Settler;
-use crate::stall::StallDetector;
 use crate::{log, status};
 
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
@@ -114,7 +113,7 @@ impl Pump {
     /// Starts a pump that receives nothing until [`Pump::resume`].
     #[must_use]
     pub fn start_paused(subscription: Subscription) -> Self {
-        Self::start_with(subscription, Arc::default(), Arc::default())
+        Self::start_with(subscription, Arc::default())
     }
 
     /// Starts the pump that replaces this retired one, for example after a change of settings.
@@ -124,8 +123,8 @@ impl Pump {
     /// `concurrency`. A hold continues, and so do the counts and the problems in the status.
     #[must_use]
     pub fn start_replacement(&self, subscription: Subscription, is_paused: bool) -> Self {
-        let Context { binding, stalls, progress, .. } = &*self.context;
-        let new = Self::start_with(subscription, binding.carryover(), stalls.clone());
+        let Context { carryover, progress, .. } = &*self.context;
+        let new = Self::start_with(subscription, carryover.clone());
 
         let old = progress.clone();
         let mut withheld = new.receiver.withhold(old.in_flight());
@@ -143,12 +142,8 @@ impl Pump {
         new
     }
 
-    fn start_with(
-        subscription: Subscription,
-        carryover: Arc<Carryover>,
-        stalls: Arc<StallDetector>,
-    ) -> Self {
-        let context = Arc::new(Context::new(subscription, carryover, stalls));
+    fn start_with(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
+        let context = Arc::new(Context::new(subscription, carryover));
         let (settle_queue, settler) = Settler::new(&context.subscription, context.progress.clone());
         let receiver = Arc::new(Receiver::new(context.clone()));
         let processor = Arc::new(Processor::new(context.clone(), settle_queue));
@@ -167,32 +162,38 @@ impl Pump {
     /// Ends a pause or a hold, and closes the circuit breaker. If the breaker was open, it can't
     /// open again until a call succeeds.
     pub fn resume(&self) {
-        let Context { binding, health, pause, .. } = &*self.context;
+        let Context { bindings, health, pause, .. } = &*self.context;
 
-        binding.breaker().reset(!pause.is_paused());
+        bindings.iter().for_each(|binding| binding.breaker().reset(!pause.is_paused()));
         health.pause_ended(self.context.now());
         self.subscription().source.set_paused(false);
         pause.resume();
-        binding.hold().end();
+        self.context.hold().end();
     }
 
     /// Starts no calls for this long, because the handler asked for a hold on another host.
     pub fn hold_for(&self, duration: Duration) {
-        self.context.binding.hold_for(duration);
+        self.context.carryover.hold_for(duration, self.context.now());
     }
 
     /// Ends a hold, but not a pause.
     pub fn end_hold(&self) {
-        self.context.binding.hold().end();
+        self.context.hold().end();
     }
 
-    /// Calls the handler once with a message that doesn't come from the source. The subscription's
-    /// limits, order and deduplication apply. Not cancel-safe.
+    /// Calls a handler once with a message that doesn't come from the source, whatever the
+    /// handler's condition says (D-3). Without a name, calls each handler that matches and isn't
+    /// done with the message. The subscription's limits, order and deduplication apply. Not
+    /// cancel-safe.
     ///
     /// # Errors
-    /// Unless the handler acknowledges the message (D-4).
-    pub async fn redrive(&self, message: Message) -> Result<(), RedriveError> {
-        redrive(&self.context, message).await
+    /// Unless there is such a handler, and each acknowledges the message (D-4).
+    pub async fn redrive(
+        &self,
+        message: Message,
+        handler: Option<&str>,
+    ) -> Result<(), RedriveError> {
+        redrive(&self.context, message, handler).await
     }
 
     /// The subscription that the pump was started with.
@@ -204,7 +205,7 @@ impl Pump {
     /// The maximum number of concurrent calls that all limits allow.
     #[must_use]
     pub fn max_calls(&self) -> usize {
-        self.context.binding.limits().max_calls()
+        self.context.limits.max_calls()
     }
 
     /// The current status.
@@ -213,11 +214,12 @@ impl Pump {
         status::current(&self.context)
     }
 
-    /// The outcomes since the last call. A pump and its replacement share their counters, so each
-    /// outcome is returned once. Doesn't reset the counts in the status.
+    /// The outcomes since the last call, of each handler that has any. Unmatched messages count for
+    /// `TENANT/*`. A pump and its replacement share their counters, so each outcome is returned
+    /// once. Doesn't reset the counts in the status.
     #[must_use]
-    pub fn take_counts(&self) -> Counts {
-        self.context.binding.activity().take_counts()
+    pub fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
+        self.context.carryover.take_counts()
     }
 
     /// Whether the pump waits because its source doesn't exist.

@@ -9,17 +9,18 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, Message, ReceiptHandle, estimate_age, full_backoff,
-    short_backoff,
+    Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle, estimate_age,
+    full_backoff, short_backoff,
 };
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
-use crate::binding::{Input, MustRelease, Slot, random_jitter};
+use crate::binding::{Input, MustRelease, random_jitter};
 use crate::context::Context;
 use crate::lanes::Requeued;
+use crate::limits::Slot;
 use crate::log;
 use crate::settings::Subscription;
 use crate::spans::DeliverySpan;
@@ -39,6 +40,8 @@ pub(crate) struct Received<'a> {
     /// Whether the subscription reads the message as a dead letter.
     is_dead_letter: bool,
     receipt_handle: Option<Arc<ReceiptHandle>>,
+    /// The deadline of the handler that gets the message.
+    deadline: Duration,
     span: DeliverySpan,
 }
 
@@ -87,8 +90,8 @@ impl Input for Received<'_> {
         &self.span
     }
 
-    fn start_span(&mut self) {
-        self.span.start(&self.context.subscription, &self.delivery.message, self.count);
+    fn start_span(&mut self, handler: &str) {
+        self.span.start(&self.context.subscription, handler, &self.delivery.message, self.count);
     }
 
     fn wait_before_call<F: Future>(
@@ -100,7 +103,7 @@ impl Input for Received<'_> {
         let needed = if context.capabilities().extends_lease {
             lease.needed_to_settle()
         } else {
-            lease.needed_to_start()
+            LeaseBudget { deadline: self.deadline, ..*lease }.needed_to_start()
         };
         self.keep_lease(needed, &context.drain, future)
     }
@@ -141,6 +144,7 @@ impl<'a> Received<'a> {
             count,
             is_dead_letter,
             receipt_handle,
+            deadline: Duration::ZERO,
             span: DeliverySpan::default(),
         }
     }
@@ -151,6 +155,21 @@ impl<'a> Received<'a> {
 
     pub(crate) fn delivery(&self) -> &Delivery {
         self.delivery
+    }
+
+    /// Whether this is certainly the message's first delivery.
+    pub(crate) fn is_new(&self) -> bool {
+        self.is_first_delivery() && self.context.capabilities().count_advances
+    }
+
+    /// Sets how long the next call may take.
+    pub(crate) fn set_deadline(&mut self, deadline: Duration) {
+        self.deadline = deadline;
+    }
+
+    /// Keeps handlers from deleting the message, because other handlers still need it.
+    pub(crate) fn hide_receipt_handle(&mut self) {
+        self.receipt_handle = self.context.subscription.source.receipt_handle(None).map(Arc::new);
     }
 
     pub(crate) fn forget_span(&mut self) {

@@ -4,15 +4,17 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
-use crate::binding::Slot;
 use crate::capacity::{Capacity, Reservation};
 use crate::context::Context;
 use crate::health::receive_backoff;
+use crate::limits::Slot;
+use crate::schedule;
 use crate::settings::Subscription;
 
 /// This many concurrent receives usually keep the handlers busy while other receives wait for
@@ -57,12 +59,12 @@ impl Receiver {
 
     /// The number of concurrent receives that the current limits need.
     pub(crate) fn concurrency(&self) -> usize {
-        self.polls_for(self.context.binding.limits().max_calls())
+        self.polls_for(self.context.limits.max_calls())
     }
 
     /// The number of concurrent receives if a reload raises the tenant's limit far enough.
     pub(crate) fn max_concurrency(&self) -> usize {
-        self.polls_for(self.context.binding.limits().concurrency())
+        self.polls_for(self.context.limits.concurrency())
     }
 
     /// A low rate limit needs fewer receives, because concurrent ones can all spend the same
@@ -70,7 +72,7 @@ impl Receiver {
     fn polls_for(&self, slots: usize) -> usize {
         let batches = slots.div_ceil(self.capacity.max_batch());
         let max = (batches / SLOTS_PER_REQUESTED_MESSAGE).clamp(USUAL_POLLS, MAX_POLLS);
-        batches.clamp(1, max.min(self.context.binding.limits().calls_within(TIME_PER_POLL)))
+        batches.clamp(1, max.min(self.context.limits.calls_within(TIME_PER_POLL)))
     }
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.
@@ -89,11 +91,12 @@ impl Receiver {
     }
 
     async fn wait_for_batch(&self) -> Batch<'_> {
-        let Context { binding, pause, health, .. } = &*self.context;
+        let Context { pause, health, .. } = &*self.context;
+        let hold = self.context.hold();
         loop {
             pause.wait_until_resumed().await;
-            binding.hold().wait_until_over().await;
-            binding.wait_for_dependencies().await;
+            hold.wait_until_over().await;
+            self.wait_for_dependencies().await;
 
             let probe = self.wait_for_probe().await;
             let mut reservation = self.capacity.reserve().await;
@@ -103,11 +106,19 @@ impl Receiver {
 
             // A pause, a hold or an outage may have begun meanwhile, or the pump may have slowed
             // down.
-            let may_receive =
-                !pause.is_paused() && !binding.hold().is_active() && !health.has_outage();
+            let may_receive = !pause.is_paused() && !hold.is_active() && !health.has_outage();
             if may_receive && (probe.is_some() || !self.is_slowed_down()) {
                 return Batch { reservation, probe };
             }
+        }
+    }
+
+    /// Waits until the stores, databases and destinations of all bindings work. Any message may
+    /// need them. Cancel-safe.
+    async fn wait_for_dependencies(&self) {
+        schedule::wait_until_store_works(&self.context).await;
+        for binding in &self.context.bindings {
+            binding.wait_for_dependencies().await;
         }
     }
 
@@ -117,7 +128,7 @@ impl Receiver {
         &self,
         batch: &mut Batch<'_>,
     ) -> Result<Vec<Delivery>, ReceiveError> {
-        let Context { subscription, binding, receives, health, .. } = &*self.context;
+        let Context { subscription, bindings, limits, receives, health, .. } = &*self.context;
         let Subscription { name, source, source_name, settings, observer, clock, .. } =
             &**subscription;
         let slots = &mut batch.reservation.slots;
@@ -137,11 +148,13 @@ impl Receiver {
         let deliveries = result.inspect_err(|error| {
             observer.record(Event::ReceiveFailed { kind: error.label(), took });
         })?;
-        binding.limits().add_received(deliveries.len());
+        limits.add_received(deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(name, clock.mono());
-        if batch.probe.is_some() && !deliveries.is_empty() {
-            binding.breaker().record_probe(&deliveries);
+        if let (Some(_), Some(delivery)) = (&batch.probe, deliveries.first()) {
+            for binding in bindings {
+                binding.breaker().record_probe(delivery, &binding.settings().condition);
+            }
         }
         Ok(deliveries)
     }
@@ -171,14 +184,15 @@ impl Receiver {
         drop(batch.probe);
     }
 
-    /// Whether the pump receives only single messages, because its handler or its removals fail.
+    /// Whether the pump receives only single messages, because a handler or its removals fail.
     fn is_slowed_down(&self) -> bool {
-        self.context.binding.breaker().is_open() || self.removal_delay().is_some()
+        self.context.bindings.iter().any(|binding| binding.breaker().is_open())
+            || self.removal_delay().is_some()
     }
 
     /// While removals keep failing, the time until the pump may receive one more message.
     fn removal_delay(&self) -> Option<Duration> {
-        self.context.stalls.receive_delay(self.context.now())
+        self.context.stalls().receive_delay(self.context.now())
     }
 
     /// Waits until the next probe is due. Returns `None` unless the pump is slowed down.
@@ -189,7 +203,7 @@ impl Receiver {
         }
 
         let probe = self.probe_lock.lock().await;
-        self.context.binding.breaker().wait_for_probe().await;
+        join_all(self.context.bindings.iter().map(|it| it.breaker().wait_for_probe())).await;
         if self.removal_delay().is_some() {
             sleep(MIN_PROBE_INTERVAL).await;
             sleep(self.removal_delay().unwrap_or_default()).await;
@@ -198,14 +212,15 @@ impl Receiver {
     }
 
     /// The lease to request. One that can't be extended must also cover the wait for the rate
-    /// limits.
+    /// limits, before each call.
     fn lease_length(&self) -> Duration {
         let capabilities = self.context.capabilities();
         let length = self.context.subscription.settings.lease.length_at(capabilities);
         if capabilities.extends_lease {
             return length;
         }
-        length + self.context.binding.limits().max_rate_wait()
+        let calls = u32::try_from(self.context.bindings.len()).unwrap_or(u32::MAX);
+        length + self.context.limits.max_rate_wait().saturating_mul(calls)
     }
 
     /// How long a receive waits for messages. The first one doesn't wait, so that the host is ready

@@ -1,21 +1,27 @@
-//! Calls the handler with a redriven message, which doesn't come from the source (D-1).
+//! Calls handlers with a redriven message, which doesn't come from the source (D-1).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::activity::CallRecord;
+use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::Event;
+use pumphouse_contract::routing::{BindingState, MessageKey};
 use pumphouse_contract::{
-    Count, Decision, DeliveryInfo, Message, Mono, Outcome, ReceiptHandle, RejectionCause,
+    Count, Decision, DeliveryInfo, LeaseBudget, Message, Mono, Outcome, ReceiptHandle,
+    RejectionCause,
 };
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
-use crate::binding::{Attempt, Input, MustRelease, Slot};
+use crate::binding::{Attempt, Binding, Input, MustRelease};
 use crate::context::Context;
+use crate::limits::Slot;
 use crate::log;
-use crate::settings::DeduplicationKey;
+use crate::router::{Route, route};
+use crate::settings::{DeduplicationKey, Routing};
 use crate::spans::DeliverySpan;
 use crate::tail::rejection;
 
@@ -47,18 +53,100 @@ const BUSY: RedriveError = RedriveError::Host("the handler or the state store is
 const DUPLICATE: RedriveError = RedriveError::Host(
     "a message with the same `deduplicate.key` has been handled; discard this one",
 );
+const REMOVED: RedriveError = RedriveError::Host("its handler was removed from the subscription");
+const UNMATCHED: RedriveError = RedriveError::Host(
+    "it matches the `when` of no handler; change the configuration, or discard it",
+);
+const STORE_FAILED: RedriveError = RedriveError::Host(
+    "the state store failed; some handlers may have done their work, and another redrive may call them again",
+);
 
-/// Calls the handler once, with the subscription's limits, order and deduplication.
-pub(crate) async fn redrive(context: &Context, message: Message) -> Result<(), RedriveError> {
+/// How a binding has finished with a redriven message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Finished {
+    Handled,
+    /// It has handled another message with the same `deduplicate.key`.
+    Duplicate,
+}
+
+/// Calls the handler with this name, or else those that match (D-3).
+pub(crate) async fn redrive(
+    context: &Context,
+    message: Message,
+    handler: Option<&str>,
+) -> Result<(), RedriveError> {
     let _delays_shutdown = context.tasks.token();
-    let time_limit = context.subscription.settings.lease.length().max(MIN_TIME_LIMIT);
-    let time_limit = time_limit + context.binding.limits().max_rate_wait();
+    let message = Arc::new(message);
 
-    let key = context.lane_of(&message);
-    let slot = timeout(time_limit, wait_for_turn(context, key.as_deref()));
+    let route = match handler {
+        Some(name) => {
+            Route::One(context.bindings.iter().find(|it| it.name() == name).ok_or(REMOVED)?)
+        }
+        None => route(context, &message, false),
+    };
+    let finished = match route {
+        Route::Nobody => return Err(UNMATCHED),
+        Route::One(binding) => redrive_to(context, binding, &message).await?,
+        Route::Shared(bindings) => redrive_to_all(context, &bindings, &message).await?,
+    };
+    if finished == Finished::Duplicate { Err(DUPLICATE) } else { Ok(()) }
+}
+
+/// Calls the bindings that aren't done with the message: neither at its source, before the broker
+/// moved it, nor in an earlier redrive. Returns the first error.
+async fn redrive_to_all(
+    context: &Context,
+    bindings: &[&Binding],
+    message: &Arc<Message>,
+) -> Result<Finished, RedriveError> {
+    let Routing { states, scope, .. } = &context.subscription.routing;
+    let id_at_source = message.headers.text(names::REDRIVEN_FROM).unwrap_or(&message.id);
+    let key = MessageKey::new(scope.clone(), id_at_source, &message.body);
+    let saved = match states {
+        Some(states) => states.load(&key).await.or(Err(STORE_FAILED))?,
+        None => BTreeMap::new(),
+    };
+
+    let mut results = Vec::new();
+    for binding in bindings {
+        let name = binding.name();
+        if saved.get(name) == Some(&BindingState::Done) {
+            results.push(Ok(Finished::Handled));
+            continue;
+        }
+
+        let result = redrive_to(context, binding, message).await;
+        if let (Ok(Finished::Handled), Some(states)) = (&result, states) {
+            states.save(&key, name, BindingState::Done).await.or(Err(STORE_FAILED))?;
+        }
+        results.push(result.map_err(|error| match error {
+            RedriveError::Handler(text) => RedriveError::Handler(context.about(name, &text)),
+            RedriveError::Host(_) => error,
+        }));
+    }
+
+    let finished = results.into_iter().collect::<Result<Vec<_>, _>>()?;
+    if let Some(states) = states {
+        states.forget(key);
+    }
+    Ok(if finished.contains(&Finished::Handled) { Finished::Handled } else { Finished::Duplicate })
+}
+
+/// Calls one handler once, with the subscription's limits, order and deduplication.
+async fn redrive_to(
+    context: &Context,
+    binding: &Binding,
+    message: &Arc<Message>,
+) -> Result<Finished, RedriveError> {
+    let deadline = binding.settings().deadline;
+    let lease = LeaseBudget { deadline, ..context.subscription.settings.lease };
+    let time_limit = lease.length().max(MIN_TIME_LIMIT) + context.limits.max_rate_wait();
+
+    let key = context.lane_of(message);
+    let slot = timeout(time_limit, wait_for_turn(context, binding, key.as_deref()));
     let slot = context.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
 
-    let result = timeout(time_limit, handle(context, message, slot)).await;
+    let result = timeout(time_limit, handle(context, binding, message.clone(), slot)).await;
     if let Some(key) = key {
         context.lanes.leave(&key, &None);
     }
@@ -66,15 +154,14 @@ pub(crate) async fn redrive(context: &Context, message: Message) -> Result<(), R
 }
 
 /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
-async fn wait_for_turn(context: &Context, key: Option<&str>) -> Slot {
-    let limits = context.binding.limits();
-    limits.wait_for_rate().await;
-    limits.add_received(1);
+async fn wait_for_turn(context: &Context, binding: &Binding, key: Option<&str>) -> Slot {
+    context.limits.wait_for_rate().await;
+    context.limits.add_received(1);
 
     loop {
-        context.binding.hold().wait_until_over().await;
+        context.hold().wait_until_over().await;
         let mut slot = Slot::default();
-        limits.prepare_call(&mut slot).await;
+        binding.prepare_call(&mut slot).await;
         if key.is_none_or(|key| context.lanes.try_enter(key)) {
             return slot;
         }
@@ -84,9 +171,13 @@ async fn wait_for_turn(context: &Context, key: Option<&str>) -> Slot {
     }
 }
 
-async fn handle(context: &Context, message: Message, slot: Slot) -> Result<(), RedriveError> {
-    let binding = &context.binding;
-    let (message, span) = (Arc::new(message), DeliverySpan::default());
+async fn handle(
+    context: &Context,
+    binding: &Binding,
+    message: Arc<Message>,
+    slot: Slot,
+) -> Result<Finished, RedriveError> {
+    let span = DeliverySpan::default();
     let mut redriven = Redriven { context, message, started: context.now(), span };
     let _in_progress = context.progress.begin(&redriven.message, redriven.started);
 
@@ -99,15 +190,16 @@ async fn handle(context: &Context, message: Message, slot: Slot) -> Result<(), R
     let result = match attempt.call() {
         Some(call) => result_of_call(call, &decision),
         // It has found its mark, and published the messages in it.
-        None if decision == Decision::Ack && attempt.has_published() => Ok(()),
-        None => result_without_call(context, &decision),
+        None if decision == Decision::Ack && attempt.has_published() => Ok(Finished::Handled),
+        None => result_without_call(binding, &decision),
     };
-    if result.is_ok() {
-        binding.activity().handled.increment();
+    let is_handled = matches!(result, Ok(Finished::Handled));
+    if is_handled {
+        binding.activity().record_done(&decision);
     }
 
     let outcome = match &decision {
-        Decision::Ack if result.is_ok() => Outcome::Ack,
+        Decision::Ack if is_handled => Outcome::Ack,
         Decision::Reject(reason, cause) => rejection(*reason, cause),
         Decision::Ack | Decision::Release { .. } => Outcome::Defer(None),
     };
@@ -116,9 +208,9 @@ async fn handle(context: &Context, message: Message, slot: Slot) -> Result<(), R
 }
 
 /// Only an acknowledgement is a success (D-4).
-fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<(), RedriveError> {
+fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<Finished, RedriveError> {
     let error = match (decision, &call.fault) {
-        (Decision::Ack, _) => return Ok(()),
+        (Decision::Ack, _) => return Ok(Finished::Handled),
         (_, Some((kind, detail))) => RejectionCause::Fault(*kind, detail.clone()).to_string(),
         (Decision::Reject(reason, RejectionCause::Handler(text)), None) => {
             format!("handler rejected it ({reason}): {text}")
@@ -128,12 +220,12 @@ fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<(), RedriveE
     Err(RedriveError::Handler(error))
 }
 
-fn result_without_call(context: &Context, decision: &Decision) -> Result<(), RedriveError> {
-    let key = context.subscription.deduplicate.as_ref().map(|settings| &settings.key);
+fn result_without_call(binding: &Binding, decision: &Decision) -> Result<Finished, RedriveError> {
+    let key = binding.settings().deduplicate.as_ref().map(|settings| &settings.key);
     match (decision, key) {
         // An earlier call has handled this very message.
-        (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(()),
-        (Decision::Ack, _) => Err(DUPLICATE),
+        (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(Finished::Handled),
+        (Decision::Ack, _) => Ok(Finished::Duplicate),
         (Decision::Release { .. }, _) => Err(ABORTED),
         (Decision::Reject(..), _) => Err(STOPPING),
     }
@@ -193,9 +285,9 @@ impl Input for Redriven<'_> {
         &self.span
     }
 
-    fn start_span(&mut self) {
+    fn start_span(&mut self, handler: &str) {
         let count = self.count();
-        self.span.start(&self.context.subscription, &self.message, count);
+        self.span.start(&self.context.subscription, handler, &self.message, count);
     }
 
     async fn wait_before_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::{publish_copy, shorten};
-use pumphouse_contract::ports::{Event, Operation, PublishError, Sink, Version};
+use pumphouse_contract::ports::{Event, Observer, Operation, PublishError, Sink, Version};
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{
     Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
 };
@@ -21,12 +22,19 @@ use crate::received::Received;
 const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
 const MAX_PUBLISH_TIME: Duration = Duration::from_secs(10);
 
+/// Who has rejected a message.
+pub(crate) struct Rejector<'a> {
+    /// The handler's full name, or `TENANT/*` if no handler got the message.
+    pub(crate) handler: &'a str,
+    pub(crate) version: Option<Arc<dyn Version>>,
+    pub(crate) observer: &'a dyn Observer,
+}
+
 /// A rejected message.
 pub(crate) struct Rejected<'a> {
     pub(crate) context: &'a Context,
     pub(crate) message: &'a Received<'a>,
-    /// The handler that the copy names.
-    pub(crate) version: Arc<dyn Version>,
+    pub(crate) by: Rejector<'a>,
     pub(crate) reason: Reason,
     pub(crate) cause: &'a RejectionCause,
 }
@@ -53,7 +61,7 @@ impl Rejected<'_> {
         let (subscription, reason) = (&self.context.subscription, self.reason);
         let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
             self.log_discarded();
-            subscription.observer.record(Event::Discarded { reason });
+            self.by.observer.record(Event::Discarded { reason });
             return Ok(());
         };
 
@@ -75,12 +83,12 @@ impl Rejected<'_> {
             Ok(copy) => {
                 self.log_published(&copy, sink.as_ref(), to.label());
                 let took = self.context.now().since(started);
-                subscription.observer.record(Event::CopyPublished { to, reason, took });
+                self.by.observer.record(Event::CopyPublished { to, reason, took });
                 Ok(())
             }
             Err(error) => {
                 self.log_failed(&error);
-                subscription.observer.record(Event::CopyFailed { to, reason });
+                self.by.observer.record(Event::CopyFailed { to, reason });
                 Err(error)
             }
         }
@@ -95,12 +103,15 @@ impl Rejected<'_> {
 
     fn copy(&self) -> Outgoing {
         let subscription = &self.context.subscription;
-        let (name, digest) = (self.version.name(), self.version.digest());
-        let version = digest.get(..12).unwrap_or(digest);
+        let mut rejected_by = format!("{}/{}", subscription.name, self.by.handler);
+        if let Some(version) = &self.by.version {
+            rejected_by.extend(["@", short_digest(version.digest())]);
+        }
+
         let origin = RejectionOrigin {
             source: subscription.origin(),
             position: self.message.delivery().position.as_deref(),
-            rejected_by: &format!("{}/{name}@{version}", subscription.name),
+            rejected_by: &rejected_by,
             now: subscription.clock.wall(),
         };
         to_dead_letter(
@@ -120,6 +131,7 @@ impl Rejected<'_> {
         if copy.is_bare_copy() {
             tracing::warn!(
                 subscription = self.context.name(),
+                handler = self.by.handler,
                 message_id = short_id(self.message.message()),
                 reason = self.reason.label(),
                 destination = sink.name(),
@@ -129,6 +141,7 @@ impl Rejected<'_> {
         }
         tracing::info!(
             subscription = self.context.name(),
+            handler = self.by.handler,
             message_id = short_id(self.message.message()),
             reason = self.reason.label(),
             destination = sink.name(),
@@ -142,6 +155,7 @@ impl Rejected<'_> {
     fn log_discarded(&self) {
         tracing::warn!(
             subscription = self.context.name(),
+            handler = self.by.handler,
             message_id = short_id(self.message.message()),
             reason = self.reason.label(),
             rejection = self.description(),
@@ -152,6 +166,7 @@ impl Rejected<'_> {
     fn log_failed(&self, error: &PublishError) {
         tracing::error!(
             subscription = self.context.name(),
+            handler = self.by.handler,
             message_id = short_id(self.message.message()),
             reason = self.reason.label(),
             error = %error,

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State, Tracer};
-use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched};
+use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
 use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
 use tokio::sync::Mutex;
 
@@ -142,6 +143,12 @@ impl BindingSettings {
         }
     }
 
+    /// The handler's full name, `tenant/name`.
+    #[must_use]
+    pub fn handler_name(&self) -> Arc<str> {
+        self.handler.version().name().into()
+    }
+
     /// Whether each transaction of the handler includes the mark of its message (T-2).
     #[must_use]
     pub fn has_marks_in_database(&self) -> bool {
@@ -206,6 +213,12 @@ impl Subscription {
     #[must_use]
     pub fn has_single_handler(&self) -> bool {
         matches!(&*self.bindings, [only] if only.condition.is_empty())
+    }
+
+    /// `TENANT/*`.
+    pub(crate) fn all_handlers(&self) -> Arc<str> {
+        let first = self.bindings.first().map(BindingSettings::handler_name).unwrap_or_default();
+        all_handlers(tenant_of(&first)).into()
     }
 
     /// Whether the message is a dead letter that keeps the delivery count of its original (C-7).

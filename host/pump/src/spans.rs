@@ -25,12 +25,18 @@ impl Drop for StartedSpan {
 
 impl DeliverySpan {
     /// Does nothing if traces are off, or if the span has already started.
-    pub(crate) fn start(&mut self, subscription: &Subscription, message: &Message, count: Count) {
+    pub(crate) fn start(
+        &mut self,
+        subscription: &Subscription,
+        handler: &str,
+        message: &Message,
+        count: Count,
+    ) {
         let (Some(tracer), None) = (&subscription.tracer, &self.0) else { return };
 
         let span = tracer.start(TracedDelivery {
             subscription: &subscription.name,
-            handler: subscription.handler.version().name(),
+            handler,
             system: subscription.source.capabilities().system,
             source: &subscription.source_name,
             message,
@@ -63,7 +69,7 @@ impl Binding {
     /// A message that only waited in the host and returns to its source gets no span.
     pub(crate) fn end_span(&self, decision: &Decision, input: &mut impl Input, attempt: &Attempt) {
         if !matches!(decision, Decision::Release { .. }) {
-            input.start_span();
+            input.start_span(self.name());
         }
         let Some(span) = input.delivery_span().get() else { return };
 

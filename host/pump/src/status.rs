@@ -2,56 +2,78 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
+use pumphouse_contract::timeline::Counts;
 
+use crate::binding::Binding;
 use crate::context::Context;
 
-/// A pump is stalled if nothing moves for the handler's deadline plus this.
+/// A pump is stalled if nothing moves for the handlers' deadlines plus this.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
 pub(crate) fn current(context: &Context) -> SubscriptionStatus {
-    let (condition, problem) = match context.health.status() {
+    let (condition, problem) = match context
+        .health
+        .status(|handler, text| context.about(handler, text))
+    {
         stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
         _ if context.pause.is_paused() => (Condition::Paused, None),
         (Condition::Running, _) => condition_while_running(context),
         // After a reload, a hold may delay the first receive.
-        (Condition::Starting, _) if context.binding.hold().is_active() => {
-            condition_while_running(context)
-        }
+        (Condition::Starting, _) if context.hold().is_active() => condition_while_running(context),
         other => other,
     };
 
-    let version = context.subscription.handler.version();
+    let bindings: Vec<_> = context.bindings.iter().map(binding_status).collect();
+    let handler = match &*bindings {
+        [only] if context.subscription.has_single_handler() => only.handler.clone(),
+        _ => context.all_handlers.to_string(),
+    };
+
+    let Counts { handled, deferred, failed, rejected } = context.carryover.totals();
+    let errors = bindings.iter().filter_map(|binding| binding.activity.last_error.as_ref());
+    let last_error = errors.max_by_key(|error| error.at).cloned();
+
     SubscriptionStatus {
         name: context.name().to_owned(),
         condition,
         problem,
         in_flight: context.progress.in_flight(),
         oldest_in_progress: context.progress.oldest(context.now()),
-        handler: version.name().to_owned(),
-        activity: context.binding.activity().snapshot(version.digest()),
+        handler,
+        activity: Activity { handled, deferred, failed, rejected, last_error },
+        bindings,
+        unmatched: context.unmatched.counts().total(),
     }
+}
+
+fn binding_status(binding: &Binding) -> BindingStatus {
+    let version = binding.settings().handler.version();
+    let activity = binding.activity().snapshot(version.digest());
+    BindingStatus { handler: binding.name().to_owned(), activity }
 }
 
 /// The condition and the problem of a pump whose broker answers.
 fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
-    if let Some(problem) = context.binding.transaction_problem() {
+    let first_problem = |problem_of: fn(&Binding) -> Option<String>| {
+        context.bindings.iter().find_map(|it| Some(context.about(it.name(), &problem_of(it)?)))
+    };
+
+    if let Some(problem) = first_problem(Binding::transaction_problem) {
         return (Condition::Waiting, Some(problem));
     }
-    if context.binding.breaker().is_open() {
-        let problem = "the handler fails for nearly every message";
-        return (Condition::Probing, Some(problem.to_owned()));
+    if let Some(problem) = first_problem(|binding| binding.breaker().problem()) {
+        return (Condition::Probing, Some(problem));
     }
 
-    let long_hold =
-        context.binding.hold().problem(context.binding.activity().handled.get(), context.now());
-    if context.binding.hold().is_active() {
+    let long_hold = context.hold().problem(context.carryover.totals().handled, context.now());
+    if context.hold().is_active() {
         return (Condition::Held, long_hold);
     }
 
-    let stuck = context.stalls.stuck_message(context.now());
-    let stuck = context.binding.suspect_problem().or(stuck);
-    let stall = long_hold.or_else(|| context.stalls.stall_reason(context.now()));
+    let stuck = context.stalls().stuck_message(context.now());
+    let stuck = first_problem(Binding::suspect_problem).or(stuck);
+    let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
     match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.
         Some(stall) => (Condition::Stalled, stuck.or(Some(stall))),
@@ -62,7 +84,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 /// Why the pump settles or receives nothing at all, if it is blocked.
 fn blocked_reason(context: &Context) -> Option<String> {
     let max_wait = context.subscription.settings.lease.deadline.saturating_add(MAX_EXTRA_WAIT);
-    if context.now().since(context.stalls.last_removal()) <= max_wait {
+    if context.now().since(context.stalls().last_removal()) <= max_wait {
         return None;
     }
 

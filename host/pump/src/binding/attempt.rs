@@ -9,7 +9,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::busy_keys::KeyGuard;
 use super::canary::Trial;
-use super::limits::Slot;
+use crate::limits::Slot;
 
 /// A binding's attempt to handle one message.
 pub(crate) struct Attempt {

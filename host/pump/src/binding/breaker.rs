@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::activity::CallRecord;
+use pumphouse_contract::routing::{MessageCondition, MessageFields};
 use pumphouse_contract::settings::CircuitBreaker;
 use pumphouse_contract::{Decision, Delivery, RejectionCause};
 use tokio::sync::watch;
@@ -24,6 +25,7 @@ const MAX_PROBE_DELAY: Duration = Duration::from_mins(10);
 
 pub(crate) struct Breaker {
     subscription: Arc<str>,
+    handler: Arc<str>,
     settings: Option<CircuitBreaker>,
     /// The ids of the messages that failed, oldest first.
     failed: Mutex<VecDeque<String>>,
@@ -32,20 +34,25 @@ pub(crate) struct Breaker {
     /// Whether an operator has switched the breaker off until the next success.
     is_overridden: AtomicBool,
     open_since: watch::Sender<Option<Instant>>,
-    /// Whether the last probe got a message that had been delivered before.
-    last_probe_was_retry: AtomicBool,
+    /// Whether the next probe needn't wait, because the last one tested nothing new.
+    is_probe_unused: AtomicBool,
 }
 
 impl Breaker {
-    pub(super) fn new(subscription: Arc<str>, settings: Option<CircuitBreaker>) -> Self {
+    pub(super) fn new(
+        subscription: Arc<str>,
+        handler: Arc<str>,
+        settings: Option<CircuitBreaker>,
+    ) -> Self {
         Self {
             subscription,
+            handler,
             settings,
             failed: Mutex::default(),
             has_failures: AtomicBool::new(false),
             is_overridden: AtomicBool::new(false),
             open_since: watch::Sender::default(),
-            last_probe_was_retry: AtomicBool::new(false),
+            is_probe_unused: AtomicBool::new(false),
         }
     }
 
@@ -53,10 +60,15 @@ impl Breaker {
         self.has_failures.load(Ordering::Relaxed) && self.open_since.borrow().is_some()
     }
 
+    /// What the status says while the breaker is open.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.is_open().then(|| "the handler fails for nearly every message".to_owned())
+    }
+
     /// Waits until the next probe is due, or until the breaker is closed. Cancel-safe.
     pub(crate) async fn wait_for_probe(&self) {
         let Some(settings) = self.settings else { return };
-        if self.last_probe_was_retry.swap(false, Ordering::Relaxed) {
+        if self.is_probe_unused.swap(false, Ordering::Relaxed) {
             return;
         }
 
@@ -65,10 +77,11 @@ impl Breaker {
     }
 
     /// A retry doesn't use up the probe. Otherwise, the retries of bad messages could keep the
-    /// good ones waiting without a bound.
-    pub(crate) fn record_probe(&self, deliveries: &[Delivery]) {
-        let is_retry = deliveries.iter().any(|delivery| delivery.broker_count.count().0 > 0);
-        self.last_probe_was_retry.store(is_retry, Ordering::Relaxed);
+    /// good ones waiting without a bound. Neither does a message that is for other handlers.
+    pub(crate) fn record_probe(&self, delivery: &Delivery, condition: &MessageCondition) {
+        let is_retry = delivery.broker_count.count().0 > 0;
+        let is_unused = is_retry || !condition.matches(&mut MessageFields::new(&delivery.message));
+        self.is_probe_unused.store(is_unused, Ordering::Relaxed);
     }
 
     /// Forgets all failures. With `may_override`, an open breaker also ignores further ones until
@@ -124,6 +137,7 @@ impl Breaker {
         if self.open_since.send_replace(None).is_some() {
             tracing::info!(
                 subscription = &*self.subscription,
+                handler = &*self.handler,
                 "circuit breaker closed; receiving at full speed"
             );
         }
@@ -145,6 +159,7 @@ impl Breaker {
             self.open_since.send_replace(Some(Instant::now()));
             tracing::warn!(
                 subscription = &*self.subscription,
+                handler = &*self.handler,
                 failures,
                 probe_interval_s = probe_interval.as_secs_f64(),
                 "circuit breaker opened, because nearly every message fails; receiving only probes"

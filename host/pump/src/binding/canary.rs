@@ -31,7 +31,7 @@ impl Binding {
         candidate: Option<&Message>,
         attempt: &'a mut Attempt,
     ) -> &'a Arc<dyn Version> {
-        let handler = &self.subscription.handler;
+        let handler = &self.settings.handler;
         attempt.trial = candidate.and_then(|message| {
             let canary = handler.canary()?;
             Some(Trial { is_chosen: canary.accepts(message), canary })
@@ -103,7 +103,7 @@ impl Binding {
             let permits = self.limits.wait_to_call().await;
             let effects = OptionFuture::from(effects).await.transpose()?;
 
-            let version = attempt.version.insert(self.subscription.handler.version());
+            let version = attempt.version.insert(self.settings.handler.version());
             let call = version.ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
             Ok::<_, Detour>(PreparedCall { call: call.map_err(Box::new), effects })

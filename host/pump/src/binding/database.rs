@@ -18,15 +18,17 @@ use super::busy_keys::{BusyKeys, KeyGuard};
 use super::effects::DatabaseDetour;
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::log::MAX_TEXT_BYTES;
-use crate::settings::Subscription;
+use crate::settings::{BindingSettings, Subscription};
 
 /// Without an answer after this time, the result of a commit is unknown.
 const COMMIT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The handler's database, as one subscription uses it.
+/// The handler's database, as one binding uses it.
 pub(super) struct HandlerDatabase {
     database: Arc<dyn Database>,
-    subscription: Arc<Subscription>,
+    subscription: Arc<str>,
+    binding: BindingSettings,
+    dependency: Dependency,
     health: Arc<Health>,
     /// Whether a check has ever passed. Locked during a check, so only one runs at a time.
     has_passed_check: Mutex<bool>,
@@ -38,10 +40,16 @@ pub(super) struct HandlerDatabase {
 
 impl HandlerDatabase {
     /// `None` without `grants.database`.
-    pub(super) fn new(subscription: &Arc<Subscription>, health: &Arc<Health>) -> Option<Self> {
+    pub(super) fn new(
+        subscription: &Subscription,
+        binding: &BindingSettings,
+        health: &Arc<Health>,
+    ) -> Option<Self> {
         Some(Self {
-            database: subscription.grants.database.clone()?,
-            subscription: subscription.clone(),
+            database: binding.grants.database.clone()?,
+            subscription: subscription.name.clone(),
+            binding: binding.clone(),
+            dependency: Dependency::Database { handler: binding.handler_name() },
             health: health.clone(),
             has_passed_check: Mutex::new(false),
             busy_keys: Arc::default(),
@@ -49,7 +57,7 @@ impl HandlerDatabase {
         })
     }
 
-    /// Waits until no other message of this subscription has the key. Cancel-safe.
+    /// Waits until no other message of this binding has the key. Cancel-safe.
     pub(super) async fn lock_key(&self, key: String) -> KeyGuard {
         self.busy_keys.lock(key).await
     }
@@ -65,7 +73,7 @@ impl HandlerDatabase {
         match begun {
             Ok(Begun::Open(transaction)) => Ok(OpenTransaction {
                 transaction,
-                observer: self.subscription.observer.clone(),
+                observer: self.binding.observer.clone(),
                 result: "rolled-back",
             }),
             Ok(Begun::Handled(stored)) => Err(DatabaseDetour::Marked(stored)),
@@ -78,13 +86,13 @@ impl HandlerDatabase {
     pub(super) async fn wait_until_working(&self) {
         let mut has_passed_check = self.has_passed_check.lock().await;
 
-        while !*has_passed_check || self.health.is_unavailable(&Dependency::Database) {
+        while !*has_passed_check || self.health.is_unavailable(&self.dependency) {
             // Sleeps first, because the check may pass although transactions fail.
-            if self.health.is_unavailable(&Dependency::Database) {
+            if self.health.is_unavailable(&self.dependency) {
                 sleep(OUTAGE_RETRY_DELAY).await;
             }
 
-            let checked = self.database.check(self.subscription.has_marks_in_database()).await;
+            let checked = self.database.check(self.binding.has_marks_in_database()).await;
             self.report(checked.as_ref().err());
             *has_passed_check |= checked.is_ok();
         }
@@ -104,8 +112,8 @@ impl HandlerDatabase {
         shown.upgrade().unwrap_or_else(|| {
             let why = shorten(why, MAX_TEXT_BYTES);
             // A handler can cause this, so its tenant's log rate applies.
-            if self.subscription.handler.version().may_log_fault(FaultKind::Host, why.len()) {
-                let subscription = &*self.subscription.name;
+            if self.binding.handler.version().may_log_fault(FaultKind::Host, why.len()) {
+                let subscription = &*self.subscription;
                 tracing::warn!(
                     subscription,
                     problem = why,
@@ -128,13 +136,13 @@ impl HandlerDatabase {
     }
 
     fn report(&self, error: Option<&DatabaseUnavailable>) {
-        let (name, dependency) = (&self.subscription.name, Dependency::Database);
+        let (name, dependency) = (&self.subscription, &self.dependency);
         match error {
             Some(error) => {
                 let problem = format!("the handler's database is unavailable: {error}");
-                self.health.record_outage(name, &dependency, &problem);
+                self.health.record_outage(name, dependency, &problem);
             }
-            None => self.health.end_outage(name, &dependency),
+            None => self.health.end_outage(name, dependency),
         }
     }
 }

@@ -6,7 +6,7 @@ use pumphouse_contract::ports::Mark;
 use pumphouse_contract::store::{Key, KeyKind};
 
 use super::Input;
-use crate::settings::{Deduplicate, DeduplicationKey, Subscription};
+use crate::settings::{BindingSettings, Deduplicate, DeduplicationKey};
 
 /// The key in the state store that a message shares with its duplicates.
 pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
@@ -15,15 +15,15 @@ pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
 }
 
 /// The message's mark in the handler's database, if the subscription deduplicates.
-pub(super) fn mark(subscription: &Subscription, input: &impl Input) -> Option<Mark> {
-    let Deduplicate { scope, ttl, .. } = subscription.deduplicate.as_ref()?;
-    Some(Mark { scope: scope.clone(), key: identity(subscription, input).to_owned(), ttl: *ttl })
+pub(super) fn mark(binding: &BindingSettings, input: &impl Input) -> Option<Mark> {
+    let Deduplicate { scope, ttl, .. } = binding.deduplicate.as_ref()?;
+    Some(Mark { scope: scope.clone(), key: identity(binding, input).to_owned(), ttl: *ttl })
 }
 
 /// What a message shares with its duplicates, its redeliveries and its redrives.
-pub(super) fn identity<'a, I: Input>(subscription: &Subscription, input: &'a I) -> &'a str {
+pub(super) fn identity<'a, I: Input>(binding: &BindingSettings, input: &'a I) -> &'a str {
     let message = input.message();
-    let key = subscription.deduplicate.as_ref().and_then(|it| key_in_header(it, message));
+    let key = binding.deduplicate.as_ref().and_then(|it| key_in_header(it, message));
 
     // A redrive sets this header to the id that the source delivered. On other messages, a sender
     // could have forged it. So could `firstMessageId`, which a redrive passes on.

@@ -93,7 +93,7 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<(), MustRelease> {
         if let Some(database) = &self.database {
-            let key = deduplicate::identity(&self.subscription, input).to_owned();
+            let key = deduplicate::identity(&self.settings, input).to_owned();
             let guard = wait_for_others(input, &mut attempt.slot, database.lock_key(key)).await?;
             attempt.key_guard = Some(guard);
         }
@@ -112,7 +112,7 @@ impl Binding {
             return None;
         }
 
-        let mark = deduplicate::mark(&self.subscription, input);
+        let mark = deduplicate::mark(&self.settings, input);
         Some(Box::pin(async move {
             let transaction = match &self.database {
                 Some(database) => Some(database.begin(mark).await?),
@@ -193,7 +193,7 @@ impl Binding {
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<(), Detour> {
-        let mark = deduplicate::mark(&self.subscription, input);
+        let mark = deduplicate::mark(&self.settings, input);
         if let (Some(database), Some(mark)) = (&self.database, mark) {
             attempt.slot.lend();
             drop(input.wait_before_call(database.begin(Some(mark))).await??);
@@ -263,7 +263,7 @@ impl Binding {
         if let Err(why) = published {
             return Ok(self.give_up_publishing(&why, input, attempt));
         }
-        self.subscription.observer.record(Event::Duplicate);
+        self.settings.observer.record(Event::Duplicate);
         Ok(Decision::Ack)
     }
 
@@ -281,7 +281,7 @@ impl Binding {
             attempt.slot.end_call();
         }
 
-        input.start_span();
+        input.start_span(&self.name);
         let span = input.delivery_span().get().cloned();
 
         let mut failures = Count(0);
@@ -327,12 +327,12 @@ impl Binding {
     }
 
     fn new_outbox(&self, input: &impl Input) -> CallOutbox {
-        let identity = deduplicate::identity(&self.subscription, input);
+        let identity = deduplicate::identity(&self.settings, input);
         self.publisher.new_outbox(input.message().clone(), identity)
     }
 
     fn has_marks(&self) -> bool {
-        self.subscription.has_marks_in_database()
+        self.settings.has_marks_in_database()
     }
 }
 

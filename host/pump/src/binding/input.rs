@@ -43,8 +43,8 @@ pub(crate) trait Input {
     /// The span that is exported if traces are on.
     fn delivery_span(&self) -> &DeliverySpan;
 
-    /// Starts that span, unless it has already started.
-    fn start_span(&mut self);
+    /// Starts that span for this handler, unless it has already started.
+    fn start_span(&mut self, handler: &str);
 
     /// Waits for a future before the call. Fails when a shutdown begins.
     async fn wait_before_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease>;

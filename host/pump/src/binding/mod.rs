@@ -1,4 +1,4 @@
-//! A subscription's handler, with its limits, policy, circuit breaker, deduplication, crash guard
+//! One handler of a subscription, with its limits, circuit breaker, deduplication, crash guard
 //! and effects. A binding decides what happens to a message, but knows nothing of the broker's
 //! receipts and leases. The leases here are those of keys in the state store.
 //!
@@ -8,12 +8,11 @@ mod attempt;
 mod breaker;
 mod busy_keys;
 mod canary;
+mod crash_guard;
 mod database;
 mod deduplicate;
 mod effects;
-mod hold;
 mod input;
-mod limits;
 mod publisher;
 mod state_store;
 
@@ -27,10 +26,8 @@ use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
-use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::hold::retries_after_hold;
 use pumphouse_contract::ports::{Call, Event, Invocation, Version};
-use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
 };
@@ -40,17 +37,16 @@ pub(crate) use self::attempt::Attempt;
 use self::breaker::Breaker;
 use self::database::HandlerDatabase;
 use self::effects::{CallEffects, DatabaseDetour};
-use self::hold::Hold;
 pub(crate) use self::input::{Input, MustRelease};
-pub(crate) use self::limits::{Limits, Slot};
 use self::publisher::Publisher;
 use self::state_store::StateStore;
 use crate::activity::ActivityRecorder;
+use crate::carryover::Carryover;
 use crate::health::Health;
+use crate::limits::{BindingLimits, Limits, Slot};
 use crate::log::{self, short_id};
 use crate::rate_limiter::CallPermit;
-use crate::settings::{CrashGuard, Deduplicate, Subscription};
-use crate::shared_limit::SharedLimit;
+use crate::settings::{BindingSettings, Deduplicate, Subscription};
 
 /// Everything that a call needs.
 struct PreparedCall {
@@ -90,24 +86,21 @@ impl From<DatabaseDetour> for Detour {
 /// Another host may have handled a duplicate while this one couldn't reach the store.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
-/// Calls a subscription's handler and decides.
+/// Calls one handler of a subscription and decides.
 pub(crate) struct Binding {
+    /// The handler's full name.
+    name: Arc<str>,
+    settings: BindingSettings,
     subscription: Arc<Subscription>,
-    limits: Limits,
+    limits: Arc<Limits>,
+    own_limits: BindingLimits,
     breaker: Breaker,
     store: StateStore,
     database: Option<HandlerDatabase>,
     publisher: Publisher,
+    activity: Arc<ActivityRecorder>,
     carryover: Arc<Carryover>,
     warned_dead_letter: AtomicBool,
-}
-
-/// The state that outlasts a reload. The old and the new binding share it while they overlap.
-pub(crate) struct Carryover {
-    /// The subscription's `concurrency`, or `max_connections` if that is lower.
-    calls: Arc<SharedLimit>,
-    hold: Hold,
-    activity: ActivityRecorder,
 }
 
 impl Binding {
@@ -119,12 +112,12 @@ impl Binding {
         input: &mut I,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
-        if self.subscription.has_marks_in_database() {
+        if self.settings.has_marks_in_database() {
             Box::pin(self.wait_for_duplicates(input, attempt)).await?;
         }
 
         let mut decision = loop {
-            let tried = match self.subscription.deduplication_in_store() {
+            let tried = match self.settings.deduplication_in_store() {
                 Some(settings) if input.is_decodable() => {
                     Box::pin(self.call_unless_duplicate(settings, input, attempt)).await
                 }
@@ -160,13 +153,13 @@ impl Binding {
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> TryResult {
-        let Subscription { name, observer, .. } = &*self.subscription;
+        let name = &self.subscription.name;
         let (store, state) = (&self.store, &*settings.state);
         let key = deduplicate::key(settings, input.message());
 
         let lease = store.lease_unless_handled(state, &key);
         let Some(lease) = store.before_call(input, &mut attempt.slot, lease).await? else {
-            observer.record(Event::Duplicate);
+            self.settings.observer.record(Event::Duplicate);
             return Ok(Decision::Ack);
         };
         attempt.key_lease = Some(lease);
@@ -205,74 +198,10 @@ impl Binding {
         match admit(&DeliveryInfo { unfinished_calls, ..input.info() }) {
             Admission::Call => None,
             Admission::Reject(reason, cause) => {
-                self.subscription.observer.record(Event::RejectedWithoutCall { reason });
+                self.settings.observer.record(Event::RejectedWithoutCall { reason });
                 Some(Decision::Reject(reason, cause))
             }
         }
-    }
-
-    /// The crash guard, if this message is suspect.
-    fn crash_guard_for(&self, input: &impl Input) -> Option<&CrashGuard> {
-        let guard = self.subscription.crash_guard.as_ref()?;
-        let is_suspect = self.subscription.settings.policy.budget.is_exceeded_by(input.count());
-        (is_suspect && !input.info().is_dead_letter).then_some(guard)
-    }
-
-    /// Calls the handler with a suspect message, or rejects the message if it has killed the host
-    /// too often (C-17).
-    async fn call_suspect(
-        &self,
-        guard: &CrashGuard,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> TryResult {
-        let (store, state) = (&self.store, &*guard.state);
-        let name = input.message().id.clone();
-        let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
-
-        let read = async {
-            let lease = store.lease_unless_handled(state, &key).await;
-            (lease, store.retry(|| state.unfinished_calls(&key)).await)
-        };
-        let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
-        let lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
-        if unfinished >= MAX_UNFINISHED_CALLS {
-            // The last of these calls may have committed.
-            self.look_for_mark(input, attempt).await?;
-        }
-        if let Some(rejection) = self.check_admission(input, unfinished) {
-            return Ok(rejection);
-        }
-
-        let lock = guard.suspect_lock.clone().lock_owned();
-        let lock = match unfinished {
-            0 => None,
-            _ => Some(wait_for_others(input, &mut attempt.slot, lock).await?),
-        };
-
-        let instance = self.wait_for_instance(input, attempt).await?;
-        let began = Change::UnfinishedCalls(unfinished + 1);
-        if state.commit(&lease, began).await != Ok(CommitResult::Stored) {
-            drop(instance);
-            // The store may have counted the call although it reported an error.
-            let undo = async {
-                let before = Change::UnfinishedCalls(unfinished);
-                let _ = store.retry(|| state.commit(&lease, before)).await;
-                store.wait_and_check(state).await;
-            };
-            store.before_call(input, &mut attempt.slot, undo).await?;
-            return Err(Detour::StartAgain);
-        }
-
-        attempt.suspect_lock = lock;
-        let tried = self.call(instance, input, attempt).await;
-        let _lock = attempt.suspect_lock.take();
-
-        // If this fails or the lease is lost, the call counts as unfinished. That alone doesn't
-        // reject the message.
-        let ended = store.retry(|| state.commit(&lease, Change::UnfinishedCalls(0))).map(drop);
-        let _ = store.after_call(input, &mut attempt.slot, ended).await;
-        tried
     }
 
     /// Waits until the handler can be called.
@@ -302,14 +231,14 @@ impl Binding {
     async fn wait_for_limits<I: Input>(&self, slot: &mut Slot) -> Vec<CallPermit<'_>> {
         // A redrive has just waited for the hold. Waiting again would use up the time limit of its
         // call.
-        let is_held = || !I::IS_REDRIVEN && self.hold().is_active();
+        let is_held = || !I::IS_REDRIVEN && self.carryover.hold.is_active();
         loop {
             if is_held() {
                 slot.lend();
-                Box::pin(self.hold().wait_until_over()).await;
+                Box::pin(self.carryover.hold.wait_until_over()).await;
             }
 
-            self.limits.prepare_call(slot).await;
+            self.limits.prepare_call(&self.own_limits, slot).await;
             let permits = self.limits.wait_to_call().await;
             if !is_held() {
                 return permits;
@@ -324,7 +253,7 @@ impl Binding {
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> TryResult {
-        self.subscription.observer.record(Event::CallStarted);
+        self.settings.observer.record(Event::CallStarted);
         let ended = match attempt.trial.take() {
             None => self.run(instance, input, attempt).await,
             Some(trial) => Box::pin(self.run_in_trial(trial, instance, input, attempt)).await,
@@ -349,7 +278,7 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<TimedReport, Detour> {
         let clock = &self.subscription.clock;
-        input.start_span();
+        input.start_span(&self.name);
         let invocation = self.invocation(input, instance.effects.as_deref());
 
         let started = clock.mono();
@@ -390,12 +319,12 @@ impl Binding {
 
     /// Applies the policy to the result of a call, and starts the hold that the handler asks for.
     fn decide(&self, report: &CallReport, input: &impl Input, attempt: &mut Attempt) -> Decision {
-        let Subscription { settings, on_hold, .. } = &*self.subscription;
+        let Subscription { settings, on_hold, clock, .. } = &*self.subscription;
         // Read after the call, because its duration changes the message's age and maximum delay.
         let info = input.info();
 
         if let Some(hold) = report.hold {
-            self.hold_for(hold);
+            self.carryover.hold_for(hold, clock.mono());
             if let Some(on_hold) = on_hold {
                 on_hold(hold);
             }
@@ -415,7 +344,7 @@ impl Binding {
         input: &impl Input,
         attempt: &mut Attempt,
     ) {
-        let Subscription { observer, clock, .. } = &*self.subscription;
+        let (observer, clock) = (&self.settings.observer, &self.subscription.clock);
         let CallReport { result, usage, output, .. } = report;
 
         match &result {
@@ -451,6 +380,7 @@ impl Binding {
             tail.push(DeliveryRecord {
                 at: clock.wall(),
                 subscription: name.clone(),
+                handler: self.name.clone(),
                 message_id: short_id(input.message()),
                 version: self.version_of(attempt).digest().to_owned(),
                 count: input.count(),
@@ -463,13 +393,12 @@ impl Binding {
 
     /// The version that got the message. The current one if the message didn't get that far.
     pub(crate) fn version_of(&self, attempt: &Attempt) -> Arc<dyn Version> {
-        attempt.version.clone().unwrap_or_else(|| self.subscription.handler.version())
+        attempt.version.clone().unwrap_or_else(|| self.settings.handler.version())
     }
 
-    /// Starts no calls for this long.
-    pub(crate) fn hold_for(&self, duration: Duration) {
-        let now = self.subscription.clock.mono();
-        self.hold().extend(duration, self.activity().handled.get(), now);
+    /// Acquires the permits that a slot still needs for a call. Cancel-safe.
+    pub(crate) async fn prepare_call(&self, slot: &mut Slot) {
+        self.limits.prepare_call(&self.own_limits, slot).await;
     }
 
     /// Why suspect messages wait for the state store, if they do.
@@ -493,50 +422,46 @@ impl Binding {
     }
 
     pub(crate) fn new(
-        subscription: Arc<Subscription>,
-        health: Arc<Health>,
-        carryover: Arc<Carryover>,
+        settings: &BindingSettings,
+        subscription: &Arc<Subscription>,
+        limits: &Arc<Limits>,
+        health: &Arc<Health>,
+        carryover: &Arc<Carryover>,
     ) -> Self {
+        let name = settings.handler_name();
+        let call_limit = |max| carryover.call_limit_of(&name, max);
+        let breaker = subscription.settings.circuit_breaker;
+
         Self {
-            limits: Limits::new(&subscription, carryover.calls.clone()),
-            breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
-            database: HandlerDatabase::new(&subscription, &health),
-            publisher: Publisher::new(&subscription, &health),
-            store: StateStore::new(&subscription, health),
-            subscription,
-            carryover,
+            settings: settings.clone(),
+            subscription: subscription.clone(),
+            limits: limits.clone(),
+            own_limits: BindingLimits::new(subscription, settings, call_limit),
+            breaker: Breaker::new(subscription.name.clone(), name.clone(), breaker),
+            store: StateStore::new(subscription, settings, health.clone()),
+            database: HandlerDatabase::new(subscription, settings, health),
+            publisher: Publisher::new(subscription, settings, health),
+            activity: carryover.activity_of(&name),
+            carryover: carryover.clone(),
             warned_dead_letter: AtomicBool::new(false),
+            name,
         }
     }
 
-    pub(crate) fn limits(&self) -> &Limits {
-        &self.limits
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn settings(&self) -> &BindingSettings {
+        &self.settings
     }
 
     pub(crate) fn breaker(&self) -> &Breaker {
         &self.breaker
     }
 
-    pub(crate) fn hold(&self) -> &Hold {
-        &self.carryover.hold
-    }
-
     pub(crate) fn activity(&self) -> &ActivityRecorder {
-        &self.carryover.activity
-    }
-
-    pub(crate) fn carryover(&self) -> Arc<Carryover> {
-        self.carryover.clone()
-    }
-}
-
-impl Default for Carryover {
-    fn default() -> Self {
-        Self {
-            calls: Arc::new(SharedLimit::new(1)), // `Limits::new` sets the real limit
-            hold: Hold::default(),
-            activity: ActivityRecorder::default(),
-        }
+        &self.activity
     }
 }
 

@@ -1,22 +1,24 @@
-//! Publishes the messages of a subscription's handler. While a destination is unavailable, the
+//! Publishes the messages of a binding's handler. While a destination is unavailable, the
 //! subscription receives nothing (P-7).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::activity::PublishedMessage;
-use pumphouse_contract::ports::{ChildSpan, Event, Operation, ProcessSpan, PublishError, Sink};
+use pumphouse_contract::ports::{
+    ChildSpan, Event, Observer, Operation, ProcessSpan, PublishError, Sink,
+};
 use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{Message, Outgoing, TraceContext};
 use tokio::time::{sleep, timeout};
 
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::outbox::{AddressedMessage, CallOutbox, NamedSinks};
-use crate::settings::Subscription;
+use crate::settings::{BindingSettings, Subscription};
 
 /// How many messages of one call are published at the same time. Sinks combine them into batches.
 const MAX_CONCURRENT: usize = 100;
@@ -68,21 +70,30 @@ impl PendingMessages {
 
 /// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
 pub(super) struct Publisher {
-    subscription: Arc<Subscription>,
+    subscription: Arc<str>,
+    handler: Arc<str>,
+    observer: Arc<dyn Observer>,
     destinations: Arc<NamedSinks>,
-    /// Keeps the identities of different subscriptions and handlers apart. Set on first use.
-    scope: OnceLock<String>,
+    /// Keeps the identities of different subscriptions and handlers apart.
+    scope: String,
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
 }
 
 impl Publisher {
-    pub(super) fn new(subscription: &Arc<Subscription>, health: &Arc<Health>) -> Self {
+    pub(super) fn new(
+        subscription: &Subscription,
+        binding: &BindingSettings,
+        health: &Arc<Health>,
+    ) -> Self {
+        let handler = binding.handler_name();
         Self {
-            subscription: subscription.clone(),
-            destinations: Arc::new(subscription.grants.destinations.clone()),
-            scope: OnceLock::new(),
+            subscription: subscription.name.clone(),
+            scope: format!("{}/{handler}", subscription.name),
+            handler,
+            observer: binding.observer.clone(),
+            destinations: Arc::new(binding.grants.destinations.clone()),
             health: health.clone(),
             failed: Mutex::default(),
         }
@@ -93,10 +104,7 @@ impl Publisher {
     }
 
     pub(super) fn new_outbox(&self, incoming: Arc<Message>, identity: &str) -> CallOutbox {
-        let Subscription { name, handler, .. } = &*self.subscription;
-        let scope = self.scope.get_or_init(|| format!("{name}/{}", handler.version().name()));
-
-        CallOutbox::new(incoming, scope, identity, self.destinations.clone())
+        CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
     }
 
     /// Tries each unconfirmed message once. If there is both an outage and a refusal, returns the
@@ -160,7 +168,7 @@ impl Publisher {
         let destination = &*addressed.destination;
         let result = self.send(addressed, span).await;
 
-        self.subscription.observer.record(match result {
+        self.observer.record(match result {
             Ok(()) => Event::Published { destination },
             Err(_) => Event::PublishFailed { destination },
         });
@@ -204,21 +212,25 @@ impl Publisher {
         answer.map(drop)
     }
 
+    fn dependency(&self, destination: &Arc<str>) -> Dependency {
+        Dependency::Destination { handler: self.handler.clone(), name: destination.clone() }
+    }
+
     // These two keep `failed` locked, so that it always agrees with the status.
 
     fn record_outage(&self, addressed: &Arc<AddressedMessage>, problem: &str) {
         let mut failed = self.failed.lock();
         failed.insert(addressed.destination.clone(), addressed.clone());
 
-        let dependency = Dependency::Destination(addressed.destination.clone());
-        self.health.record_outage(&self.subscription.name, &dependency, problem);
+        let dependency = self.dependency(&addressed.destination);
+        self.health.record_outage(&self.subscription, &dependency, problem);
     }
 
     fn end_outage(&self, destination: &Arc<str>) {
         let mut failed = self.failed.lock();
         if failed.remove(destination).is_some() {
-            let dependency = Dependency::Destination(destination.clone());
-            self.health.end_outage(&self.subscription.name, &dependency);
+            let dependency = self.dependency(destination);
+            self.health.end_outage(&self.subscription, &dependency);
         }
     }
 }

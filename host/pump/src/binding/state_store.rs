@@ -13,9 +13,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::input::{Input, MustRelease};
-use super::limits::Slot;
 use crate::health::{Dependency, Health};
-use crate::settings::Subscription;
+use crate::limits::Slot;
+use crate::settings::{BindingSettings, Subscription};
 
 /// Delay between attempts after an error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -40,10 +40,14 @@ pub(super) struct StateStore {
 }
 
 impl StateStore {
-    pub(super) fn new(subscription: &Subscription, health: Arc<Health>) -> Self {
+    pub(super) fn new(
+        subscription: &Subscription,
+        binding: &BindingSettings,
+        health: Arc<Health>,
+    ) -> Self {
         Self {
             subscription: subscription.name.clone(),
-            required: subscription.deduplication_in_store().map(|settings| settings.state.clone()),
+            required: binding.deduplication_in_store().map(|settings| settings.state.clone()),
             health,
             set_aside: Arc::new(Semaphore::new(MAX_SET_ASIDE)),
             suspect_problem: Mutex::default(),

@@ -1,4 +1,4 @@
-//! The limits on the calls of a binding: how many run concurrently, and how often one starts.
+//! The limits on the calls of a subscription: how many run concurrently, and how often one starts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use futures_util::future::select_all;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::rate_limiter::{CallPermit, RateLimiter};
-use crate::settings::Subscription;
+use crate::settings::{BindingSettings, Subscription};
 use crate::shared_limit::SharedLimit;
 
 /// The right to process one message. Dropping it lets the next message start.
@@ -15,8 +15,10 @@ use crate::shared_limit::SharedLimit;
 pub(crate) struct Slot {
     /// `None` for a redriven message.
     own: Option<OwnedSemaphorePermit>,
-    /// A permit of [`Limits::calls`], from just before the call.
+    /// A permit of [`BindingLimits::calls`], from just before the call.
     call: Option<OwnedSemaphorePermit>,
+    /// A permit of [`BindingLimits::handler`], from just before the call.
+    handler: Option<OwnedSemaphorePermit>,
     /// One permit of each shared limit. `None` while they are lent.
     shared: Option<Vec<OwnedSemaphorePermit>>,
 }
@@ -26,50 +28,78 @@ impl Slot {
         own: OwnedSemaphorePermit,
         shared: Option<Vec<OwnedSemaphorePermit>>,
     ) -> Self {
-        Self { own: Some(own), call: None, shared }
+        Self { own: Some(own), call: None, handler: None, shared }
     }
 
     /// Lets other subscriptions use the shared permits until [`Limits::prepare_call`]. A message
     /// that waits for another one must lend its slot, because the other one may need it.
     pub(crate) fn lend(&mut self) {
-        (self.shared, self.call) = (None, None);
+        self.end_call();
+        self.shared = None;
     }
 
-    /// Lets another message start its call. This one makes no further call.
-    pub(super) fn end_call(&mut self) {
-        self.call = None;
+    /// Lets another message start its call. This binding makes no further call for this one.
+    pub(crate) fn end_call(&mut self) {
+        (self.call, self.handler) = (None, None);
     }
 
     /// Lets the pump receive another message. `permit` limits the number of such messages.
-    pub(super) fn exchange_for(&mut self, permit: OwnedSemaphorePermit) {
+    pub(crate) fn exchange_for(&mut self, permit: OwnedSemaphorePermit) {
         self.own = Some(permit);
     }
 }
 
-/// The limits of the subscription, the handler and the tenant.
+/// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The subscription's `concurrency`, or the handler's if that is lower.
+    /// The subscription's `concurrency`, or its handlers' if that is lower.
     concurrency: usize,
-    /// Applies `concurrency` and `max_connections` to the calls of received and redriven messages
-    /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
-    /// them all.
-    calls: Arc<SharedLimit>,
-    /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to
-    /// avoid deadlocks.
+    /// The limits of a single handler and of the tenant. All subscriptions acquire a handler's
+    /// limit before the tenant's, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
     rate_limiters: Vec<Arc<RateLimiter>>,
 }
 
+/// The limits of one binding. A message acquires them just before its call.
+pub(crate) struct BindingLimits {
+    /// Applies `concurrency` and `max_connections` to the calls of received and redriven messages
+    /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
+    /// them all.
+    calls: Arc<SharedLimit>,
+    /// The handler's limit, if the subscription has several. A receive can't know which of them
+    /// its messages will need.
+    handler: Option<Arc<SharedLimit>>,
+}
+
+impl BindingLimits {
+    /// `call_limit` returns the limit that the binding shares with its predecessor.
+    pub(crate) fn new(
+        subscription: &Subscription,
+        binding: &BindingSettings,
+        call_limit: impl FnOnce(usize) -> Arc<SharedLimit>,
+    ) -> Self {
+        let own = [binding.handler.max_calls(), binding.grants.max_connections];
+        let max = own.into_iter().flatten().fold(subscription.settings.concurrency, usize::min);
+        let handler = if subscription.bindings.len() > 1 { binding.limit.clone() } else { None };
+        Self { calls: call_limit(max), handler }
+    }
+}
+
 impl Limits {
-    pub(super) fn new(subscription: &Subscription, calls: Arc<SharedLimit>) -> Self {
-        let concurrency = subscription.settings.concurrency;
-        let concurrency = subscription.handler.max_calls().unwrap_or(concurrency).min(concurrency);
-        calls.set_max(subscription.grants.max_connections.unwrap_or(concurrency).min(concurrency));
+    pub(crate) fn new(subscription: &Subscription) -> Self {
+        let of_handlers = subscription.bindings.iter().map(|it| it.handler.max_calls());
+        let of_handlers = of_handlers.map(|max| max.unwrap_or(usize::MAX));
+        // Messages can wait for a busy handler only if their leases can be extended.
+        let extends_lease = subscription.source.capabilities().extends_lease;
+        let of_handlers = if extends_lease { of_handlers.max() } else { of_handlers.min() };
+
+        let mut shared = subscription.limits.clone();
+        if let [BindingSettings { limit: Some(limit), .. }] = &*subscription.bindings {
+            shared.insert(0, limit.clone());
+        }
 
         Self {
-            concurrency: concurrency.max(1),
-            calls,
-            shared: subscription.limits.clone(),
+            concurrency: subscription.settings.concurrency.min(of_handlers.unwrap_or(1)).max(1),
+            shared,
             rate_limiters: subscription.rate_limiters.clone(),
         }
     }
@@ -132,15 +162,24 @@ impl Limits {
     }
 
     /// Acquires the permits that a slot still needs for a call. Cancel-safe.
-    pub(crate) async fn prepare_call(&self, slot: &mut Slot) {
+    pub(crate) async fn prepare_call(&self, binding: &BindingLimits, slot: &mut Slot) {
         // The waits are boxed, because they are large and few messages need them.
         if slot.call.is_none() {
-            slot.call = self.calls.try_acquire();
+            slot.call = binding.calls.try_acquire();
         }
         if slot.call.is_none() {
             slot.lend(); // other subscriptions must not wait for this one's connections
-            slot.call = Some(Box::pin(self.calls.acquire()).await);
+            slot.call = Some(Box::pin(binding.calls.acquire()).await);
         }
+
+        if let (Some(limit), None) = (&binding.handler, &slot.handler) {
+            slot.handler = limit.try_acquire();
+            if slot.handler.is_none() {
+                slot.shared = None; // the handler's limit comes before the tenant's
+                slot.handler = Some(Box::pin(limit.acquire()).await);
+            }
+        }
+
         if slot.shared.is_none() {
             slot.shared = Some(Box::pin(self.acquire_shared()).await);
         }

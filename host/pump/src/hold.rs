@@ -25,7 +25,7 @@ struct Latest {
 impl Hold {
     /// Starts a hold, or makes the current one longer. `handled` counts the subscription's handled
     /// messages.
-    pub(super) fn extend(&self, time: Duration, handled: u64, now: Mono) {
+    pub(crate) fn extend(&self, time: Duration, handled: u64, now: Mono) {
         let start = Instant::now();
 
         self.0.send_modify(|latest| {

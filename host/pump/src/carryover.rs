@@ -1,0 +1,57 @@
+//! The state that outlasts a reload. The old and the new pump share it while they overlap.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_contract::Mono;
+use pumphouse_contract::timeline::Counts;
+
+use crate::activity::ActivityRecorder;
+use crate::hold::Hold;
+use crate::shared_limit::SharedLimit;
+use crate::stall::StallDetector;
+
+#[derive(Default)]
+pub(crate) struct Carryover {
+    pub(crate) hold: Hold,
+    pub(crate) stalls: StallDetector,
+    /// By handler. Handlers that a reload has removed stay, so that the totals never decrease.
+    activities: Mutex<BTreeMap<Arc<str>, Arc<ActivityRecorder>>>,
+    /// By handler: the subscription's `concurrency`, or `max_connections` if that is lower.
+    call_limits: Mutex<BTreeMap<Arc<str>, Arc<SharedLimit>>>,
+}
+
+impl Carryover {
+    pub(crate) fn activity_of(&self, handler: &Arc<str>) -> Arc<ActivityRecorder> {
+        self.activities.lock().entry(handler.clone()).or_default().clone()
+    }
+
+    /// The limit on the calls of this handler, changed to `max`.
+    pub(crate) fn call_limit_of(&self, handler: &Arc<str>, max: usize) -> Arc<SharedLimit> {
+        let mut limits = self.call_limits.lock();
+        let limit = limits.entry(handler.clone()).or_insert_with(|| SharedLimit::new(max).into());
+        limit.set_max(max);
+        limit.clone()
+    }
+
+    /// Starts no calls for this long.
+    pub(crate) fn hold_for(&self, duration: Duration, now: Mono) {
+        self.hold.extend(duration, self.totals().handled, now);
+    }
+
+    /// The outcomes of all handlers together.
+    pub(crate) fn totals(&self) -> Counts {
+        let mut totals = Counts::default();
+        self.activities.lock().values().for_each(|activity| totals.add(&activity.counts()));
+        totals
+    }
+
+    /// The outcomes since the last call, of each handler that has any.
+    pub(crate) fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
+        let activities = self.activities.lock();
+        let all = activities.iter().map(|(handler, it)| (handler.clone(), it.take_counts()));
+        all.filter(|(_, counts)| counts.total() > 0).collect()
+    }
+}

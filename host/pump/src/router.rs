@@ -1,0 +1,34 @@
+//! Chooses the bindings that get a message (C-20).
+
+use pumphouse_contract::Message;
+use pumphouse_contract::routing::MessageFields;
+
+use crate::binding::Binding;
+use crate::context::Context;
+
+/// Who gets a message.
+pub(crate) enum Route<'a> {
+    /// The message is unmatched.
+    Nobody,
+    /// The outcome of this binding settles the message. It needs no store.
+    One(&'a Binding),
+    /// The store remembers which of these bindings are done.
+    Shared(Vec<&'a Binding>),
+}
+
+/// The route of a message that can be decoded. `is_new` means that no binding has seen it yet.
+pub(crate) fn route<'a>(context: &'a Context, message: &Message, is_new: bool) -> Route<'a> {
+    let mut fields = MessageFields::new(message);
+    let mut matching =
+        context.bindings.iter().filter(|it| it.settings().condition.matches(&mut fields));
+    let may_be_done = !is_new && context.subscription.routing.has_removed_handler;
+
+    match (matching.next(), matching.next()) {
+        (None, _) => Route::Nobody,
+        (Some(only), None) if may_be_done => Route::Shared(vec![only]),
+        (Some(only), None) => Route::One(only),
+        (Some(first), Some(second)) => {
+            Route::Shared([first, second].into_iter().chain(matching).collect())
+        }
+    }
+}

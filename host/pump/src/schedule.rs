@@ -1,0 +1,154 @@
+//! When each binding of a shared message is due, and the requests that remember it between
+//! deliveries (C-20).
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Action;
+use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, combine};
+use pumphouse_contract::store::StoreResult;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::binding::{Binding, Input, MustRelease};
+use crate::context::Context;
+use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
+use crate::limits::Slot;
+use crate::received::Received;
+
+/// How long a message keeps its tenant's slots while it waits for the store.
+const LEND_AFTER: Duration = Duration::from_millis(50);
+/// How long a request may take even if the message must be released. Giving up would repeat a call.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// The states of one message's bindings during one delivery.
+pub(crate) struct Schedule<'a> {
+    context: &'a Context,
+    key: MessageKey,
+    /// When each handler that isn't done is due.
+    due: BTreeMap<&'a str, Instant>,
+    /// Whether the store may have states for the message.
+    is_stored: bool,
+}
+
+impl<'a> Schedule<'a> {
+    /// Asks the store about earlier deliveries, if there were any. A binding that it doesn't know
+    /// is due now.
+    pub(crate) async fn load(
+        context: &'a Context,
+        bindings: &[&'a Binding],
+        message: &mut Received<'_>,
+        slot: &mut Slot,
+    ) -> Result<Self, MustRelease> {
+        let routing = &context.subscription.routing;
+        let key = MessageKey::new(routing.scope.clone(), message.id(), &message.message().body);
+
+        let mut saved = BTreeMap::new();
+        if let Some(states) = routing.states.as_deref().filter(|_| !message.is_new()) {
+            let request = retry(context, || states.load(&key));
+            saved = wait_for_store(message, slot, request).await?;
+        }
+
+        let is_stored = !saved.is_empty();
+        let mut schedule = Self { context, key, due: BTreeMap::new(), is_stored };
+        for binding in bindings {
+            let state = saved.remove(binding.name());
+            schedule.set(binding, state.unwrap_or(BindingState::DueIn(Duration::ZERO)));
+        }
+        Ok(schedule)
+    }
+
+    pub(crate) fn state(&self, binding: &Binding) -> BindingState {
+        self.due.get(binding.name()).map_or(BindingState::Done, due_at)
+    }
+
+    pub(crate) fn set(&mut self, binding: &'a Binding, state: BindingState) {
+        match state {
+            BindingState::Done => self.due.remove(binding.name()),
+            BindingState::DueIn(delay) => self.due.insert(binding.name(), Instant::now() + delay),
+        };
+    }
+
+    /// How to settle the message now.
+    pub(crate) fn action(&self) -> Action {
+        combine(self.due.values().map(due_at))
+    }
+
+    /// Saves a binding's state, however long the store fails.
+    pub(crate) async fn save(
+        &mut self,
+        binding: &Binding,
+        message: &mut Received<'_>,
+        slot: &mut Slot,
+    ) -> Result<(), MustRelease> {
+        let Some(states) = self.states() else { return Ok(()) };
+        self.is_stored = true;
+
+        let save = || states.save(&self.key, binding.name(), self.state(binding));
+        wait_for_store(message, slot, retry(self.context, save)).await
+    }
+
+    /// Removes the states of a message that its source no longer has.
+    pub(crate) fn forget(self) {
+        if let (Some(states), true) = (self.states(), self.is_stored) {
+            states.forget(self.key);
+        }
+    }
+
+    fn states(&self) -> Option<&'a dyn BindingStates> {
+        self.context.subscription.routing.states.as_deref()
+    }
+}
+
+fn due_at(time: &Instant) -> BindingState {
+    BindingState::DueIn(time.saturating_duration_since(Instant::now()))
+}
+
+/// Waits until states can be saved again, if that has failed. Cancel-safe.
+pub(crate) async fn wait_until_store_works(context: &Context) {
+    let routing = &context.subscription.routing;
+    if let Some(states) = &routing.states
+        && context.health.is_unavailable(&Dependency::BindingStates)
+    {
+        sleep(OUTAGE_RETRY_DELAY).await;
+
+        // In a separate scope, so that the probe never looks like the state of a removed handler.
+        let probe = MessageKey::new("".into(), &rand::random::<u64>().to_string(), &[]);
+        retry(context, || states.save(&probe, "", BindingState::Done)).await;
+        states.forget(probe);
+        context.health.end_outage(context.name(), &Dependency::BindingStates);
+    }
+}
+
+/// Repeats a request until it succeeds. The first failure stops the subscription from receiving,
+/// until [`wait_until_store_works`] has passed.
+async fn retry<'a, T>(context: &Context, request: impl Fn() -> StoreResult<'a, T>) -> T {
+    loop {
+        match request().await {
+            Ok(value) => return value,
+            Err(error) => {
+                let (dependency, problem) = (Dependency::BindingStates, error.to_string());
+                context.health.record_outage(context.name(), &dependency, &problem);
+                sleep(OUTAGE_RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// Keeps the message's lease during a request. If it takes long, others can use the slot.
+async fn wait_for_store<T>(
+    message: &mut Received<'_>,
+    slot: &mut Slot,
+    request: impl Future<Output = T>,
+) -> Result<T, MustRelease> {
+    let mut request = pin!(request);
+    if let Ok(value) = timeout(LEND_AFTER, &mut request).await {
+        return Ok(value);
+    }
+
+    slot.lend();
+    match message.wait_before_call(&mut request).await {
+        Ok(value) => Ok(value),
+        Err(MustRelease) => timeout(GRACE, request).await.or(Err(MustRelease)),
+    }
+}
