@@ -18,7 +18,7 @@ pub(crate) type Result<T> = std::result::Result<T, StateError>;
 /// A value for `$1`, `$2` and so on, with its type.
 pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
-/// One for leases, and one for their updates.
+/// Lets two batches run concurrently, such as leases and their updates.
 const MAX_PREPARED_CONNECTIONS: usize = 2;
 
 pub(crate) struct Database {
@@ -92,6 +92,11 @@ impl Database {
     pub(crate) fn failure(&self, text: String) -> StateError {
         self.has_failed.store(true, Ordering::Relaxed);
         StateError { location: self.connector().location.to_string(), text }
+    }
+
+    /// The error of a request whose batch never ran.
+    pub(crate) fn stopping(&self) -> StateError {
+        self.failure("the host is stopping".to_owned())
     }
 
     async fn connection<M: Manager<Error = String>>(&self, pool: &Pool<M>) -> Result<Object<M>> {

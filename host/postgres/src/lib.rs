@@ -18,6 +18,7 @@
 //! workspace, and also run on SQLite.
 
 mod batch;
+mod binding_states;
 mod cluster;
 mod connect;
 mod database;
@@ -41,6 +42,7 @@ use std::time::Duration;
 
 use pumphouse_contract::store::Store;
 
+use crate::binding_states::PostgresBindingStates;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
@@ -60,6 +62,8 @@ use crate::versions::PostgresVersions;
 /// For the purge. Leases and marks have two more, with prepared statements.
 const KEY_CONNECTIONS: usize = 1;
 const SUSPECT_CONNECTIONS: usize = 1;
+/// Binding states use only their two connections with prepared statements.
+const BINDING_STATE_CONNECTIONS: usize = 0;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
@@ -115,8 +119,13 @@ pub async fn open(
     let jobs = PostgresJobs::new(pool(JOB_CONNECTIONS));
     let codes = PostgresSignInCodes(pool(SIGN_IN_CONNECTIONS));
     let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs, codes));
+    let for_bindings = pool(BINDING_STATE_CONNECTIONS).reporting_to(&database);
+    let binding_states = Arc::new(PostgresBindingStates::new(Arc::new(for_bindings)));
+    let state = PostgresState::new(database, pool(SUSPECT_CONNECTIONS), binding_states.clone());
+
     Ok(Store {
-        state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
+        state: Arc::new(state),
+        binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
         logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),

@@ -1,5 +1,5 @@
-//! Connections for the two statements that run for each deduplicated message. Planning them takes
-//! longer than running a small batch, so each connection plans them only once.
+//! Connections for the statements that run for each message. Planning them takes longer than
+//! running a small batch, so each connection plans them only once.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -11,13 +11,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
 };
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::types::Type;
 
 use crate::batch::Batcher;
+use crate::binding_states::PostgresBindingStates;
 use crate::database::{Database, Result};
 
 /// How long the keys of a dead or frozen host stay blocked.
@@ -105,13 +106,19 @@ impl Update {
 pub(crate) struct PostgresState {
     database: Arc<Database>,
     for_suspects: Database,
+    /// Only for [`State::flush`].
+    binding_states: Arc<PostgresBindingStates>,
     held: Arc<HeldLeases>,
     leases: Batcher<Key, LeaseResult>,
     updates: Batcher<Update, CommitResult>,
 }
 
 impl PostgresState {
-    pub(crate) fn new(database: Arc<Database>, for_suspects: Database) -> Self {
+    pub(crate) fn new(
+        database: Arc<Database>,
+        for_suspects: Database,
+        binding_states: Arc<PostgresBindingStates>,
+    ) -> Self {
         let held = Arc::<HeldLeases>::default();
         tokio::spawn(renew(database.clone(), Arc::downgrade(&held)));
 
@@ -121,12 +128,12 @@ impl PostgresState {
             Granter { database: database.clone(), held: held.clone(), updates: updates.clone() };
         let leases = Batcher::spawn(move |keys| granter.clone().lease(keys));
 
-        Self { database, for_suspects, held, leases, updates }
+        Self { database, for_suspects, binding_states, held, leases, updates }
     }
 
     async fn mark(&self, lease: &KeyLease, ttl: Duration) -> Result<CommitResult> {
         let mark = Update { key: hash(lease.key()), token: lease.token(), is_mark: true, ttl };
-        let result = self.updates.request(mark).await.ok_or_else(|| self.stopping())??;
+        let result = self.updates.request(mark).await.ok_or_else(|| self.database.stopping())??;
 
         self.held.lock().remove(&lease.token());
         Ok(result)
@@ -134,7 +141,7 @@ impl PostgresState {
 
     async fn renew(&self, lease: &KeyLease) -> Result<CommitResult> {
         let renewal = Update::renewal(hash(lease.key()), lease.token());
-        self.updates.request(renewal).await.ok_or_else(|| self.stopping())?
+        self.updates.request(renewal).await.ok_or_else(|| self.database.stopping())?
     }
 
     async fn set_calls(&self, lease: &KeyLease, calls: u32) -> Result<CommitResult> {
@@ -148,15 +155,13 @@ impl PostgresState {
         let rows = self.for_suspects.query(SET_CALLS, &parameters).await?;
         Ok(if rows.is_empty() { CommitResult::LeaseLost } else { CommitResult::Stored })
     }
-
-    fn stopping(&self) -> StateError {
-        self.database.failure("the host is stopping".to_owned())
-    }
 }
 
 impl State for PostgresState {
     fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
-        Box::pin(async { self.leases.request(key.clone()).await.ok_or_else(|| self.stopping())? })
+        Box::pin(async {
+            self.leases.request(key.clone()).await.ok_or_else(|| self.database.stopping())?
+        })
     }
 
     fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
@@ -199,7 +204,8 @@ impl State for PostgresState {
     fn flush(&self) -> BoxFuture<'_, ()> {
         let last =
             Update { key: KeyHash::default(), token: 0, is_mark: false, ttl: Duration::ZERO };
-        Box::pin(async { _ = timeout(FLUSH_TIMEOUT, self.updates.request(last)).await })
+        let both = async { tokio::join!(self.updates.request(last), self.binding_states.flush()) };
+        Box::pin(async { _ = timeout(FLUSH_TIMEOUT, both).await })
     }
 }
 

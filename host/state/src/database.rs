@@ -34,7 +34,7 @@ const MAX_WAL_BYTES: i64 = 16 * 1024 * 1024;
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: [&str; 2] = [VERSION_1, VERSION_2];
+const MIGRATIONS: [&str; 3] = [VERSION_1, VERSION_2, VERSION_3];
 
 const VERSION_1: &str = "
     CREATE TABLE marks (
@@ -57,6 +57,19 @@ const VERSION_2: &str = "
     ) STRICT, WITHOUT ROWID;
     CREATE TABLE openings (number INTEGER NOT NULL) STRICT;
     INSERT INTO openings (number) VALUES (random() / 2);";
+
+/// `due` is null if the handler is done.
+const VERSION_3: &str = "
+    CREATE TABLE binding_states (
+        scope TEXT NOT NULL,
+        hash BLOB NOT NULL,
+        handler TEXT NOT NULL,
+        due INTEGER,
+        until INTEGER NOT NULL,
+        PRIMARY KEY (scope, hash, handler)
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX binding_states_by_handler ON binding_states (scope, handler, until);
+    CREATE INDEX binding_states_by_until ON binding_states (until);";
 
 /// Why the store couldn't be opened.
 #[derive(Debug, thiserror::Error)]

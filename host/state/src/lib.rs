@@ -1,8 +1,9 @@
 //! The store of a single host, in its state directory. Hosts that share a store use
 //! `pumphouse-postgres` instead.
 //!
-//! Handled messages and unfinished calls are in one SQLite file, and the index of dead letters is
-//! in another. A third has what tenants store. Leases are in memory, because no other process uses the directory.
+//! Handled messages, unfinished calls and binding states are in one SQLite file, and the index of
+//! dead letters is in another. A third has what tenants store. Leases are in memory, because no
+//! other process uses the directory.
 //!
 //! # Example
 //!
@@ -28,6 +29,7 @@
 //! # }
 //! ```
 
+mod binding_states;
 mod database;
 mod dead_letters;
 mod leases;
@@ -73,8 +75,10 @@ pub fn open_temporary(directory: &Path) -> Result<Store, StateOpenError> {
 
 fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, StateOpenError> {
     let tenants = Arc::new(TenantDatabase::new(directory));
+    let state = Arc::new(SqliteState::open(for_messages)?);
     Ok(Store {
-        state: Arc::new(SqliteState::open(for_messages)?),
+        state: state.clone(),
+        binding_states: state,
         dead_letters: Arc::new(SqliteIndex::open(for_messages)?),
         pauses: Arc::new(PauseFiles::new(directory)),
         values: tenants.clone(),

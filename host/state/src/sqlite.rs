@@ -1,4 +1,4 @@
-//! The leases, handled messages and unfinished calls of a single host.
+//! The leases, handled messages, unfinished calls and binding states of a single host.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,11 +7,13 @@ use std::time::{Duration, SystemTime};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StateError, StoreResult,
 };
 use tokio::sync::{mpsc, oneshot};
 
+use crate::binding_states::{SavedState, States, unused_key};
 use crate::database::StateOpenError;
 use crate::leases::Leases;
 use crate::store::{Store, Write};
@@ -19,15 +21,16 @@ use crate::writer::{self, MAX_QUEUED_REQUESTS, Request};
 
 /// Maximum time for an answer. After that, the request fails.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Stores marks in a SQLite database, `state.db` in the state directory.
+/// Stores marks and binding states in a SQLite database, `state.db` in the state directory.
 ///
 /// A dedicated thread uses the database, so no call blocks the runtime. Requests that arrive during
 /// a sync share the next transaction. A commit completes only after it is on the disk. A call fails
 /// after 10 s without an answer, but its mark may still be stored. The redelivery then counts as a
 /// duplicate, which is correct because the message was handled.
 ///
-/// Each transaction removes some expired marks. If marks are only read, this happens once a second.
+/// Each transaction removes some expired rows. If rows are only read, this happens once a second.
 ///
 /// Dropping the store ends the thread after the pending requests. [`close`](Self::close) waits for
 /// that.
@@ -148,8 +151,35 @@ impl State for SqliteState {
         self.has_failed.load(Ordering::Relaxed)
     }
 
+    /// Leases end immediately, so this waits only for the earlier calls of `forget`. Writes are
+    /// applied in order.
     fn flush(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {}) // its leases end immediately
+        let last = self.send(|reply| Request::Write(Write::Forget(unused_key()), reply));
+        Box::pin(async { _ = tokio::time::timeout(FLUSH_TIMEOUT, last).await })
+    }
+}
+
+impl BindingStates for SqliteState {
+    fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, States> {
+        Box::pin(self.send(|reply| Request::BindingStates(key.clone(), reply)))
+    }
+
+    fn save<'a>(
+        &'a self,
+        key: &'a MessageKey,
+        handler: &'a str,
+        state: BindingState,
+    ) -> StoreResult<'a, ()> {
+        let saved = SavedState { key: key.clone(), handler: handler.to_owned(), state };
+        Box::pin(self.send(|reply| Request::Write(Write::BindingState(saved), reply)))
+    }
+
+    fn forget(&self, key: MessageKey) {
+        let _ = self.requests.try_send(Request::Write(Write::Forget(key), oneshot::channel().0));
+    }
+
+    fn handlers<'a>(&'a self, scope: &'a str) -> StoreResult<'a, Vec<String>> {
+        Box::pin(self.send(|reply| Request::Handlers(scope.to_owned(), reply)))
     }
 }
 

@@ -4,15 +4,17 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::routing::MessageKey;
 use pumphouse_contract::store::{Key, KeyKind, StateError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
+use crate::binding_states::{self, SavedState, States};
 use crate::database::{
     ClosedDatabase, DATABASE_FILE, Database, StateOpenError, describe, is_corruption,
 };
 
-/// Minimum number of expired marks to remove in one transaction, if there are that many.
+/// Minimum number of expired rows to remove from a table in one transaction, if it has that many.
 const MIN_PURGED: usize = 64;
 
 /// Length of the key that a check stores. It is much longer than a real key, so that a store that
@@ -51,6 +53,9 @@ pub(crate) enum Write {
     /// The message counts as handled until this time.
     Mark(Key, Timestamp),
     UnfinishedCalls(Key, u32),
+    BindingState(SavedState),
+    /// Removes the binding states of a message.
+    Forget(MessageKey),
 }
 
 /// The state store. Its database may be closed. Only one thread uses it.
@@ -140,10 +145,19 @@ impl Store {
         Ok(count.unwrap_or(0))
     }
 
+    pub(crate) fn binding_states(&mut self, key: &MessageKey) -> Result<States, StateError> {
+        self.with_connection(|connection| binding_states::load(connection, key))
+    }
+
+    /// The handlers that have a binding state in this scope.
+    pub(crate) fn handlers(&mut self, scope: &str) -> Result<Vec<String>, StateError> {
+        self.with_connection(|connection| binding_states::handlers(connection, scope))
+    }
+
     /// Writes all changes in one transaction, or none. The same transaction removes some expired
-    /// marks.
+    /// rows.
     pub(crate) fn write(&mut self, writes: &[Write]) -> Result<(), StateError> {
-        // Remove more marks than this adds, so expired ones can't accumulate.
+        // Remove more rows than this adds, so expired ones can't accumulate.
         let max_purged = writes.len().saturating_mul(2).max(MIN_PURGED);
         let now = self.now;
 
@@ -162,6 +176,7 @@ impl Store {
             let name = "x".repeat(PROBE_KEY_BYTES);
             let key = Key { kind: KeyKind::Deduplication, scope: "".into(), name };
             select::<u32>(connection, UNFINISHED_CALLS, &key)?;
+            binding_states::load(connection, &binding_states::unused_key())?;
             // Use two transactions. A single one that adds and removes the same row writes nothing
             // to the disk.
             connection.execute(UPSERT_MARK, params![&*key.scope, key.name, 0])?;
@@ -170,7 +185,7 @@ impl Store {
         })
     }
 
-    /// Removes some expired marks. Returns how many.
+    /// Removes some expired rows. Returns how many.
     pub(crate) fn purge(&mut self) -> Result<usize, StateError> {
         let now = self.now;
         self.with_connection(|connection| purge(connection, now, MIN_PURGED))
@@ -228,7 +243,8 @@ fn select<T: FromSql>(
 
 fn purge(connection: &Connection, now: Timestamp, max: usize) -> rusqlite::Result<usize> {
     let max = i64::try_from(max).unwrap_or(i64::MAX);
-    connection.prepare_cached(PURGE_MARKS)?.execute(params![to_sql(now), max])
+    let marks = connection.prepare_cached(PURGE_MARKS)?.execute(params![to_sql(now), max])?;
+    Ok(marks + binding_states::purge(connection, max)?)
 }
 
 impl Write {
@@ -248,6 +264,8 @@ impl Write {
                 transaction.prepare_cached(PURGE_CALLS)?.execute([])?;
                 transaction.prepare_cached(SET_CALLS)?.execute(parameters)?;
             }
+            Self::BindingState(saved) => binding_states::save(transaction, saved)?,
+            Self::Forget(key) => binding_states::forget(transaction, key)?,
         }
         Ok(())
     }

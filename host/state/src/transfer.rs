@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use pumphouse_contract::dead_letters::Index;
+use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
 };
@@ -14,6 +15,7 @@ use pumphouse_contract::versions::Versions;
 use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
+use crate::binding_states;
 use crate::database::{DATABASE_FILE, Database, describe};
 use crate::dead_letters::{self, Export};
 use crate::pauses::{self, PauseFiles};
@@ -82,6 +84,7 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
     copy_tenants(directory, shared).await?;
     let marks = copy_table(&path, MARKS, &*shared.state).await?;
     copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
+    copy_binding_states(&path, &*shared.binding_states).await?;
     let dead_letters =
         copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
 
@@ -137,16 +140,13 @@ async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), 
 
 /// Returns the number of rows.
 async fn copy_table(path: &Path, table: Table, shared: &dyn State) -> Result<usize, StateError> {
-    let database = Database::open(path, None).map_err(|error| failure(path, error.cause()))?;
-    let mut connection = database.connection;
+    let mut connection = connect(path)?;
     let mut last = Key { kind: table.kind, scope: "".into(), name: String::new() };
     let mut rows = 0;
 
     loop {
-        let read = spawn_blocking(move || (read_page(&connection, table, &last), connection));
         let page;
-        (page, connection) = read.await.map_err(|error| failure(path, error.to_string()))?;
-        let page = page.map_err(|error| failure(path, describe(&error)))?;
+        (page, connection) = read(path, connection, move |it| read_page(it, table, &last)).await?;
 
         try_join_all(page.iter().map(|(key, change)| copy_row(key, *change, shared))).await?;
         rows += page.len();
@@ -190,6 +190,23 @@ async fn copy_row(key: &Key, mut change: Change, shared: &dyn State) -> Result<(
     Ok(())
 }
 
+async fn copy_binding_states(path: &Path, shared: &dyn BindingStates) -> Result<(), StateError> {
+    let mut connection = connect(path)?;
+    let mut last = None;
+
+    loop {
+        let mut page;
+        (page, connection) =
+            read(path, connection, |it| binding_states::next_page(it, last)).await?;
+
+        try_join_all(page.iter().map(|it| shared.save(&it.key, &it.handler, it.state))).await?;
+        last = page.pop();
+        if last.is_none() {
+            return Ok(());
+        }
+    }
+}
+
 /// Returns the number of entries.
 async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError> {
     if !path.exists() {
@@ -199,10 +216,8 @@ async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError
     let mut entries = 0;
 
     loop {
-        let read = spawn_blocking(move || (export.next_page(), export));
         let page;
-        (page, export) = read.await.map_err(|error| failure(path, error.to_string()))?;
-        let page = page.map_err(|error| failure(path, describe(&error)))?;
+        (page, export) = read(path, export, Export::next_page).await?;
 
         if page.is_empty() {
             return Ok(entries);
@@ -210,6 +225,22 @@ async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError
         entries += page.len();
         shared.import(page).await?;
     }
+}
+
+fn connect(path: &Path) -> Result<Connection, StateError> {
+    let database = Database::open(path, None).map_err(|error| failure(path, error.cause()))?;
+    Ok(database.connection)
+}
+
+/// Runs `query` on a thread that may block, and returns `source` with the result.
+async fn read<S: Send + 'static, T: Send + 'static>(
+    path: &Path,
+    mut source: S,
+    query: impl FnOnce(&mut S) -> rusqlite::Result<T> + Send + 'static,
+) -> Result<(T, S), StateError> {
+    let task = spawn_blocking(move || query(&mut source).map(|result| (result, source)));
+    let result = task.await.map_err(|error| failure(path, error.to_string()))?;
+    result.map_err(|error| failure(path, describe(&error)))
 }
 
 fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {

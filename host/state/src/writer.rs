@@ -3,16 +3,20 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::routing::MessageKey;
 use pumphouse_contract::store::{Key, StateError};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::binding_states::States;
 use crate::store::{Store, Write};
 
-/// Further callers wait until the queue has space. The thread takes all queued requests as one
-/// batch.
-pub(crate) const MAX_QUEUED_REQUESTS: usize = 1024;
+/// The maximum number of requests that share a transaction.
+const MAX_BATCH: usize = 1024;
 
-/// How often to remove expired marks if nothing is written.
+/// Further callers wait until the queue has space, and a request that can't wait is dropped.
+pub(crate) const MAX_QUEUED_REQUESTS: usize = 16 * MAX_BATCH;
+
+/// How often to remove expired rows if nothing is written.
 const PURGE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
@@ -24,6 +28,9 @@ pub(crate) enum Request {
     Seen(Key, Timestamp, Reply<bool>),
     /// The number of calls for a message that never ended.
     UnfinishedCalls(Key, Reply<u32>),
+    BindingStates(MessageKey, Reply<States>),
+    /// The handlers that have a binding state in a scope.
+    Handlers(String, Reply<Vec<String>>),
     Write(Write, Reply<()>),
     /// Checks that marks can be stored.
     Check(Reply<()>),
@@ -33,10 +40,10 @@ pub(crate) enum Request {
 
 /// Answers requests until one closes the store or all senders are dropped.
 pub(crate) fn run(mut store: Store, mut requests: mpsc::Receiver<Request>) {
-    let mut batch = Vec::with_capacity(MAX_QUEUED_REQUESTS);
+    let mut batch = Vec::with_capacity(MAX_BATCH);
     let mut closing = Vec::new();
     let mut last_purge = Instant::now();
-    while closing.is_empty() && requests.blocking_recv_many(&mut batch, MAX_QUEUED_REQUESTS) > 0 {
+    while closing.is_empty() && requests.blocking_recv_many(&mut batch, MAX_BATCH) > 0 {
         store.begin_batch();
         let writes = answer_reads(&mut store, batch.drain(..), &mut closing);
         if !writes.is_empty() {
@@ -67,6 +74,8 @@ fn answer_reads(
         match request {
             Request::Seen(key, now, reply) => _ = reply.send(store.seen(&key, now)),
             Request::UnfinishedCalls(key, reply) => _ = reply.send(store.unfinished_calls(&key)),
+            Request::BindingStates(key, reply) => _ = reply.send(store.binding_states(&key)),
+            Request::Handlers(scope, reply) => _ = reply.send(store.handlers(&scope)),
             Request::Write(write, reply) => writes.push((write, reply)),
             Request::Check(reply) => _ = reply.send(store.check()),
             Request::Close(closed) => closing.push(closed),

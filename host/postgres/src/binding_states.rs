@@ -1,0 +1,214 @@
+//! The states of a message's bindings (C-20).
+//!
+//! Each kind of request shares one statement with the others of its kind. Saves lock their rows in
+//! the order of the primary key, and deletions skip locked rows, so hosts can't deadlock.
+//!
+//! The statements compare `expires_at` with `clock_timestamp()`. Unlike `now()`, it keeps a plan
+//! from using the index by expiry.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, STATE_TTL};
+use pumphouse_contract::store::StoreResult;
+use sha2::{Digest, Sha256};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::batch::Batcher;
+use crate::database::{Database, Result};
+use crate::state::KeyHash;
+
+/// `= ANY` leaves only one plan, which looks up each key. `seconds` is negative if it is overdue.
+const LOAD: &str = "
+    SELECT number, handler, extract(epoch FROM due_at - clock_timestamp())::float8 AS seconds
+    FROM unnest($1) WITH ORDINALITY AS request (key, number)
+    JOIN pumphouse.binding_states AS states ON states.key = ANY (ARRAY[request.key])
+    WHERE expires_at > clock_timestamp()";
+
+/// A statement can change each row only once. It gets a save that says done, or else the last one.
+const SAVE: &str = "
+    INSERT INTO pumphouse.binding_states AS states (key, handler, scope, due_at, expires_at)
+    SELECT DISTINCT ON (key, handler) key, handler, scope,
+        clock_timestamp() + make_interval(secs => seconds),
+        clock_timestamp() + make_interval(secs => $5)
+    FROM unnest($1, $2, $3, $4) WITH ORDINALITY AS save (key, handler, scope, seconds, number)
+    ORDER BY key, handler, seconds IS NOT NULL, number DESC
+    ON CONFLICT (key, handler) DO UPDATE
+    SET due_at = excluded.due_at, expires_at = excluded.expires_at
+    WHERE states.due_at IS NOT NULL OR states.expires_at <= clock_timestamp()";
+
+/// Another statement is deleting a locked row, or saving it for another delivery of the message.
+const FORGET: &str = "
+    DELETE FROM pumphouse.binding_states WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM pumphouse.binding_states WHERE key = ANY ($1) FOR UPDATE SKIP LOCKED
+    ))";
+
+/// Steps through the index from one handler to the next, so it reads one row for each.
+const HANDLERS: &str = r#"
+    WITH RECURSIVE found (number, scope, handler) AS (
+        SELECT number, scope, '' COLLATE "C"
+        FROM unnest($1) WITH ORDINALITY AS request (scope, number)
+        UNION ALL
+        SELECT number, scope, next.handler FROM found, LATERAL (
+            SELECT handler FROM pumphouse.binding_states AS states
+            WHERE states.scope = found.scope AND states.handler > found.handler
+                AND expires_at > clock_timestamp()
+            ORDER BY handler LIMIT 1
+        ) AS next
+    )
+    SELECT number, handler FROM found WHERE handler <> ''"#;
+
+/// Returns the number of deleted rows.
+pub(crate) const PURGE: &str = "
+    WITH expired AS (
+        DELETE FROM pumphouse.binding_states WHERE ctid = ANY (ARRAY(
+            SELECT ctid FROM pumphouse.binding_states WHERE expires_at < now()
+            ORDER BY expires_at LIMIT $1 FOR UPDATE SKIP LOCKED
+        ))
+        RETURNING 1
+    )
+    SELECT count(*) AS deleted FROM expired";
+
+type States = BTreeMap<String, BindingState>;
+
+struct Save {
+    key: MessageKey,
+    handler: String,
+    state: BindingState,
+}
+
+pub(crate) struct PostgresBindingStates {
+    database: Arc<Database>,
+    loads: Batcher<KeyHash, States>,
+    saves: Batcher<Save, ()>,
+    forgets: Batcher<KeyHash, ()>,
+    /// A host starts all its subscriptions concurrently, and each asks for its handlers.
+    scopes: Batcher<String, Vec<String>>,
+}
+
+impl PostgresBindingStates {
+    pub(crate) fn new(database: Arc<Database>) -> Self {
+        Self {
+            loads: spawn_batcher(&database, load),
+            saves: spawn_batcher(&database, save),
+            forgets: spawn_batcher(&database, forget),
+            scopes: spawn_batcher(&database, handlers),
+            database,
+        }
+    }
+
+    /// Waits for the earlier calls of `forget`. They are applied in order.
+    pub(crate) async fn flush(&self) {
+        let _ = self.forgets.request(KeyHash::default()).await;
+    }
+
+    fn request<'a, I: Send + 'static, O: Send + 'static>(
+        &'a self,
+        batcher: &'a Batcher<I, O>,
+        input: I,
+    ) -> StoreResult<'a, O> {
+        Box::pin(async { batcher.request(input).await.ok_or_else(|| self.database.stopping())? })
+    }
+}
+
+impl BindingStates for PostgresBindingStates {
+    fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, States> {
+        self.request(&self.loads, hash(key))
+    }
+
+    fn save<'a>(
+        &'a self,
+        key: &'a MessageKey,
+        handler: &'a str,
+        state: BindingState,
+    ) -> StoreResult<'a, ()> {
+        self.request(&self.saves, Save { key: key.clone(), handler: handler.to_owned(), state })
+    }
+
+    fn forget(&self, key: MessageKey) {
+        self.forgets.try_send(hash(&key));
+    }
+
+    fn handlers<'a>(&'a self, scope: &'a str) -> StoreResult<'a, Vec<String>> {
+        self.request(&self.scopes, scope.to_owned())
+    }
+}
+
+fn spawn_batcher<I: Send + 'static, O: Send + 'static, F>(
+    database: &Arc<Database>,
+    run: impl Fn(Arc<Database>, Vec<I>) -> F + Send + 'static,
+) -> Batcher<I, O>
+where
+    F: Future<Output = Result<Vec<O>>> + Send,
+{
+    let database = database.clone();
+    Batcher::spawn(move |inputs| run(database.clone(), inputs))
+}
+
+async fn load(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<States>> {
+    let rows = database.query_prepared(LOAD, &[(&slices(&keys), Type::BYTEA_ARRAY)]).await?;
+
+    group_by_request(&database, &rows, keys.len(), |row| {
+        let due_in = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default();
+        let due_in = database.get::<Option<f64>>(row, "seconds")?.map(due_in);
+        Ok((database.get(row, "handler")?, due_in.map_or(BindingState::Done, BindingState::DueIn)))
+    })
+}
+
+async fn save(database: Arc<Database>, saves: Vec<Save>) -> Result<Vec<()>> {
+    let hashes = Vec::from_iter(saves.iter().map(|save| hash(&save.key)));
+    let handlers = Vec::from_iter(saves.iter().map(|save| &save.handler));
+    let scopes = Vec::from_iter(saves.iter().map(|save| &*save.key.scope));
+    let seconds = Vec::from_iter(saves.iter().map(|save| match save.state {
+        BindingState::Done => None,
+        BindingState::DueIn(delay) => Some(delay.min(STATE_TTL).as_secs_f64()),
+    }));
+    let (keys, ttl) = (slices(&hashes), STATE_TTL.as_secs_f64());
+    let parameters = [
+        (&keys as _, Type::BYTEA_ARRAY),
+        (&handlers as _, Type::TEXT_ARRAY),
+        (&scopes as _, Type::TEXT_ARRAY),
+        (&seconds as _, Type::FLOAT8_ARRAY),
+        (&ttl as _, Type::FLOAT8),
+    ];
+
+    database.query_prepared(SAVE, &parameters).await?;
+    Ok(vec![(); saves.len()])
+}
+
+async fn forget(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<()>> {
+    database.query_prepared(FORGET, &[(&slices(&keys), Type::BYTEA_ARRAY)]).await?;
+    Ok(vec![(); keys.len()])
+}
+
+async fn handlers(database: Arc<Database>, scopes: Vec<String>) -> Result<Vec<Vec<String>>> {
+    let rows = database.query_prepared(HANDLERS, &[(&scopes, Type::TEXT_ARRAY)]).await?;
+    group_by_request(&database, &rows, scopes.len(), |row| database.get::<String>(row, "handler"))
+}
+
+/// Returns one collection for each request. A row's `number` names its request, and starts at 1.
+fn group_by_request<T, C: Default + Extend<T>>(
+    database: &Database,
+    rows: &[Row],
+    requests: usize,
+    read: impl Fn(&Row) -> Result<T>,
+) -> Result<Vec<C>> {
+    let mut groups = BTreeMap::<i64, C>::new();
+    for row in rows {
+        groups.entry(database.get(row, "number")?).or_default().extend([read(row)?]);
+    }
+
+    Ok((1..).take(requests).map(|number| groups.remove(&number).unwrap_or_default()).collect())
+}
+
+fn slices(keys: &[KeyHash]) -> Vec<&[u8]> {
+    keys.iter().map(KeyHash::as_slice).collect()
+}
+
+/// Part of the schema: changing it forgets all states.
+fn hash(key: &MessageKey) -> KeyHash {
+    let digest = Sha256::new().chain_update(key.hash).chain_update(&*key.scope).finalize();
+    digest.first_chunk().copied().unwrap_or_default()
+}
