@@ -7,6 +7,7 @@ mod common;
 use std::path::Path;
 use std::time::Duration;
 
+use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{Change, Key, KeyKind, State};
 use pumphouse_state::{DATABASE_FILE, SqliteState, StateOpenError};
 use rusqlite::Connection;
@@ -15,6 +16,10 @@ use crate::common::{commit, is_handled, key, mark};
 
 fn suspect() -> Key {
     Key { kind: KeyKind::Suspect, ..key("m-1") }
+}
+
+fn message() -> MessageKey {
+    MessageKey::new("acme/orders".into(), "m-1", b"")
 }
 
 fn connect_directly(directory: &Path) -> Connection {
@@ -53,6 +58,25 @@ async fn s_5_marks_outlive_the_host() {
     state.close().await;
     let reopened = SqliteState::open(Some(directory.path())).unwrap();
     assert!(is_handled(&reopened, "m-1").await);
+}
+
+#[tokio::test]
+async fn expired_binding_states_mean_nothing_and_a_write_removes_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let state = SqliteState::open(Some(directory.path())).unwrap();
+    let (message, due) = (message(), BindingState::DueIn(Duration::ZERO));
+    for handler in ["acme/billing", "acme/shipping"] {
+        state.save(&message, handler, BindingState::Done).await.unwrap();
+    }
+
+    let other = connect_directly(directory.path());
+    other.execute("UPDATE binding_states SET until = 0", []).unwrap();
+    assert!(state.load(&message).await.unwrap().is_empty());
+    assert!(state.handlers(&message.scope).await.unwrap().is_empty());
+
+    state.save(&message, "acme/billing", due).await.unwrap();
+    assert_eq!(state.load(&message).await.unwrap(), [("acme/billing".to_owned(), due)].into());
+    assert_eq!(other.query_row("SELECT count(*) FROM binding_states", [], |row| row.get(0)), Ok(1));
 }
 
 /// S-5: a store that fails never acknowledges. Here another program locks the database for a while.
@@ -133,6 +157,7 @@ async fn a_store_of_the_first_version_is_migrated() {
         assert!(is_handled(&state, "m-1").await);
         assert_eq!(state.unfinished_calls(&suspect()).await.unwrap(), calls);
         commit(&state, &suspect(), Change::UnfinishedCalls(1)).await.unwrap();
+        state.save(&message(), "acme/billing", BindingState::Done).await.unwrap();
         state.close().await;
     }
 }

@@ -22,6 +22,7 @@ macro_rules! on_every_store {
     };
 }
 
+mod binding_states;
 mod common;
 mod dead_letters;
 mod handlers;

@@ -4,9 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use pumphouse_contract::routing::BindingState::Done;
 use pumphouse_contract::store::{Change, CommitResult, HOST_TIMEOUT, Store};
 use pumphouse_test_brokers::Postgres;
 
+use crate::binding_states::{BILLING, DUE, SHIPPING, handlers, load, message, save, states};
 use crate::common::{
     HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lease, open, shared_server, suspect,
     try_open,
@@ -99,12 +101,14 @@ async fn expired_rows_are_deleted() {
     let old_rows = "
         INSERT INTO pumphouse.keys SELECT int4send(n), NULL, now() FROM generate_series(1, 12000) n;
         INSERT INTO pumphouse.unfinished_calls VALUES ('old', 1, now());
+        INSERT INTO pumphouse.binding_states VALUES ('old', 'h', 's', NULL, now());
         INSERT INTO pumphouse.sign_in_codes VALUES ('old', 'operator', '', now());
         INSERT INTO pumphouse.hosts VALUES (1, '', now() - interval '1 hour')";
     execute(&url, old_rows).await;
 
     let store = try_open(&url).await.unwrap();
     let rows = "(SELECT FROM pumphouse.keys UNION ALL SELECT FROM pumphouse.unfinished_calls
+        UNION ALL SELECT FROM pumphouse.binding_states
         UNION ALL SELECT FROM pumphouse.sign_in_codes
         UNION ALL SELECT FROM pumphouse.hosts) AS all_rows";
     eventually("one row is left", async || (count(&url, rows).await == 1).then_some(())).await;
@@ -112,18 +116,58 @@ async fn expired_rows_are_deleted() {
 }
 
 #[tokio::test]
+async fn an_expired_binding_state_means_nothing() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    for handler in [BILLING, SHIPPING] {
+        save(&store, &message(1), handler, Done).await;
+    }
+    execute(&url, "UPDATE pumphouse.binding_states SET expires_at = now()").await;
+
+    save(&store, &message(1), BILLING, DUE).await;
+    assert_eq!(load(&store, &message(1)).await, states([(BILLING, DUE)]));
+    assert_eq!(handlers(&store).await, [BILLING]);
+}
+
+#[tokio::test]
+async fn a_failure_of_binding_states_is_a_failure_of_the_store() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    execute(&url, "ALTER TABLE pumphouse.binding_states ADD CONSTRAINT broken CHECK (false)").await;
+    store.binding_states.save(&message(1), BILLING, Done).await.unwrap_err();
+    assert!(store.state.has_failed());
+
+    execute(&url, "ALTER TABLE pumphouse.binding_states DROP CONSTRAINT broken").await;
+    store.state.check().await.unwrap();
+    save(&store, &message(1), BILLING, Done).await;
+    assert!(!store.state.has_failed());
+}
+
+#[tokio::test]
 async fn a_plan_for_the_empty_table_reads_few_rows_of_a_large_one() {
     let (url, _server) = database().await;
     let store = open(&url).await;
-    execute(&url, "ALTER TABLE pumphouse.keys SET (autovacuum_enabled = off)").await;
-    execute(&url, "TRUNCATE pumphouse.keys").await;
-    execute(&url, "VACUUM ANALYZE pumphouse.keys").await;
-    commit(&store, &key("first"), Change::Mark(HOUR)).await;
+    for table in ["pumphouse.keys", "pumphouse.binding_states"] {
+        execute(&url, &format!("ALTER TABLE {table} SET (autovacuum_enabled = off)")).await;
+        execute(&url, &format!("TRUNCATE {table}")).await;
+        execute(&url, &format!("VACUUM ANALYZE {table}")).await;
+    }
+    let use_tables = async |number: u32| {
+        commit(&store, &key(number.to_string()), Change::Mark(HOUR)).await;
+        save(&store, &message(number), BILLING, Done).await;
+        assert!(handlers(&store).await.contains(&BILLING.to_owned()));
+        store.binding_states.forget(message(number));
+        let is_forgotten = async || load(&store, &message(number)).await.is_empty().then_some(());
+        eventually("it is forgotten", is_forgotten).await;
+    };
+    use_tables(1).await;
 
-    let marks = "INSERT INTO pumphouse.keys
-        SELECT int4send(n), NULL, now() + interval '1 hour' FROM generate_series(1, 20000) n";
-    execute(&url, marks).await;
-    commit(&store, &key("second"), Change::Mark(HOUR)).await;
+    let rows = "INSERT INTO pumphouse.keys
+        SELECT int4send(n), NULL, now() + interval '1 hour' FROM generate_series(1, 20000) n;
+        INSERT INTO pumphouse.binding_states
+        SELECT key, 'acme/audit', 'acme/orders', NULL, expires_at FROM pumphouse.keys";
+    execute(&url, rows).await;
+    use_tables(2).await;
 
     // A connection reports its statistics before it ends.
     drop(store);

@@ -2,9 +2,11 @@
 
 use futures_util::future::join_all;
 use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
+use pumphouse_contract::routing::BindingState::Done;
 use pumphouse_contract::store::{Change, Store};
 use pumphouse_contract::tokens::Role;
 
+use crate::binding_states::{BILLING, DUE, SHIPPING, load, message, save, states};
 use crate::common::{HOUR, Hosts, commit, is_handled, job_lease, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
@@ -39,6 +41,25 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_state::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
+}
+
+#[tokio::test]
+async fn binding_states_move_unless_the_shared_store_says_done() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_state::open(directory.path()).unwrap();
+    let keys = Vec::from_iter((0..600).map(message));
+    for (handler, state) in [(BILLING, Done), (SHIPPING, DUE)] {
+        join_all(keys.iter().map(|key| save(&single, key, handler, state))).await;
+    }
+    drop(single);
+
+    let hosts = Hosts::on_postgres().await;
+    save(&hosts.b, &message(599), SHIPPING, Done).await;
+    pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+
+    let mut moved = join_all(keys.iter().map(|key| load(&hosts.b, key))).await;
+    assert_eq!(moved.pop().unwrap(), states([(BILLING, Done), (SHIPPING, Done)]));
+    assert!(moved.iter().all(|it| *it == states([(BILLING, Done), (SHIPPING, DUE)])));
 }
 
 #[tokio::test]
