@@ -40,6 +40,8 @@ pub struct SqliteState {
     requests: mpsc::Sender<Request>,
     path: Arc<str>,
     has_failed: AtomicBool,
+    /// Without a call of `forget`, a flush leaves the file alone. It may be locked or missing.
+    needs_flush: AtomicBool,
 }
 
 impl SqliteState {
@@ -61,6 +63,7 @@ impl SqliteState {
             requests: sender,
             path: file.display().to_string().into(),
             has_failed: false.into(),
+            needs_flush: false.into(),
         })
     }
 
@@ -154,8 +157,12 @@ impl State for SqliteState {
     /// Leases end immediately, so this waits only for the earlier calls of `forget`. Writes are
     /// applied in order.
     fn flush(&self) -> BoxFuture<'_, ()> {
-        let last = self.send(|reply| Request::Write(Write::Forget(unused_key()), reply));
-        Box::pin(async { _ = tokio::time::timeout(FLUSH_TIMEOUT, last).await })
+        Box::pin(async {
+            if self.needs_flush.load(Ordering::Relaxed) {
+                let last = self.send(|reply| Request::Write(Write::Forget(unused_key()), reply));
+                let _ = tokio::time::timeout(FLUSH_TIMEOUT, last).await;
+            }
+        })
     }
 }
 
@@ -175,6 +182,7 @@ impl BindingStates for SqliteState {
     }
 
     fn forget(&self, key: MessageKey) {
+        self.needs_flush.store(true, Ordering::Relaxed);
         let _ = self.requests.try_send(Request::Write(Write::Forget(key), oneshot::channel().0));
     }
 

@@ -165,7 +165,8 @@ async fn a_plan_for_the_empty_table_reads_few_rows_of_a_large_one() {
     let rows = "INSERT INTO pumphouse.keys
         SELECT int4send(n), NULL, now() + interval '1 hour' FROM generate_series(1, 20000) n;
         INSERT INTO pumphouse.binding_states
-        SELECT key, 'acme/audit', 'acme/orders', NULL, expires_at FROM pumphouse.keys";
+        SELECT int4send(n), 'acme/audit', 'acme/orders', NULL, now() + interval '1 hour'
+        FROM generate_series(1, 20000) n";
     execute(&url, rows).await;
     use_tables(2).await;
 
