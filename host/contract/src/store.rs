@@ -172,7 +172,8 @@ pub trait State: Send + Sync {
     /// Whether a request has failed since the last successful [`check`](Self::check).
     fn has_failed(&self) -> bool;
 
-    /// Waits until the leases that were dropped are released, for at most a second.
+    /// Waits until dropped leases are released and forgotten binding states are removed, for at most
+    /// a second.
     fn flush(&self) -> BoxFuture<'_, ()>;
 }
 

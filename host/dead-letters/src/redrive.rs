@@ -175,7 +175,7 @@ impl<'a> Redriver<'a> {
         }
 
         let detail = format!("by {handler} as {}", message.id);
-        match pump.redrive(message).await {
+        match pump.redrive(message, None).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(error.to_owned()),
             Err(RedriveError::Handler(error)) => {
@@ -248,7 +248,12 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
 /// (D-1). Also fails if the new id that the source gives it would hide earlier work (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), String> {
     let subscription = pump.subscription();
-    let may_be_duplicate = match subscription.deduplicate.as_ref().map(|settings| &settings.key) {
+    let may_be_duplicate = match subscription
+        .bindings
+        .first()
+        .and_then(|it| it.deduplicate.as_ref())
+        .map(|settings| &settings.key)
+    {
         Some(DeduplicationKey::Header(name)) => message.headers.get(name).is_some(),
         _ => false,
     };
@@ -259,9 +264,9 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
         "the subscription has no `dead_letter`, so another rejection could discard it"
     } else if may_be_duplicate {
         "`deduplicate.key` could drop it as a duplicate"
-    } else if subscription.has_marks_in_database() {
+    } else if subscription.bindings.iter().any(|it| it.has_marks_in_database()) {
         "it would get a new id, so a transaction that is already committed could be repeated"
-    } else if !subscription.grants.destinations.is_empty() {
+    } else if subscription.bindings.iter().any(|it| !it.grants.destinations.is_empty()) {
         "it would get a new id, and so would the messages that its handler may have published"
     } else {
         return Ok(());

@@ -24,11 +24,11 @@ fn message(id: &str, key: Option<&str>) -> Message {
 async fn a_redrive_works_during_a_pause_and_never_uses_the_source() {
     let (handler, _) = counting_concurrency(Duration::from_mins(5));
     let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
-    setup.subscription.settings.lease.deadline = Duration::from_mins(10);
+    setup.set_deadline(Duration::from_mins(10));
     let pump = setup.start();
     pump.pause();
 
-    pump.redrive(message("m", None)).await.unwrap();
+    pump.redrive(message("m", None), None).await.unwrap();
 
     assert_eq!(setup.handler.calls(), [("m".to_owned(), 0)]);
     assert_eq!(pump.status().activity.handled, 1);
@@ -41,7 +41,7 @@ async fn d_4_a_redrive_fails_unless_the_handler_acknowledges() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Defer(None)));
     let pump = setup.start();
 
-    let result = pump.redrive(message("m", None)).await;
+    let result = pump.redrive(message("m", None), None).await;
 
     assert!(matches!(result, Err(RedriveError::Handler(_))), "{result:?}");
     assert_eq!((setup.handler.calls().len(), pump.status().activity.handled), (1, 0));
@@ -55,7 +55,7 @@ async fn a_redrive_waits_for_the_message_with_its_ordering_key() {
     let pump = setup.start();
     eventually("called", || setup.handler.calls().len() == 1).await;
 
-    pump.redrive(message("redriven", Some("key"))).await.unwrap();
+    pump.redrive(message("redriven", Some("key")), None).await.unwrap();
 
     assert_eq!((setup.handler.calls().len(), max_concurrent.load(Ordering::SeqCst)), (2, 1));
 }
@@ -65,8 +65,8 @@ async fn a_repeated_redrive_is_deduplicated() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
     let pump = setup.start();
 
-    pump.redrive(message("m", None)).await.unwrap();
-    pump.redrive(message("m", None)).await.unwrap();
+    pump.redrive(message("m", None), None).await.unwrap();
+    pump.redrive(message("m", None), None).await.unwrap();
 
     assert_eq!(setup.handler.calls().len(), 1);
 }
@@ -82,7 +82,7 @@ async fn a_redriven_call_survives_a_drain_but_not_an_abort() {
             sleep(Duration::from_secs(1)).await;
             if is_aborted { pump.abort() } else { pump.drain() }
         };
-        let (result, ()) = tokio::join!(pump.redrive(message("m", None)), shut_down);
+        let (result, ()) = tokio::join!(pump.redrive(message("m", None), None), shut_down);
 
         match result {
             Ok(()) => assert!(!is_aborted),
@@ -118,7 +118,7 @@ impl Handler for Replaceable {
 async fn the_version_is_loaded_once_for_each_message() {
     let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
     let handler = Replaceable::new(setup.handler.clone());
-    setup.subscription.handler = handler.clone();
+    setup.subscription.bindings[0].handler = handler.clone();
     (0..10).for_each(|n| setup.source.publish(&format!("m{n}"), None));
 
     let _pump = setup.start();
@@ -133,7 +133,7 @@ async fn a_message_that_has_waited_gets_the_current_version() {
     let new = always(Outcome::Ack);
     let mut setup = setup(CAPABILITIES, CONCURRENT, old.clone());
     let handler = Replaceable::new(old.clone());
-    setup.subscription.handler = handler.clone();
+    setup.subscription.bindings[0].handler = handler.clone();
     setup.source.publish("m", None);
 
     let _pump = setup.start();

@@ -57,7 +57,8 @@ impl Handler for TwoVersions {
 fn add_canary(setup: &mut Setup, handler: &FakeHandler, percent: u8) -> Arc<RunningCanary> {
     let version = Arc::new(NewVersion(handler.clone()));
     let canary = Arc::new(RunningCanary { version, percent, recorder: Arc::default() });
-    setup.subscription.handler = Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
+    setup.subscription.bindings[0].handler =
+        Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
     canary
 }
 
@@ -274,7 +275,7 @@ async fn retries_suspects_and_redrives_skip_the_canary() {
 
         let pump = setup.start();
         sleep(Duration::from_secs(20)).await;
-        pump.redrive(message("redriven")).await.unwrap_err();
+        pump.redrive(message("redriven"), None).await.unwrap_err();
 
         assert_eq!(new.calls(), [("retried".to_owned(), 0)]);
         for id in ["suspect", "redriven"] {

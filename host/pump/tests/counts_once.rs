@@ -200,7 +200,7 @@ proptest! {
             ledger.records().endings.clear();
             ledger.records().publishes.clear();
             for transfer in &case.transfers {
-                pump.redrive(redriven(transfer)).await.unwrap();
+                pump.redrive(redriven(transfer), None).await.unwrap();
             }
         });
         prop_assert!(case.transfers.iter().all(|transfer| world.is_complete(transfer)));

@@ -8,7 +8,9 @@ use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::{Database, Handler, Sink};
 use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
 use pumphouse_dead_letters::IndexingSink;
-use pumphouse_pump::{CrashGuard, Deduplicate, EffectGrants, Settings, Sinks, Subscription};
+use pumphouse_pump::{
+    BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
+};
 use pumphouse_transport::{OpenError, Provision, SinkConfig};
 use tokio::time::timeout;
 
@@ -219,19 +221,14 @@ impl Starter {
         let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
         // Separates the subscription's entries in the state store from those of others.
         let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
-        let limits = [handler, tenant].into_iter().filter_map(|name| active.limits.get(name));
         let rate_owners =
             [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
         let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
         let grants = &active.config.handlers.get(handler)?.grants;
         let max_connections = grants.database.as_ref().map(|database| database.max_connections);
-        Some(Subscription {
-            name: name.as_str().into(),
-            source_name: source.into(),
-            settings: self.settings()?,
-            source: endpoints.source,
-            handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
-            sinks: self.with_index(endpoints.sinks),
+        let observer = services.metrics.subscription_with_native_limit(labels, native_limit);
+        let settings = self.settings()?;
+        let binding = BindingSettings {
             deduplicate: self.deduplicate(&scope),
             grants: EffectGrants {
                 destinations: endpoints.publishes_to,
@@ -243,10 +240,25 @@ impl Starter {
                 scope,
                 suspect_lock: services.suspect_lock.clone(),
             }),
-            limits: limits.cloned().collect(),
+            limit: active.limits.get(handler).cloned(),
+            ..BindingSettings::new(
+                active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
+                settings.lease.deadline,
+                observer.clone(),
+            )
+        };
+        Some(Subscription {
+            name: name.as_str().into(),
+            source_name: source.into(),
+            settings,
+            source: endpoints.source,
+            bindings: vec![binding],
+            routing: Routing::default(),
+            sinks: self.with_index(endpoints.sinks),
+            limits: active.limits.get(tenant).cloned().into_iter().collect(),
             rate_limiters: rate_limiters.cloned().collect(),
             on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
-            observer: services.metrics.subscription_with_native_limit(labels, native_limit),
+            observer,
             tracer: services.tracer.clone(),
             tail: services.tail.clone(),
             clock: services.clock.clone(),

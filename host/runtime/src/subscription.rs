@@ -204,7 +204,7 @@ impl SubscriptionState {
 
     /// The outcomes since the last call.
     pub(crate) fn take_counts(&self) -> Counts {
-        self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
+        self.pump().and_then(|pump| Some(pump.take_counts().pop()?.1)).unwrap_or_default()
     }
 
     pub(crate) fn source_depth(&self) -> Option<u64> {
@@ -238,6 +238,8 @@ impl SubscriptionState {
             oldest_in_progress: None,
             handler: self.handler.clone(),
             activity: Activity::default(),
+            bindings: Vec::new(),
+            unmatched: 0,
         }
     }
 }

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use futures_util::future::join_all;
 use pumphouse_contract::ports::{Event, Handler, Observer, Source};
 use pumphouse_contract::{Clock, LeaseBudget, Policy};
-use pumphouse_pump::{Pump, Settings, Sinks, Subscription};
+use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription};
 use pumphouse_telemetry::Metrics;
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -73,11 +73,9 @@ impl PumpRun {
             name: "bench".into(),
             source_name: "bench".into(),
             source: self.source,
-            handler: self.handler,
+            bindings: vec![BindingSettings::new(self.handler, LEASE.deadline, observer.clone())],
+            routing: Routing::default(),
             sinks: Sinks::default(),
-            deduplicate: None,
-            crash_guard: None,
-            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

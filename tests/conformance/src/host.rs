@@ -271,9 +271,13 @@ impl Recording {
             self.source_faults.clone(),
             self.timeouts.clone(),
         );
-        let (inner, calls) = (subscription.handler.clone(), self.options.calls.clone());
         subscription.source = source.clone();
-        subscription.handler = Arc::new(RecordingHandler { inner, calls });
+        for binding in &mut subscription.bindings {
+            let (inner, calls) = (binding.handler.clone(), self.options.calls.clone());
+            binding.handler = Arc::new(RecordingHandler { inner, calls });
+            binding.observer = self.events.clone();
+            binding.deadline = self.options.lease().deadline;
+        }
         subscription.observer = self.events.clone();
         subscription.limits.extend(self.options.limits.iter().cloned());
 

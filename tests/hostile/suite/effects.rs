@@ -57,9 +57,10 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         ttl: WAIT_TIMEOUT,
     };
     let subscription = TestSubscription::start_with(handler, |subscription, granted| {
-        subscription.grants.destinations.insert(GRANTED.into(), granted);
-        subscription.grants.database = database;
-        subscription.deduplicate = Some(deduplicate);
+        let binding = &mut subscription.bindings[0];
+        binding.grants.destinations.insert(GRANTED.into(), granted);
+        binding.grants.database = database;
+        binding.deduplicate = Some(deduplicate);
     })
     .await?;
 

@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{Event, Handler, Observer, Queues, Sink};
 use pumphouse_contract::{
     Backoff, Budget, Jitter, LeaseBudget, Message, OnFault, Outgoing, Policy,
 };
-use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 
 use crate::calls::{Calls, RecordingHandler};
 
@@ -58,15 +58,18 @@ impl TestSubscription {
         }
         let calls = Arc::new(Calls::default());
         let sink = |queue| -> Result<Option<Arc<dyn Sink>>> { Ok(Some(broker.sink(queue)?)) };
+        let handler = Arc::new(RecordingHandler { inner: handler, calls: calls.clone() });
         let mut subscription = Subscription {
             name: "hostile".into(),
             source_name: SOURCE.into(),
             source: broker.source(SOURCE)?,
-            handler: Arc::new(RecordingHandler { inner: handler, calls: calls.clone() }),
+            bindings: vec![BindingSettings::new(
+                handler,
+                settings().lease.deadline,
+                Arc::new(NoObserver),
+            )],
+            routing: Routing::default(),
             sinks: Sinks { dead_letter: sink(DEAD)?, invalid_message: sink(INVALID)? },
-            deduplicate: None,
-            crash_guard: None,
-            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

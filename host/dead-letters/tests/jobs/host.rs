@@ -22,7 +22,7 @@ use pumphouse_contract::{
 use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
 };
-use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use tempfile::TempDir;
 
 use crate::lease::ExpiringState;
@@ -65,11 +65,13 @@ impl Host {
             name: "work".into(),
             source_name: "work".into(),
             source: broker.source("work").unwrap(),
-            handler: Arc::new(handler.clone()),
+            bindings: vec![BindingSettings::new(
+                Arc::new(handler.clone()),
+                settings().lease.deadline,
+                Arc::new(NoObserver),
+            )],
+            routing: Routing::default(),
             sinks: Sinks { dead_letter: Some(indexing_sink.clone()), invalid_message: None },
-            deduplicate: None,
-            crash_guard: None,
-            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

@@ -65,7 +65,7 @@ async fn d_1_a_redrive_can_publish_and_a_dry_run_changes_nothing() {
 async fn t_7_a_redrive_does_not_publish_if_the_new_id_would_change_identities() {
     let host = Host::start_with(|subscription| {
         let sink = subscription.sinks.dead_letter.clone().unwrap();
-        subscription.grants.destinations.insert("events".into(), sink);
+        subscription.bindings[0].grants.destinations.insert("events".into(), sink);
     })
     .await;
     host.reject(None, "a").await;

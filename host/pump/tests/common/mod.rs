@@ -26,7 +26,8 @@ use pumphouse_contract::{
     Timestamp,
 };
 use pumphouse_pump::{
-    CrashGuard, Deduplicate, DeduplicationKey, Pump, Settings, Sinks, Subscription, SystemClock,
+    BindingSettings, CrashGuard, Deduplicate, DeduplicationKey, Pump, Routing, Settings, Sinks,
+    Subscription, SystemClock,
 };
 use tokio::time::sleep;
 
@@ -209,11 +210,13 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         name: "sub".into(),
         source_name: "queue".into(),
         source: source.clone(),
-        handler: Arc::new(handler.clone()),
+        bindings: vec![BindingSettings::new(
+            Arc::new(handler.clone()),
+            settings(concurrency).lease.deadline,
+            events.clone(),
+        )],
+        routing: Routing::default(),
         sinks: Sinks { dead_letter: Some(dead_letter.clone()), invalid_message: None },
-        deduplicate: None,
-        crash_guard: None,
-        grants: pumphouse_pump::EffectGrants::default(),
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,
@@ -231,8 +234,13 @@ impl Setup {
         Pump::start(self.subscription.clone())
     }
 
+    pub fn set_deadline(&mut self, deadline: Duration) {
+        self.subscription.settings.lease.deadline = deadline;
+        self.subscription.bindings[0].deadline = deadline;
+    }
+
     pub fn with_crash_guard(mut self) -> Self {
-        self.subscription.crash_guard = Some(CrashGuard {
+        self.subscription.bindings[0].crash_guard = Some(CrashGuard {
             state: self.state.clone(),
             scope: "tenant/sub/handler".into(),
             suspect_lock: Arc::default(),
@@ -241,7 +249,7 @@ impl Setup {
     }
 
     pub fn with_deduplication(mut self) -> Self {
-        self.subscription.deduplicate = Some(Deduplicate {
+        self.subscription.bindings[0].deduplicate = Some(Deduplicate {
             state: self.state.clone(),
             scope: "tenant/sub/leg".into(),
             key: DeduplicationKey::Id,

@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{Event, Handler, Observer};
 use pumphouse_contract::{
     Clock, FaultKind, HeaderValue, LeaseBudget, Message, Outcome, Outgoing, Policy, Usage,
 };
-use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -242,11 +242,9 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         name: queue.into(),
         source_name: queue.into(),
         source: broker.source(queue).expect("a queue"),
-        handler,
+        bindings: vec![BindingSettings::new(handler, Duration::from_secs(30), counters.clone())],
+        routing: Routing::default(),
         sinks: Sinks::default(),
-        deduplicate: None,
-        crash_guard: None,
-        grants: pumphouse_pump::EffectGrants::default(),
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,

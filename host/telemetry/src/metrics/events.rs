@@ -280,6 +280,7 @@ impl Observer for Recorder {
                 self.deliveries.inc(["released", "", ""]);
                 self.released.inc();
             }
+            Event::Unmatched => {}
             Event::Duplicate => {
                 self.deliveries.inc(["duplicate", "", ""]);
                 self.dedup_hits.inc();

@@ -89,20 +89,24 @@ impl Job {
 }
 
 /// Adds the crash guard, which every subscription of a host has.
-pub(super) fn with_crash_guard(subscription: Subscription, store: &Store) -> Subscription {
-    let (state, scope) = (store.state.clone(), subscription.name.clone());
-    let crash_guard = Some(CrashGuard { state, scope, suspect_lock: Arc::default() });
-    Subscription { crash_guard, ..subscription }
+pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) -> Subscription {
+    for binding in &mut subscription.bindings {
+        let (state, scope) = (store.state.clone(), subscription.name.clone());
+        binding.crash_guard = Some(CrashGuard { state, scope, suspect_lock: Arc::default() });
+    }
+    subscription
 }
 
-fn with_deduplication(subscription: Subscription, store: &Store) -> Subscription {
-    let deduplicate = Some(Deduplicate {
-        state: store.state.clone(),
-        scope: subscription.name.clone(),
-        key: DeduplicationKey::Header(KEY_HEADER.to_owned()),
-        ttl: MARK_TTL,
-    });
-    Subscription { deduplicate, ..with_crash_guard(subscription, store) }
+fn with_deduplication(mut subscription: Subscription, store: &Store) -> Subscription {
+    for binding in &mut subscription.bindings {
+        binding.deduplicate = Some(Deduplicate {
+            state: store.state.clone(),
+            scope: subscription.name.clone(),
+            key: DeduplicationKey::Header(KEY_HEADER.to_owned()),
+            ttl: MARK_TTL,
+        });
+    }
+    with_crash_guard(subscription, store)
 }
 
 /// Counts its calls, waits as if for another service, and then does what [`Native`] does.

@@ -76,7 +76,7 @@ impl LocalHost {
         let builder = Host::builder(config).sandbox(sandbox).handler(loaded);
         let builder = builder.admin_listener(admin.listener()?).customize(move |subscription| {
             subscription.source_name = source.clone();
-            subscription.handler = shown.clone();
+            subscription.bindings.iter_mut().for_each(|it| it.handler = shown.clone());
             subscription.observer = shown.clone();
         });
         Ok(Self { host: builder.start().await?, deliveries, _folder: folder })
