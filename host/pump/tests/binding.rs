@@ -118,10 +118,11 @@ impl Handler for Replaceable {
 async fn the_version_is_loaded_once_for_each_message() {
     let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
     let handler = Replaceable::new(setup.handler.clone());
-    setup.subscription.bindings[0].handler = handler.clone();
+    setup.binding().handler = handler.clone();
     (0..10).for_each(|n| setup.source.publish(&format!("m{n}"), None));
 
     let _pump = setup.start();
+    handler.loads.store(0, Ordering::SeqCst); // the start has read the handler's name
     eventually("all handled", || setup.source.left() == 0).await;
 
     assert_eq!(handler.loads.load(Ordering::SeqCst), 10);
@@ -133,7 +134,7 @@ async fn a_message_that_has_waited_gets_the_current_version() {
     let new = always(Outcome::Ack);
     let mut setup = setup(CAPABILITIES, CONCURRENT, old.clone());
     let handler = Replaceable::new(old.clone());
-    setup.subscription.bindings[0].handler = handler.clone();
+    setup.binding().handler = handler.clone();
     setup.source.publish("m", None);
 
     let _pump = setup.start();

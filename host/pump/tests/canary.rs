@@ -57,8 +57,7 @@ impl Handler for TwoVersions {
 fn add_canary(setup: &mut Setup, handler: &FakeHandler, percent: u8) -> Arc<RunningCanary> {
     let version = Arc::new(NewVersion(handler.clone()));
     let canary = Arc::new(RunningCanary { version, percent, recorder: Arc::default() });
-    setup.subscription.bindings[0].handler =
-        Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
+    setup.binding().handler = Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
     canary
 }
 

@@ -47,7 +47,7 @@ impl Handler for LimitedHandler {
 fn limited(room: Option<usize>) -> (Setup, watch::Sender<Option<usize>>) {
     let mut setup = setup(CAPABILITIES, 32, always(Outcome::Ack));
     let (sender, receiver) = watch::channel(room);
-    setup.subscription.bindings[0].handler =
+    setup.binding().handler =
         Arc::new(LimitedHandler { inner: setup.handler.clone(), room: receiver });
     for n in 0..40 {
         setup.source.publish(&format!("m{n:02}"), None);

@@ -381,7 +381,7 @@ async fn t_4_a_missed_deadline_counts_only_if_the_database_answers() {
 #[tokio::test(start_paused = true)]
 async fn duplicates_wait_without_a_connection() {
     let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::Slow]);
-    setup.subscription.bindings[0].grants.max_connections = Some(2);
+    setup.binding().grants.max_connections = Some(2);
     ["a", "a", "a", "b"].into_iter().for_each(|id| setup.source.publish(id, None));
 
     let _pump = setup.start();
@@ -400,7 +400,7 @@ async fn messages_that_wait_for_a_connection_leave_the_tenants_slots_to_others()
     let tenant = Arc::new(SharedLimit::new(4));
     setup.subscription.limits = vec![tenant.clone()];
     other.subscription.limits = vec![tenant];
-    setup.subscription.bindings[0].grants.max_connections = Some(1);
+    setup.binding().grants.max_connections = Some(1);
     (0..4).for_each(|n| setup.source.publish(&n.to_string(), None));
 
     let _pump = setup.start();
@@ -414,7 +414,7 @@ async fn messages_that_wait_for_a_connection_leave_the_tenants_slots_to_others()
 #[tokio::test(start_paused = true)]
 async fn a_message_that_publishes_leaves_its_connection_to_the_next() {
     let (ledger, mut setup) = strict(Has::Database, &[]);
-    setup.subscription.bindings[0].grants.max_connections = Some(1);
+    setup.binding().grants.max_connections = Some(1);
     let in_order = Outgoing { ordering_key: Some("k".into()), ..Outgoing::default() };
     ledger.records().messages = Some(vec![("events", in_order); 100]);
     (0..4).for_each(|n| setup.source.publish(&n.to_string(), None));

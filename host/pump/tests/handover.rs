@@ -83,7 +83,7 @@ async fn a_hold_continues_and_its_messages_move_to_the_new_pump() {
     sleep(Duration::from_secs(20)).await;
 
     let fixed = always(Outcome::Ack);
-    setup.subscription.bindings[0].handler = std::sync::Arc::new(fixed.clone());
+    setup.binding().handler = std::sync::Arc::new(fixed.clone());
     let new = replace(&old, &setup, 8);
     timeout(Duration::from_mins(1), old.wait_until_finished()).await.unwrap();
     setup.source.publish("later", None);

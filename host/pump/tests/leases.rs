@@ -58,8 +58,7 @@ fn failed_settlements(setup: &Setup) -> usize {
 async fn a_call_goes_on_without_its_message_only_if_the_handler_may_have_deleted_it() {
     for (reads_handle, handled, failures) in [(true, 1, 0), (false, 0, 1)] {
         let mut setup = long_call(CAPABILITIES);
-        setup.subscription.bindings[0].handler =
-            Arc::new(FakeHandler { reads_handle, ..setup.handler.clone() });
+        setup.binding().handler = Arc::new(FakeHandler { reads_handle, ..setup.handler.clone() });
         let pump = setup.start();
         sleep(Duration::from_secs(1)).await;
         setup.source.delete("m");
@@ -100,8 +99,7 @@ async fn a_handler_that_deletes_its_message_and_fails_costs_the_next_one_no_deli
 #[tokio::test(start_paused = true)]
 async fn a_lease_that_has_ended_is_not_blamed_on_the_handler() {
     let mut setup = long_call(CAPABILITIES);
-    setup.subscription.bindings[0].handler =
-        Arc::new(FakeHandler { reads_handle: true, ..setup.handler.clone() });
+    setup.binding().handler = Arc::new(FakeHandler { reads_handle: true, ..setup.handler.clone() });
     *setup.source.unavailable_until.lock().unwrap() = Some(Instant::now() + Duration::from_mins(2));
     setup.source.fail("m", &[SettleFailure::Gone]);
 

@@ -1,5 +1,5 @@
 //! Whatever handlers answer and brokers refuse, a message is removed only after an `ack` or a
-//! confirmed copy.
+//! confirmed copy from each of its handlers.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod common;
@@ -8,10 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use common::{CAPABILITIES, FakeHandler, setup};
+use common::{CAPABILITIES, FakeBindingStates, FakeHandler, always, setup};
 use proptest::prelude::*;
 use pumphouse_contract::ports::{Action, SettleFailure};
 use pumphouse_contract::{Budget, Fault, FaultKind, OnFault, Outcome, Reason, Rejection};
+use pumphouse_pump::BindingSettings;
+
+const HANDLERS: [&str; 3] = ["test/a", "test/b", "test/c"];
+
+/// Pairs of a message id and a handler.
+type Pairs = BTreeSet<(String, String)>;
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -56,6 +62,7 @@ fn script() -> impl Strategy<Value = Script> {
 #[derive(Debug, Clone)]
 struct Case {
     messages: Vec<Script>,
+    handlers: usize,
     sequential: bool,
     budget: i64,
     reject_on_fault: bool,
@@ -63,9 +70,17 @@ struct Case {
 }
 
 fn case() -> impl Strategy<Value = Case> {
-    (prop::collection::vec(script(), 1..12), any::<bool>(), -1i64..5, any::<bool>(), 0u32..6)
-        .prop_map(|(messages, sequential, budget, reject_on_fault, refusals)| Case {
+    (
+        prop::collection::vec(script(), 1..12),
+        1..=HANDLERS.len(),
+        any::<bool>(),
+        -1i64..5,
+        any::<bool>(),
+        0u32..6,
+    )
+        .prop_map(|(messages, handlers, sequential, budget, reject_on_fault, refusals)| Case {
             messages,
+            handlers,
             sequential,
             budget,
             reject_on_fault,
@@ -73,26 +88,35 @@ fn case() -> impl Strategy<Value = Case> {
         })
 }
 
-/// Runs a case. Returns the messages that were acknowledged, copied and removed.
-async fn run(case: Case) -> (BTreeSet<String>, BTreeSet<String>, BTreeSet<String>) {
-    let steps: BTreeMap<String, Vec<Step>> = case
-        .messages
-        .iter()
-        .enumerate()
-        .map(|(n, script)| (format!("m{n:02}"), script.1.clone()))
-        .collect();
-    let acked = Arc::new(Mutex::new(BTreeSet::new()));
-    let log = acked.clone();
+/// The handler at this position. Each one begins at another step of a message's script.
+fn handler(case: &Case, position: usize, acked: Arc<Mutex<Pairs>>) -> FakeHandler {
+    let scripts = case.messages.iter().enumerate();
+    let steps: BTreeMap<_, _> = scripts.map(|(n, it)| (format!("m{n:02}"), it.1.clone())).collect();
+    let name = HANDLERS[position];
+
     let handler = FakeHandler::new(move |id, count| {
         let steps = &steps[&id];
-        let step = steps[(count as usize).min(steps.len() - 1)];
+        let step = steps[(count as usize + position).min(steps.len() - 1)];
         if matches!(step, Step::Ack) {
-            log.lock().unwrap().insert(id);
+            acked.lock().unwrap().insert((id, name.to_owned()));
         }
         async move { step.ended() }
     });
+    FakeHandler { name, ..handler }
+}
+
+/// Runs a case. Returns what was acknowledged or copied, and the messages that were removed.
+async fn run(case: Case) -> (Pairs, BTreeSet<String>) {
+    let acked = Arc::<Mutex<Pairs>>::default();
     let concurrency = if case.sequential { 1 } else { 8 };
-    let mut setup = setup(CAPABILITIES, concurrency, handler);
+    let mut setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
+    let binding = setup.binding().clone();
+    let bind = |position| BindingSettings {
+        handler: Arc::new(handler(&case, position, acked.clone())),
+        ..binding.clone()
+    };
+    setup.subscription.bindings = (0..case.handlers).map(bind).collect();
+    setup.subscription.routing.states = Some(Arc::<FakeBindingStates>::default());
     setup.subscription.settings.policy.budget = Budget::from_configured(case.budget);
     if case.reject_on_fault {
         setup.subscription.settings.policy.on_fault = OnFault::Reject;
@@ -107,14 +131,16 @@ async fn run(case: Case) -> (BTreeSet<String>, BTreeSet<String>, BTreeSet<String
     // Some messages are deferred forever.
     tokio::time::sleep(Duration::from_secs(40)).await;
     assert!(pump.stop(Duration::from_secs(30)).await.clean);
-    let copied = setup.dead_letter.copies.lock().unwrap();
-    let copied =
-        copied.iter().map(|copy| copy.rejection.clone().unwrap().original_message_id).collect();
+
+    let mut done = acked.lock().unwrap().clone();
+    for copy in setup.dead_letter.copies.lock().unwrap().iter() {
+        let rejection = copy.rejection.clone().unwrap();
+        let handler = HANDLERS.iter().find(|name| rejection.rejected_by.contains(**name)).unwrap();
+        done.insert((rejection.original_message_id, (*handler).to_owned()));
+    }
     let settled = setup.source.settled.lock().unwrap();
     let removed = settled.iter().filter(|(_, action, done)| *action == Action::Ack && *done);
-    let removed = removed.map(|(id, ..)| id.clone()).collect();
-    let acked = acked.lock().unwrap().clone();
-    (acked, copied, removed)
+    (done, removed.map(|(id, ..)| id.clone()).collect())
 }
 
 proptest! {
@@ -123,8 +149,10 @@ proptest! {
     #[test]
     fn nothing_is_removed_without_an_ack_or_a_confirmed_copy(case in case()) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
-        let (acked, copied, removed) = runtime.block_on(run(case));
-        let lost: Vec<&String> = removed.iter().filter(|id| !acked.contains(*id) && !copied.contains(*id)).collect();
+        let handlers = &HANDLERS[..case.handlers];
+        let (done, removed) = runtime.block_on(run(case));
+        let needed = removed.iter().flat_map(|id| handlers.iter().map(|name| (id.clone(), (*name).to_owned())));
+        let lost: Vec<_> = needed.filter(|pair| !done.contains(pair)).collect();
         prop_assert!(lost.is_empty(), "removed without an ack or a copy: {lost:?}");
     }
 }

@@ -90,7 +90,7 @@ async fn s_5_a_duplicate_is_acknowledged_without_a_call() {
 #[tokio::test(start_paused = true)]
 async fn s_5_messages_with_an_empty_key_are_not_duplicates() {
     let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
-    setup.subscription.bindings[0].deduplicate.as_mut().unwrap().key =
+    setup.binding().deduplicate.as_mut().unwrap().key =
         pumphouse_pump::DeduplicationKey::Header("empty".into());
     setup.source.publish("a", None);
     setup.source.publish("b", None);

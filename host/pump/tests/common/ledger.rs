@@ -123,9 +123,9 @@ impl Ledger {
 
     pub fn setup(&self, has: Has) -> Setup {
         let mut setup = setup(super::CAPABILITIES, 4, always(Outcome::Ack));
-        setup.subscription.bindings[0].handler = Arc::new(self.clone());
+        setup.binding().handler = Arc::new(self.clone());
 
-        let grants = &mut setup.subscription.bindings[0].grants;
+        let grants = &mut setup.binding().grants;
         grants.destinations.insert("events".into(), Arc::new(self.clone()));
         if matches!(has, Has::Database | Has::MarksInDatabase) {
             grants.database = Some(Arc::new(self.clone()));

@@ -1,6 +1,7 @@
 //! Fakes for everything that a pump talks to. They can fail on demand, which real brokers can't.
 #![allow(
     dead_code,
+    unused_imports,
     unreachable_pub,
     missing_docs,
     clippy::unwrap_used,
@@ -32,19 +33,22 @@ use pumphouse_pump::{
 use tokio::time::sleep;
 
 pub use source::{CAPABILITIES, FakeSource};
-pub use state::FakeState;
+pub use state::{FakeBindingStates, FakeState};
 
 pub type Behaviour =
     dyn Fn(String, u32) -> BoxFuture<'static, Result<Outcome, Fault>> + Send + Sync;
 
 #[derive(Clone)]
 pub struct FakeHandler {
+    pub name: &'static str,
     pub behaviour: Arc<Behaviour>,
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
     /// The hold that comes with each deferral.
     pub hold: Option<Duration>,
     /// Whether it reads its receipt handle, as a function for Lambda does.
     pub reads_handle: bool,
+    /// The receipt handles that it has read.
+    pub handles: Arc<Mutex<Vec<String>>>,
 }
 
 impl FakeHandler {
@@ -54,10 +58,12 @@ impl FakeHandler {
         R: Future<Output = Result<Outcome, Fault>> + Send + 'static,
     {
         Self {
+            name: "test/native",
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
             hold: None,
             reads_handle: false,
+            handles: Arc::default(),
         }
     }
 
@@ -78,7 +84,7 @@ impl Handler for FakeHandler {
 
 impl Version for FakeHandler {
     fn name(&self) -> &str {
-        "test/native"
+        self.name
     }
 
     fn digest(&self) -> &str {
@@ -90,7 +96,8 @@ impl Version for FakeHandler {
         let call = move |invocation: Invocation| async move {
             let id = invocation.message.id.clone();
             if handler.reads_handle {
-                invocation.receipt_handle.unwrap().reveal_handle();
+                let handle = invocation.receipt_handle.unwrap().reveal_handle().to_owned();
+                handler.handles.lock().unwrap().push(handle);
             }
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;
@@ -234,13 +241,18 @@ impl Setup {
         Pump::start(self.subscription.clone())
     }
 
+    /// The first binding, which is the only one in most tests.
+    pub fn binding(&mut self) -> &mut BindingSettings {
+        &mut self.subscription.bindings[0]
+    }
+
     pub fn set_deadline(&mut self, deadline: Duration) {
         self.subscription.settings.lease.deadline = deadline;
-        self.subscription.bindings[0].deadline = deadline;
+        self.binding().deadline = deadline;
     }
 
     pub fn with_crash_guard(mut self) -> Self {
-        self.subscription.bindings[0].crash_guard = Some(CrashGuard {
+        self.binding().crash_guard = Some(CrashGuard {
             state: self.state.clone(),
             scope: "tenant/sub/handler".into(),
             suspect_lock: Arc::default(),
@@ -249,7 +261,7 @@ impl Setup {
     }
 
     pub fn with_deduplication(mut self) -> Self {
-        self.subscription.bindings[0].deduplicate = Some(Deduplicate {
+        self.binding().deduplicate = Some(Deduplicate {
             state: self.state.clone(),
             scope: "tenant/sub/leg".into(),
             key: DeduplicationKey::Id,

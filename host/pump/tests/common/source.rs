@@ -171,6 +171,9 @@ impl FakeSource {
             headers.extend([("rejectionReason", "None"), ("originalTopic", origin)]);
             headers.push(("rejectionTimestamp", &rejected_at));
         }
+        if let Some((kind, _)) = id.split_once(" no. ") {
+            headers.push(("type", kind));
+        }
         let headers = headers.into_iter().collect();
         Delivery {
             message: Arc::new(Message {

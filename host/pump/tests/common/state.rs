@@ -1,13 +1,15 @@
 //! An in-memory state store that can fail.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
 };
+use tokio::time::Instant;
 
 #[derive(Default)]
 pub struct FakeState {
@@ -87,5 +89,58 @@ impl State for FakeState {
 
     fn flush(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
+    }
+}
+
+#[derive(Default)]
+pub struct FakeBindingStates {
+    /// When each handler is due for each message. `None` if it is done.
+    pub rows: Mutex<BTreeMap<(MessageKey, String), Option<Instant>>>,
+    pub is_failing: AtomicBool,
+    pub requests: AtomicI64,
+}
+
+impl FakeBindingStates {
+    fn request(&self) -> Result<(), StateError> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        if self.is_failing.load(Ordering::Relaxed) {
+            return Err(StateError { location: "state".into(), text: "disk full".into() });
+        }
+        Ok(())
+    }
+}
+
+impl BindingStates for FakeBindingStates {
+    fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, BTreeMap<String, BindingState>> {
+        let state = |due: Instant| BindingState::DueIn(due - Instant::now());
+        let rows = self.rows.lock().unwrap().clone().into_iter().filter(|((of, _), _)| of == key);
+        let states = rows.map(|((_, name), due)| (name, due.map_or(BindingState::Done, state)));
+        Box::pin(std::future::ready(self.request().map(|()| states.collect())))
+    }
+
+    fn save<'a>(
+        &'a self,
+        key: &'a MessageKey,
+        handler: &'a str,
+        state: BindingState,
+    ) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            self.request()?;
+            let due = match state {
+                BindingState::Done => None,
+                BindingState::DueIn(delay) => Some(Instant::now() + delay),
+            };
+            self.rows.lock().unwrap().insert((key.clone(), handler.to_owned()), due);
+            Ok(())
+        })
+    }
+
+    fn forget(&self, key: MessageKey) {
+        let _ = self.request();
+        self.rows.lock().unwrap().retain(|(of, _), _| *of != key);
+    }
+
+    fn handlers<'a>(&'a self, _scope: &'a str) -> StoreResult<'a, Vec<String>> {
+        panic!("a pump never lists handlers")
     }
 }
