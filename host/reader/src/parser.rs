@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use pumphouse_contract::settings::Rate;
 use toml_span::Value;
+use toml_span::value::ValueInner;
 
 use super::units::{format_duration, format_size, parse_duration, parse_size};
 use crate::diagnostics::{Code, Problem, list_names, nearest};
@@ -124,6 +125,28 @@ pub fn string<T>(allowed: &str, parse: impl Fn(&str) -> Result<T, String> + 'sta
     Parser::new(allowed, move |value| parse(as_str(value)?).map_err(Problem::wrong_value))
 }
 
+/// A string, an integer or a boolean, or a list of at least one. Returns each as text.
+pub fn texts() -> Parser<Vec<String>> {
+    Parser::new("string, integer or boolean, or a list of them", |value| match value.as_array() {
+        Some(items) if items.is_empty() => Err(empty_list()),
+        Some(items) => items.iter().map(as_text).collect(),
+        None => Ok(vec![as_text(value)?]),
+    })
+}
+
+fn as_text(value: &Value<'_>) -> Result<String, Problem> {
+    match value.as_ref() {
+        ValueInner::String(text) => Ok(text.to_string()),
+        ValueInner::Integer(number) => Ok(number.to_string()),
+        ValueInner::Boolean(flag) => Ok(flag.to_string()),
+        ValueInner::Float(_) => Err(Problem::new(
+            Code::WrongType,
+            "a float has several spellings; put the one that you mean in quotes",
+        )),
+        _ => Err(wrong_type("a string, an integer or a boolean", value)),
+    }
+}
+
 /// A path. A relative one starts at `directory`.
 pub fn path(directory: PathBuf) -> Parser<PathBuf> {
     string("path", move |text| resolve_path(&directory, text))
@@ -181,7 +204,7 @@ fn as_str<'a>(value: &'a Value<'_>) -> Result<&'a str, Problem> {
 pub fn as_strings(value: &Value<'_>) -> Result<Vec<String>, Problem> {
     let items = value.as_array().ok_or_else(|| wrong_type("a list of strings", value))?;
     if items.is_empty() {
-        return Err(Problem::wrong_value("the list is empty; add at least one entry"));
+        return Err(empty_list());
     }
     items.iter().map(|item| as_str(item).map(str::to_owned)).collect()
 }
@@ -197,6 +220,10 @@ pub(crate) fn wrong_type(expected: &str, value: &Value<'_>) -> Problem {
     let found = value.as_ref().type_str();
     let article = if found.starts_with(['a', 'i']) { "an" } else { "a" };
     Problem::new(Code::WrongType, format!("expected {expected}, found {article} {found}"))
+}
+
+fn empty_list() -> Problem {
+    Problem::wrong_value("the list is empty; add at least one entry")
 }
 
 fn out_of_range(value: impl Display) -> Problem {

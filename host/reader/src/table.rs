@@ -32,6 +32,8 @@ pub struct Table<'a> {
     /// The required keys that weren't reported, because the table is missing or implicit.
     excused_keys: RefCell<Vec<&'static str>>,
     unknown_key_hint: RefCell<Option<String>>,
+    /// The key that the file sets by writing a string in place of the table.
+    string_key: Cell<Option<&'static str>>,
 }
 
 impl<'a> Table<'a> {
@@ -52,6 +54,7 @@ impl<'a> Table<'a> {
             is_implicit: Cell::new(false),
             excused_keys: RefCell::default(),
             unknown_key_hint: RefCell::default(),
+            string_key: Cell::new(None),
         }
     }
 
@@ -88,6 +91,11 @@ impl<'a> Table<'a> {
     /// Call it before reading.
     pub fn allow_only(&self, key: &str) {
         self.is_implicit.set(self.keys().eq([key]));
+    }
+
+    /// Accepts `"text"` in place of `{ key = "text" }`. Call it before reading.
+    pub fn allow_string_for(&self, key: &'static str) {
+        self.string_key.set(self.value.and_then(Value::as_str).map(|_| key));
     }
 
     /// Reports the required keys of a missing table that turns out to be needed. Call it after
@@ -140,6 +148,24 @@ impl<'a> Table<'a> {
         map.keys().filter_map(|name| Some((name.to_owned(), map.parse(name, &parser)?))).collect()
     }
 
+    /// Like [`Table::named_values`], but the names may be nested, as in `body.order.type`. Returns
+    /// each value with the names that lead to it.
+    pub fn nested_values<T>(&self, key: &'static str, parser: &Parser<T>) -> Vec<(Vec<String>, T)> {
+        let mut values = Vec::new();
+        let mut tables = vec![(Vec::new(), self.open_map(key))];
+        while let Some((names, table)) = tables.pop() {
+            for name in table.keys() {
+                let (names, child) = ([&names[..], &[name.to_owned()]].concat(), table.open(name));
+                if child.keys().next().is_some() {
+                    tables.push((names, child));
+                } else {
+                    values.extend(table.parse(name, parser).map(|value| (names, value)));
+                }
+            }
+        }
+        values
+    }
+
     /// Reads a list of tables.
     pub fn table_list(&self, key: &'static str, mut read: impl FnMut(&Self)) {
         self.mark_known(key);
@@ -170,6 +196,11 @@ impl<'a> Table<'a> {
     /// Whether the file sets this key to a table.
     pub fn has_table(&self, key: &str) -> bool {
         self.get(key).and_then(Value::as_table).is_some()
+    }
+
+    /// Whether an error has been reported at this key or below it.
+    pub fn has_error(&self, key: &str) -> bool {
+        self.report.has_error(&join(&self.path, key))
     }
 
     /// Whether this key has been read, even if the file doesn't set it.
@@ -222,6 +253,7 @@ impl<'a> Table<'a> {
         }
         if let Some(value) = self.value
             && !self.exists()
+            && self.string_key.get().is_none()
         {
             let allowed = list_names(self.known_keys.borrow().iter());
             self.report.key_error(&self.path, wrong_type("a table", value).with_allowed(allowed));
@@ -265,6 +297,9 @@ impl<'a> Table<'a> {
     }
 
     fn get(&self, key: &str) -> Option<&'a Value<'a>> {
+        if self.string_key.get() == Some(key) {
+            return self.value;
+        }
         self.value?.as_table()?.get(key)
     }
 

@@ -10,7 +10,6 @@ use futures_util::stream::FuturesUnordered;
 use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
-use pumphouse_contract::tokens::tenant_of;
 use pumphouse_transport::{SinkConfig, SourceConfig};
 use tokio::sync::OnceCell;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
@@ -150,7 +149,7 @@ pub(crate) async fn of_sources(
     let (mut depths, mut requests) = (of_embedded_sources(active), Vec::new());
     for subscription in &active.config.subscriptions {
         let (name, source) = (subscription.name.clone(), &subscription.source);
-        if tenant.is_some_and(|tenant| tenant != tenant_of(&subscription.handler)) {
+        if tenant.is_some_and(|tenant| tenant != subscription.tenant) {
             depths.remove(&name);
         } else if is_measured_by_request(source) {
             requests.push(async { Some((name, active.connections.depth(source).await?)) });

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use pumphouse_admin::TlsError;
-use pumphouse_config::{Diagnostics, SecretError};
+use pumphouse_config::{Diagnostics, SecretError, Subscription};
 use pumphouse_contract::store::StateError;
 use pumphouse_sandbox::{DeployError, SandboxError};
 use pumphouse_state::StateOpenError;
@@ -92,6 +92,18 @@ impl Error {
     /// Describes a failed file operation, such as `open`.
     pub(crate) fn file(operation: &str, path: &Path, source: io::Error) -> Self {
         Self::Io { problem: format!("can't {operation} {}", path.display()), source }
+    }
+}
+
+/// Says which handler has a problem, unless the subscription has only one.
+pub(crate) fn name_handler_if_several(
+    subscription: &Subscription,
+    handler: &str,
+    problem: &str,
+) -> String {
+    match subscription.bindings.len() {
+        1 => problem.to_owned(),
+        _ => format!("handler {handler}: {problem}"),
     }
 }
 

@@ -81,7 +81,7 @@ impl Registry {
         let (mut pauses, active) = (self.pauses.lock(), self.active());
         let mut subscriptions = self.subscriptions.lock();
         for attempt in attempts {
-            let Subscription { name, handler, paused, .. } = &attempt.subscription;
+            let Subscription { name, paused, .. } = &attempt.subscription;
             pauses.set_in_config(name, *paused);
             let is_paused = pauses.is_paused(name);
             let old = subscriptions.remove(name);
@@ -94,7 +94,7 @@ impl Registry {
                 self.retire(old, services);
             }
 
-            let new = Arc::new(SubscriptionState::new(name, handler, old.as_deref()));
+            let new = Arc::new(SubscriptionState::new(&attempt.subscription, old.as_deref()));
             new.set_paused(is_paused);
             new.set_hold(self.holds.lock().get(name).copied());
             subscriptions.insert(name.clone(), new.clone());

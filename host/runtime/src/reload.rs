@@ -7,7 +7,7 @@ use std::sync::Arc;
 use pumphouse_config::{Changes, Config, Delta, Subscription};
 
 use crate::active::{ActiveConfig, Services};
-use crate::error::{Error, Result, run_blocking};
+use crate::error::{Error, Result, name_handler_if_several, run_blocking};
 use crate::open::{Attempt, open_all};
 use crate::registry::Registry;
 use crate::{databases, handlers};
@@ -87,9 +87,9 @@ fn protect_working_subscriptions(
 ) -> Result<()> {
     let mut problems = Vec::new();
     for attempt in attempts {
-        let Subscription { name, handler, .. } = &attempt.subscription;
-        let url_error = unreadable_urls.get(handler).map(String::as_str);
-        if let Some(error) = attempt.fatal_error().or(url_error)
+        let name = &attempt.subscription.name;
+        let url_error = || unreadable_url(&attempt.subscription, unreadable_urls);
+        if let Some(error) = attempt.fatal_error().map(str::to_owned).or_else(url_error)
             && registry.get(name).is_some_and(|running| running.status().is_healthy())
         {
             problems.push(format!("subscription {name}: {error}"));
@@ -99,6 +99,15 @@ fn protect_working_subscriptions(
         return Err(Error::Unusable(problems));
     }
     Ok(())
+}
+
+fn unreadable_url(
+    subscription: &Subscription,
+    unreadable_urls: &BTreeMap<String, String>,
+) -> Option<String> {
+    let mut handlers = subscription.handlers();
+    let (handler, error) = handlers.find_map(|name| unreadable_urls.get_key_value(name))?;
+    Some(name_handler_if_several(subscription, handler, error))
 }
 
 fn to_start(delta: &Delta) -> Vec<String> {

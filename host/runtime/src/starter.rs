@@ -1,19 +1,23 @@
-//! Starts the pump of one subscription as soon as its broker, its database and its handler are
+//! Starts the pump of one subscription as soon as its broker, its databases and its handlers are
 //! available.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_config::Binding;
 use pumphouse_contract::findings::budget_unenforceable;
-use pumphouse_contract::ports::{Database, Handler, Sink};
+use pumphouse_contract::ports::{Database, Handler, Observer, Sink};
 use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
 use pumphouse_dead_letters::IndexingSink;
-use pumphouse_pump::{CrashGuard, Deduplicate, EffectGrants, Settings, Sinks, Subscription};
+use pumphouse_pump::{
+    BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
+};
 use pumphouse_transport::{OpenError, Provision, SinkConfig};
 use tokio::time::timeout;
 
 use crate::active::{ActiveConfig, RateOwner, Services};
-use crate::connections::{Endpoints, SharedSinks};
+use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 use crate::open::{Attempt, log_broker_findings, try_open, with_broker_info};
 use crate::subscription::SubscriptionState;
 use crate::{depths, validation};
@@ -23,9 +27,11 @@ const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
 /// Delay between checks for a missing source, and between attempts to create it again.
 const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
-/// How often to check whether the handler and the pauses are available.
+/// How often to check whether the handlers and the pauses are available.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum duration of one check of the handler's database.
+/// How long a start waits to learn which handlers have left states in the store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum duration of one check of a handler's database.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time that a receive waits for messages.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
@@ -57,28 +63,30 @@ struct Starter {
     active: Arc<ActiveConfig>,
 }
 
+/// The databases of the handlers that have one, by the handler's full name.
+type Databases = BTreeMap<String, Arc<dyn Database>>;
+
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
     async fn run(self, first_attempt: Attempt) -> Option<()> {
-        let handler = self.active.config.handlers.get(&self.subscription.handler)?;
-        let database = self.services.databases.get(handler);
-        let database = database.inspect_err(|problem| self.report_database(problem)).ok()?;
+        let databases = self.databases()?;
 
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
         depths::spawn_for_source(&self.subscription.source, &self.state, &self.active);
         self.wait_for_pauses().await?;
-        if let Some(database) = &database {
-            self.wait_for_database(database.as_ref()).await?;
+        for (handler, database) in &databases {
+            self.wait_for_database(handler, database.as_ref()).await?;
         }
-        self.wait_for_handler().await?;
+        self.wait_for_handlers().await?;
+        let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
         self.warn_if_uncounted(&endpoints);
         let stopping = &self.state.stopping;
         depths::spawn(&self.subscription, &endpoints, &self.active, &self.services, stopping);
         validation::spawn(&self.subscription, &self.state, &self.active);
 
-        let mut parts = self.assemble(endpoints, database)?;
+        let mut parts = self.assemble(endpoints, &databases, routing)?;
         if let Some(customize) = &self.services.customize {
             customize(&mut parts);
         }
@@ -104,24 +112,34 @@ impl Starter {
         }
     }
 
+    /// Doesn't connect. `None` if this program can't use databases.
+    fn databases(&self) -> Option<Databases> {
+        let mut databases = Databases::new();
+        for name in self.subscription.handlers() {
+            let pool = self.services.databases.get(self.active.config.handlers.get(name)?);
+            let pool = pool.inspect_err(|problem| self.report_database(name, problem)).ok()?;
+            databases.extend(pool.map(|pool| (name.clone(), pool)));
+        }
+        Some(databases)
+    }
+
     /// A wrong URL or role must show before the first message arrives.
-    async fn wait_for_database(&self, database: &dyn Database) -> Option<()> {
+    async fn wait_for_database(&self, handler: &str, database: &dyn Database) -> Option<()> {
         let needs_marks = self.subscription.deduplicate.is_some();
         let mut failures = 0;
         loop {
             let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
             match self.state.stopping.run_until_cancelled(check).await? {
                 Ok(Ok(())) => return Some(()),
-                Ok(Err(error)) => self.report_database(&error.0),
-                Err(_) => self.report_database("it did not answer in time"),
+                Ok(Err(error)) => self.report_database(handler, &error.0),
+                Err(_) => self.report_database(handler, "it did not answer in time"),
             }
             self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
             failures = failures.saturating_add(1);
         }
     }
 
-    fn report_database(&self, problem: &str) {
-        let handler = &self.subscription.handler;
+    fn report_database(&self, handler: &str, problem: &str) {
         self.report(&format!("the database of {handler} can't be used: {problem}"));
     }
 
@@ -132,22 +150,77 @@ impl Starter {
         }
     }
 
-    /// Receiving before the handler has its component, its secrets and its AWS keys would cost
+    /// Receiving before each handler has its component, its secrets and its AWS keys would cost
     /// the messages deliveries.
-    async fn wait_for_handler(&self) -> Option<()> {
-        let name = &self.subscription.handler;
-        let handler = self.active.handlers.get(name)?;
-        while !handler.is_callable() {
-            let problem = handler.status().problem;
-            if problem.is_none() && self.services.followers.is_undeployed(name) {
-                self.state.set_undeployed();
-            } else {
-                let problem = problem.as_deref().unwrap_or("its component is still being loaded");
-                self.state.set_problem(format!("handler {name} can't be called: {problem}"));
+    async fn wait_for_handlers(&self) -> Option<()> {
+        loop {
+            let (mut undeployed, mut problems) = (Vec::new(), Vec::new());
+            for name in self.subscription.handlers() {
+                let handler = self.active.handlers.get(name)?;
+                if handler.is_callable() {
+                    continue;
+                }
+
+                let problem = handler.status().problem;
+                if problem.is_none() && self.services.followers.is_undeployed(name) {
+                    undeployed.push(name.as_str());
+                } else {
+                    let problem =
+                        problem.as_deref().unwrap_or("its component is still being loaded");
+                    problems.push(format!("handler {name} can't be called: {problem}"));
+                }
             }
+
+            if undeployed.is_empty() && problems.is_empty() {
+                return Some(());
+            }
+            self.report_handlers(&undeployed, &problems);
             self.sleep(POLL_INTERVAL).await?;
         }
-        Some(())
+    }
+
+    /// A missing first deployment is a problem only if it keeps messages from another handler.
+    fn report_handlers(&self, undeployed: &[&str], problems: &[String]) {
+        if !problems.is_empty() {
+            self.state.set_problem(problems.join("; "));
+        } else if undeployed.len() == self.subscription.bindings.len() {
+            self.state.set_undeployed();
+        } else {
+            self.report(&format!(
+                "no handler gets messages until all are deployed; deploy {}, or change `handlers`",
+                undeployed.join(" and ")
+            ));
+        }
+    }
+
+    async fn routing(&self) -> Routing {
+        let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.subscription;
+        let scope: Arc<str> = format!("{tenant}/{name}").into();
+
+        // The pump from before a reload may still save states, so the store can't tell yet.
+        let has_removed_handler =
+            self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
+        Routing {
+            unmatched: *unmatched,
+            states: Some(self.services.store.binding_states.clone()),
+            scope,
+            has_removed_handler,
+        }
+    }
+
+    /// False if the store doesn't answer. That may repeat a call, but a subscription that needs no
+    /// store must work without it.
+    async fn store_has_removed_handler(&self, scope: &str) -> bool {
+        let request = self.services.store.binding_states.handlers(scope);
+        let Ok(Ok(with_states)) = timeout(STORE_TIMEOUT, request).await else {
+            tracing::debug!(subscription = self.name(), "states of removed handlers not read");
+            return false;
+        };
+
+        // A handler has states only for messages that it shared with another one.
+        let is_alone = self.subscription.bindings.len() == 1;
+        let is_removed = |name| !self.subscription.handlers().any(|other| other == name);
+        with_states.iter().any(|name| is_alone || is_removed(name))
     }
 
     /// A new host can't know whether the subscription is paused until it has reached the store.
@@ -209,48 +282,82 @@ impl Starter {
     fn assemble(
         &self,
         endpoints: Endpoints,
-        database: Option<Arc<dyn Database>>,
+        databases: &Databases,
+        routing: Routing,
     ) -> Option<Subscription> {
         let Self { subscription, services, active, .. } = self;
-        let pumphouse_config::Subscription { name, tenant, handler, .. } = subscription;
-        let system = endpoints.source.capabilities().system;
-        let source = subscription.source.endpoint.name.as_str();
-        let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
-        let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
-        // Separates the subscription's entries in the state store from those of others.
-        let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
-        let limits = [handler, tenant].into_iter().filter_map(|name| active.limits.get(name));
+        let pumphouse_config::Subscription { name, tenant, .. } = subscription;
+        let observer = self.observer(&subscription.handler_name(), &endpoints);
+
+        let mut bindings = Vec::new();
+        for (binding, sinks) in subscription.bindings.iter().zip(&endpoints.publishes_to) {
+            let observer = match subscription.single_handler() {
+                Some(_) => observer.clone(),
+                None => self.observer(&binding.handler, &endpoints),
+            };
+            bindings.push(self.assemble_binding(binding, sinks, databases, observer)?);
+        }
+
         let rate_owners =
             [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
         let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
-        let grants = &active.config.handlers.get(handler)?.grants;
-        let max_connections = grants.database.as_ref().map(|database| database.max_connections);
         Some(Subscription {
             name: name.as_str().into(),
-            source_name: source.into(),
-            settings: self.settings()?,
+            source_name: subscription.source.endpoint.name.as_str().into(),
+            settings: self.settings(),
             source: endpoints.source,
-            handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
+            bindings,
+            routing,
             sinks: self.with_index(endpoints.sinks),
-            deduplicate: self.deduplicate(&scope),
+            limits: active.limits.get(tenant).into_iter().cloned().collect(),
+            rate_limiters: rate_limiters.cloned().collect(),
+            on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
+            observer,
+            tracer: services.tracer.clone(),
+            tail: services.tail.clone(),
+            clock: services.clock.clone(),
+        })
+    }
+
+    fn assemble_binding(
+        &self,
+        Binding { handler, condition, .. }: &Binding,
+        destinations: &GrantedSinks,
+        databases: &Databases,
+        observer: Arc<dyn Observer>,
+    ) -> Option<BindingSettings> {
+        let Self { subscription, services, active, .. } = self;
+        let config = active.config.handlers.get(handler)?;
+        // Separates the binding's entries in the state store from those of others.
+        let scope: Arc<str> = format!("{}/{}/{handler}", subscription.tenant, self.name()).into();
+
+        Some(BindingSettings {
+            handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
+            condition: condition.clone(),
+            deadline: config.limits.deadline,
             grants: EffectGrants {
-                destinations: endpoints.publishes_to,
-                database,
-                max_connections,
+                destinations: destinations.clone(),
+                database: databases.get(handler).cloned(),
+                max_connections: config.grants.database.as_ref().map(|it| it.max_connections),
             },
+            deduplicate: self.deduplicate(&scope),
             crash_guard: Some(CrashGuard {
                 state: services.store.state.clone(),
                 scope,
                 suspect_lock: services.suspect_lock.clone(),
             }),
-            limits: limits.cloned().collect(),
-            rate_limiters: rate_limiters.cloned().collect(),
-            on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
-            observer: services.metrics.subscription_with_native_limit(labels, native_limit),
-            tracer: services.tracer.clone(),
-            tail: services.tail.clone(),
-            clock: services.clock.clone(),
+            limit: active.limits.get(handler).cloned(),
+            observer,
         })
+    }
+
+    /// Records the subscription's metrics with this `handler` label.
+    fn observer(&self, handler: &str, endpoints: &Endpoints) -> Arc<dyn Observer> {
+        let pumphouse_config::Subscription { name, tenant, source, .. } = &self.subscription;
+        let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
+        let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
+        let native_limit = endpoints.broker_info.native_limit.or(self.subscription.native_limit());
+        self.services.metrics.subscription_with_native_limit(labels, native_limit)
     }
 
     /// Makes the destinations record rejected messages in the index of dead letters.
@@ -269,19 +376,19 @@ impl Starter {
         }
     }
 
-    fn settings(&self) -> Option<Settings> {
+    fn settings(&self) -> Settings {
         let subscription = &self.subscription;
-        Some(Settings {
+        Settings {
             concurrency: subscription.concurrency,
             policy: subscription.policy.clone(),
             circuit_breaker: subscription.circuit_breaker,
             reads_dead_letters: subscription.reads_dead_letters,
-            lease: self.active.config.handlers.get(&subscription.handler)?.lease(),
+            lease: subscription.lease(&self.active.config.handlers),
             // A drain waits for the open receive request, and then needs time for the messages it
             // returns.
             receive_wait: RECEIVE_WAIT.min(self.services.shutdown_timeout / 2),
             receive_margin: RECEIVE_MARGIN,
-        })
+        }
     }
 
     fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use pumphouse_contract::ports::{Activity, Condition, Source, SubscriptionStatus};
+use pumphouse_config::Binding;
+use pumphouse_contract::ports::{Activity, BindingStatus, Condition, Source, SubscriptionStatus};
 use pumphouse_contract::timeline::Counts;
 use pumphouse_pump::{Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
@@ -13,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 enum Phase {
     /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
-    /// Not started yet, because the handler has had no deployment. That is no problem.
+    /// Not started yet, because none of its handlers has been deployed. That is no problem.
     Undeployed,
     Running(Arc<Pump>, Arc<dyn Source>),
     Stopped,
@@ -22,6 +23,9 @@ enum Phase {
 pub(crate) struct SubscriptionState {
     name: String,
     handler: String,
+    bindings: Vec<Binding>,
+    /// Whether a reload has removed or changed one of several bindings.
+    has_lost_binding: bool,
     phase: Mutex<Phase>,
     /// The pump from before a reload, until this subscription has its own.
     predecessor: Mutex<Option<Arc<Pump>>>,
@@ -38,11 +42,17 @@ pub(crate) struct SubscriptionState {
 }
 
 impl SubscriptionState {
-    pub(crate) fn new(name: &str, handler: &str, replaces: Option<&Self>) -> Self {
+    pub(crate) fn new(config: &pumphouse_config::Subscription, replaces: Option<&Self>) -> Self {
         let predecessor = replaces.and_then(|old| old.pump().or_else(|| old.take_predecessor()));
+        let has_lost_binding = replaces.is_some_and(|old| {
+            old.bindings.len() > 1 && old.bindings.iter().any(|it| !config.bindings.contains(it))
+        });
+
         Self {
-            name: name.to_owned(),
-            handler: handler.to_owned(),
+            name: config.name.clone(),
+            handler: config.handler_name(),
+            bindings: config.bindings.clone(),
+            has_lost_binding,
             phase: Mutex::new(Phase::Waiting(None)),
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
@@ -73,7 +83,7 @@ impl SubscriptionState {
         is_new
     }
 
-    /// Records that the subscription waits only for its handler's first deployment.
+    /// Records that the subscription waits only for its handlers' first deployments.
     pub(crate) fn set_undeployed(&self) {
         let mut phase = self.phase();
         if matches!(*phase, Phase::Waiting(_)) {
@@ -202,6 +212,10 @@ impl SubscriptionState {
         &self.handler
     }
 
+    pub(crate) fn has_lost_binding(&self) -> bool {
+        self.has_lost_binding
+    }
+
     /// The outcomes since the last call.
     pub(crate) fn take_counts(&self) -> Counts {
         self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
@@ -230,6 +244,11 @@ impl SubscriptionState {
             Phase::Undeployed => (Condition::Held, None),
             Phase::Stopped => (Condition::Stopped, None),
         };
+
+        let idle = |binding: &Binding| BindingStatus {
+            handler: binding.handler.clone(),
+            activity: Activity::default(),
+        };
         SubscriptionStatus {
             name: self.name.clone(),
             condition,
@@ -238,6 +257,8 @@ impl SubscriptionState {
             oldest_in_progress: None,
             handler: self.handler.clone(),
             activity: Activity::default(),
+            bindings: self.bindings.iter().map(idle).collect(),
+            unmatched: 0,
         }
     }
 }

@@ -46,7 +46,7 @@ impl<'a> Addresses<'a> {
                 addresses.add(&sink.endpoint);
                 addresses.add_source(&sink.reader);
             }
-            for destination in subscription.publishes_to.values() {
+            for destination in subscription.publishes_to() {
                 addresses.add(destination);
             }
         }

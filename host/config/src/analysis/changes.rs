@@ -27,7 +27,7 @@ impl Delta {
 /// The effects of a reload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Changes {
-    /// The subscriptions. One is also restarted if its handler, its tenant's limits or its broker's
+    /// The subscriptions. One is also restarted if a handler, its tenant's limits or its broker's
     /// section changed, or the address of a destination. A new component file isn't a change of the
     /// configuration.
     pub subscriptions: Delta,
@@ -125,7 +125,7 @@ fn handler_inputs(name: &str, config: &Config) -> Option<impl PartialEq> {
 fn subscription_inputs(subscription: &Subscription, config: &Config) -> impl PartialEq {
     (
         subscription,
-        handler_inputs(&subscription.handler, config),
+        subscription.handlers().map(|name| handler_inputs(name, config)).collect::<Vec<_>>(),
         config.tenants.get(&subscription.tenant).map(|tenant| tenant.messages_rate),
     )
 }

@@ -38,17 +38,22 @@ impl Config {
     }
 }
 
-/// The limits of the handler, the tenant and the host that are below the subscription's.
+/// The limits of the handlers, the tenant and the host that are below the subscription's.
 fn lower_limits(
     config: &Config,
-    EffectiveSubscription { subscription, handler }: EffectiveSubscription<'_>,
+    effective: EffectiveSubscription<'_>,
 ) -> impl Iterator<Item = CallLimit> {
-    let tenant_key = format!("{}.limits.concurrency", join("tenants", &handler.tenant));
-    let limits = [
-        (handler.key_path("limits.concurrency"), handler.limits.concurrency),
-        (tenant_key, Some(config.tenant_concurrency(&handler.tenant))),
-        ("host.max_instances".to_owned(), Some(config.host.max_instances)),
-    ];
+    let subscription = effective.subscription;
+    let tenant_key = format!("{}.limits.concurrency", join("tenants", &subscription.tenant));
+
+    // A handler with a condition doesn't limit the calls for the messages of the others.
+    let is_alone = subscription.bindings.len() == 1;
+    let limiting = effective.bindings().filter(|(it, _)| is_alone || it.condition.is_empty());
+    let mut limits: Vec<_> = limiting
+        .map(|(_, handler)| (handler.key_path("limits.concurrency"), handler.limits.concurrency))
+        .collect();
+    limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
+    limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
 
     let concurrency = subscription.concurrency;
     limits.into_iter().filter_map(move |(key, max_calls)| {

@@ -1,39 +1,55 @@
-//! What a subscription's settings mean together with its handler's and its broker's (S-1).
+//! What a subscription's settings mean together with its handlers' and its broker's (S-1).
 //! `pumphouse check` prints it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_contract::Jitter;
 use pumphouse_contract::ports::{Counter, Ordering};
+use pumphouse_contract::routing::Unmatched;
+use pumphouse_contract::{Jitter, LeaseBudget};
 use pumphouse_reader::units::format_duration;
 use pumphouse_transport::SinkConfig;
 
+use crate::sections::binding::Binding;
+use crate::sections::condition::describe_condition;
 use crate::sections::root::Config;
 use crate::sections::subscription::Subscription;
 use crate::sections::tenant::HandlerConfig;
 
-/// A subscription with its handler and its broker. Its [`Display`](fmt::Display) is one sentence.
+/// A subscription with its handlers and its broker. Its [`Display`](fmt::Display) is one sentence.
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveSubscription<'a> {
     /// The subscription.
     pub subscription: &'a Subscription,
-    pub(super) handler: &'a HandlerConfig,
+    all_handlers: &'a BTreeMap<String, HandlerConfig>,
 }
 
 impl Config {
-    /// The subscriptions in the order of their names. Omits those whose handler doesn't exist.
+    /// The subscriptions in the order of their names. Omits those with an unknown handler.
     #[must_use]
     pub fn effective_subscriptions(&self) -> Vec<EffectiveSubscription<'_>> {
-        let subscriptions = self.subscriptions.iter().filter_map(|subscription| {
-            let handler = self.handlers.get(&subscription.handler)?;
-            Some(EffectiveSubscription { subscription, handler })
-        });
-        subscriptions.collect()
+        let all_handlers = &self.handlers;
+        let valid = self.subscriptions.iter().filter(|it| it.has_known_handlers(all_handlers));
+        valid.map(|subscription| EffectiveSubscription { subscription, all_handlers }).collect()
     }
 }
 
-impl EffectiveSubscription<'_> {
+impl<'a> EffectiveSubscription<'a> {
+    /// Its bindings, each with its handler.
+    pub(super) fn bindings(self) -> impl Iterator<Item = (&'a Binding, &'a HandlerConfig)> {
+        let bindings = self.subscription.bindings.iter();
+        bindings.filter_map(|binding| Some((binding, self.all_handlers.get(&binding.handler)?)))
+    }
+
+    pub(super) fn handlers(self) -> impl Iterator<Item = &'a HandlerConfig> {
+        self.bindings().map(|(_, handler)| handler)
+    }
+
+    pub(super) fn lease(self) -> LeaseBudget {
+        self.subscription.lease(self.all_handlers)
+    }
+
     /// Whether the broker moves a message before the host would reject it.
     fn is_native_limit_first(&self) -> bool {
         let Some(native_limit) = self.subscription.native_limit() else { return false };
@@ -51,15 +67,16 @@ impl EffectiveSubscription<'_> {
         };
         let ordering =
             if source.capabilities.ordering == Ordering::Key { "by key" } else { "none" };
-        vec![
-            ("source", source.endpoint.to_string()),
-            ("handler", self.handler.name.clone()),
+
+        let mut rows = vec![("source", source.endpoint.to_string())];
+        rows.extend(self.handler_rows());
+        rows.extend([
             ("concurrency", self.subscription.concurrency.to_string()),
             (
                 "messages_rate",
                 self.subscription.messages_rate.map_or_else(none, |it| it.to_string()),
             ),
-            ("lease", format_duration(self.handler.lease().length_at(&source.capabilities))),
+            ("lease", format_duration(self.lease().length_at(&source.capabilities))),
             ("guarantee", self.describe_guarantee()),
             ("ordering", ordering.to_owned()),
             ("delivery_count", self.describe_delivery_count().to_owned()),
@@ -72,12 +89,36 @@ impl EffectiveSubscription<'_> {
             ("dead_letter", describe(dead_letter.as_ref())),
             ("invalid_message", describe(invalid_message.as_ref().or(dead_letter.as_ref()))),
             ("provision", source.endpoint.provision.to_string()),
-        ]
+        ]);
+        rows
+    }
+
+    fn handler_rows(&self) -> Vec<(&'static str, String)> {
+        let subscription = self.subscription;
+        let mut rows = vec![("handler", subscription.handler_name())];
+        if subscription.single_handler().is_none() {
+            let bindings: Vec<_> = subscription.bindings.iter().map(describe_binding).collect();
+            rows.push(("handlers", bindings.join("; ")));
+        }
+        rows.extend(self.describe_unmatched().map(|result| ("unmatched", result.to_owned())));
+        rows
+    }
+
+    /// `None` if every message has a handler.
+    fn describe_unmatched(&self) -> Option<&'static str> {
+        self.subscription.may_leave_unmatched().then_some(match self.subscription.unmatched {
+            Unmatched::Reject => "rejected",
+            Unmatched::Ack => "acknowledged",
+        })
     }
 
     fn describe_guarantee(&self) -> String {
-        let has_database = self.handler.grants.database.is_some();
-        let marks = if has_database { "; the marks are in the handler's database" } else { "" };
+        let with_database = self.handlers().filter(|it| it.grants.database.is_some());
+        let marks = match (with_database.count(), self.subscription.bindings.len()) {
+            (0, _) => "",
+            (_, 1) => "; the marks are in the handler's database",
+            _ => "; a handler with a database has its marks there",
+        };
         match &self.subscription.deduplicate {
             Some(deduplicate) => format!(
                 "at least once, without duplicates of the same {} for {}{marks}",
@@ -135,6 +176,13 @@ impl EffectiveSubscription<'_> {
     }
 }
 
+fn describe_binding(Binding { handler, condition, .. }: &Binding) -> String {
+    if condition.is_empty() {
+        return handler.clone();
+    }
+    format!("{handler} when {}", describe_condition(condition))
+}
+
 /// Rounds to whole seconds, minutes, hours or days.
 fn format_rounded(time: Duration) -> String {
     let seconds = time.as_secs_f64();
@@ -147,12 +195,14 @@ impl fmt::Display for EffectiveSubscription<'_> {
     /// `orders: SQS orders → acme/orders, up to 3 deliveries within about 3s, then SQS
     /// orders-dead-letter`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Subscription { name, source, handler, dead_letter, .. } = self.subscription;
+        let Subscription { name, source, dead_letter, .. } = self.subscription;
+        let handlers: Vec<_> = self.subscription.handlers().map(String::as_str).collect();
         let paused = if self.subscription.paused { " (paused)" } else { "" };
         write!(
             f,
-            "{name}{paused}: {} → {handler}, {}",
+            "{name}{paused}: {} → {}, {}",
             source.endpoint,
+            handlers.join(" + "),
             self.describe_deliveries()
         )?;
 
@@ -172,12 +222,15 @@ impl fmt::Display for EffectiveSubscription<'_> {
             (None, false) => f.write_str("; rejected messages are discarded")?,
         }
 
-        let grants = &self.handler.grants;
-        for (index, destination) in grants.publish.values().enumerate() {
+        if let Some(result) = self.describe_unmatched() {
+            write!(f, "; unmatched messages are {result}")?;
+        }
+
+        for (index, destination) in self.subscription.publishes_to().enumerate() {
             let before = if index == 0 { "; publishes to" } else { "," };
             write!(f, "{before} {destination}")?;
         }
-        if grants.database.is_some() {
+        if self.handlers().any(|handler| handler.grants.database.is_some()) {
             f.write_str("; uses a database")?;
         }
         Ok(())

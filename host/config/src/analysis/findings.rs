@@ -34,7 +34,6 @@ fn to_facts(
     config: &Config,
     addresses: &Addresses<'_>,
 ) -> SubscriptionInfo {
-    let handler = config.handlers.get(&subscription.handler);
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
     let counting_advice = subscription.source.endpoint.transport().counting_advice;
 
@@ -49,10 +48,10 @@ fn to_facts(
         backoff: subscription.policy.backoff.base,
         max_backoff: subscription.policy.backoff.max,
         window: subscription.policy.window,
-        lease: handler.map(|handler| handler.lease().length()).unwrap_or_default(),
+        lease: subscription.lease(&config.handlers).length(),
         dead_letter: subscription.dead_letter.as_ref().map(resolve),
         invalid_message: subscription.invalid_message.as_ref().map(resolve),
-        publishes_to: subscription.publishes_to.values().map(|it| addresses.resolve(it)).collect(),
+        publishes_to: subscription.publishes_to().map(|it| addresses.resolve(it)).collect(),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
         retention: None,
     }

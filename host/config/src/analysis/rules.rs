@@ -5,14 +5,15 @@ use std::time::Duration;
 use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
 use pumphouse_reader::units::format_duration;
-use pumphouse_reader::{Code, Problem, Report, join, list_names, nearest};
+use pumphouse_reader::{Code, Problem, Report, join};
 use pumphouse_transport::SubscriptionView;
 
 use super::address::Addresses;
 use super::concurrency;
 use super::effective::EffectiveSubscription;
+use crate::sections::binding::publish_grants;
 use crate::sections::root::Config;
-use crate::sections::subscription::{Semantics, Subscription, publish_grants, sinks};
+use crate::sections::subscription::{Semantics, Subscription, sinks};
 use crate::sections::tenant::HandlerConfig;
 
 /// Calls up to this long are cheap to repeat, so a short shutdown timeout gets no warning.
@@ -22,15 +23,14 @@ const MAX_SHORT_CALL: Duration = Duration::from_mins(1);
 pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
     let mut views = Vec::new();
     for subscription in &mut config.subscriptions {
-        let handler = config.handlers.get(&subscription.handler);
+        let lease = subscription.lease(&config.handlers).renewable_length();
         views.push(SubscriptionView {
             path: join("subscriptions", &subscription.name),
             concurrency: subscription.concurrency,
-            lease: handler.map(|handler| handler.lease().renewable_length()),
+            lease: subscription.has_known_handlers(&config.handlers).then_some(lease),
             delivery_limit: subscription.delivery_limit(),
             sinks: sinks(&subscription.dead_letter, &subscription.invalid_message).collect(),
-            publishes_to: publish_grants(&subscription.handler, &subscription.publishes_to)
-                .collect(),
+            publishes_to: publish_grants(&subscription.bindings).collect(),
             source: &mut subscription.source,
         });
     }
@@ -45,7 +45,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
 
     let addresses = Addresses::new(config);
     for subscription in &config.subscriptions {
-        check_handler(subscription, config, report);
+        check_unmatched(subscription, report);
         check_guarantees(subscription, report);
         check_backoff(subscription, report);
         check_native_loop(subscription, &addresses, report);
@@ -71,20 +71,13 @@ fn check_admin_listener(config: &Config, report: &Report<'_>) {
     }
 }
 
-fn check_handler(subscription: &Subscription, config: &Config, report: &Report<'_>) {
-    let name = &subscription.handler;
-    // An empty name stands for a missing or invalid one, which is already reported.
-    if name.is_empty() || config.handlers.contains_key(name) {
-        return;
+fn check_unmatched(subscription: &Subscription, report: &Report<'_>) {
+    let key = subscription.key_path("unmatched");
+    let has_error = report.has_error(&key) || report.has_error(&subscription.key_path("handlers"));
+    if report.is_set(&key) && !has_error && !subscription.may_leave_unmatched() {
+        let message = "`unmatched` has no effect, because a handler without `when` gets every message; remove it";
+        report.warn(&key, Problem::new(Code::Contradiction, message));
     }
-    let allowed = if config.handlers.is_empty() {
-        "a handler that is defined in `[tenants.TENANT.handlers.HANDLER]`".to_owned()
-    } else {
-        list_names(config.handlers.keys().take(10))
-    };
-    let problem = Problem::new(Code::UnknownName, format!("there is no handler {name:?}"))
-        .with_nearest(nearest(name, config.handlers.keys().map(String::as_str)));
-    report.error(&subscription.key_path("handler"), problem.with_allowed(allowed));
 }
 
 /// S-1: the subscription must provide the declared `semantics` and `ordering`.
@@ -125,12 +118,13 @@ fn check_native_loop(subscription: &Subscription, addresses: &Addresses<'_>, rep
 
 /// S-2: the broker must support the maximum retry delay.
 fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
-    let EffectiveSubscription { subscription, handler } = effective;
+    let subscription = effective.subscription;
     let capabilities = &subscription.source.capabilities;
-    let (elapsed, reason) = if capabilities.delay_counts_from_receive {
-        (handler.limits.deadline, ", because the handler's deadline counts towards its limit")
-    } else {
-        (Duration::ZERO, "")
+    let deadline = effective.lease().deadline;
+    let (elapsed, reason) = match subscription.bindings.len() {
+        _ if !capabilities.delay_counts_from_receive => (Duration::ZERO, ""),
+        1 => (deadline, ", because the handler's deadline counts towards its limit"),
+        _ => (deadline, ", because the handlers' deadlines count towards its limit"),
     };
     let max_delay = capabilities.max_delay.saturating_sub(elapsed);
     let backoff = subscription.policy.backoff;
@@ -147,17 +141,22 @@ fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
 }
 
 fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
-    let EffectiveSubscription { subscription, handler } = effective;
+    let subscription = effective.subscription;
     let capabilities = &subscription.source.capabilities;
-    let lease = handler.lease();
+    let lease = effective.lease();
     let is_renewed_without_limit =
         capabilities.extends_lease && !capabilities.delay_counts_from_receive;
     if is_renewed_without_limit || lease.length() <= capabilities.max_lease {
         return;
     }
+
+    let (key, deadline) = match *effective.handlers().collect::<Vec<_>>() {
+        [handler] => (deadline_key(handler, report), "deadline"),
+        _ => (subscription.key_path("handlers"), "sum of deadlines"),
+    };
     let margin = lease.length().saturating_sub(lease.deadline);
     let message = format!(
-        "a deadline of {} needs a lease of {} for subscription `{}`, but {} allows at most {}: the deadline can be at most {}",
+        "a {deadline} of {} needs a lease of {} for subscription `{}`, but {} allows at most {}: the {deadline} can be at most {}",
         format_duration(lease.deadline),
         format_duration(lease.length()),
         subscription.name,
@@ -165,7 +164,7 @@ fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
         format_duration(capabilities.max_lease),
         format_duration(capabilities.max_lease.saturating_sub(margin))
     );
-    report.error(&deadline_key(handler, report), Problem::new(Code::Lease, message));
+    report.error(&key, Problem::new(Code::Lease, message));
 }
 
 /// The key that sets a handler's deadline: its own or its tenant's.

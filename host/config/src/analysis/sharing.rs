@@ -13,11 +13,8 @@ use crate::sections::subscription::Subscription;
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
     let addresses = Addresses::new(config);
     // A missing handler is already reported, and leaves the tenant unknown.
-    let subscriptions: Vec<_> = config
-        .subscriptions
-        .iter()
-        .filter(|it| config.handlers.contains_key(&it.handler))
-        .collect();
+    let subscriptions: Vec<_> =
+        config.subscriptions.iter().filter(|it| it.has_known_handlers(&config.handlers)).collect();
 
     check_sources(&subscriptions, &addresses, report);
     check_destinations(&subscriptions, &addresses, report);
@@ -34,22 +31,34 @@ fn check_sources(subscriptions: &[&Subscription], addresses: &Addresses<'_>, rep
         let source = &subscription.source;
         let address = addresses.resolve(&source.endpoint);
         let first = *seen.entry((address, &source.group)).or_insert(subscription);
-        if first.handler == subscription.handler {
+        // Two subscriptions don't share their records of which handlers are done with a message.
+        let is_equivalent = first.bindings == subscription.bindings && first.bindings.len() == 1;
+        if is_equivalent || first.name == subscription.name {
             continue;
         }
 
         let separate = source.endpoint.transport().reader_noun;
         let message = format!(
             "subscription `{}` reads {} too, so each message reaches either {} or {}; give each its own {separate}",
-            first.name, source.endpoint, first.handler, subscription.handler
+            first.name,
+            source.endpoint,
+            name_handlers(first),
+            name_handlers(subscription)
         );
-        let (key, problem) = (subscription.key_path("source"), Problem::new(Code::Shared, message));
+        let key = subscription.key_path("source");
         if first.tenant == subscription.tenant {
-            report.warn(&key, problem);
+            let message =
+                format!("{message}, or list the handlers in `handlers` of one subscription");
+            report.warn(&key, Problem::new(Code::Shared, message));
         } else {
-            report.error(&key, problem);
+            report.error(&key, Problem::new(Code::Shared, message));
         }
     }
+}
+
+fn name_handlers(subscription: &Subscription) -> String {
+    let several = || format!("the handlers of `{}`", subscription.name);
+    subscription.single_handler().map_or_else(several, str::to_owned)
 }
 
 /// A tenant may read the failed messages of another tenant only if the file says so.

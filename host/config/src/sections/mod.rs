@@ -4,6 +4,8 @@
 //! default, so that the rest of the file is checked too. Read all keys of a table before returning:
 //! the others are reported as unknown.
 
+pub(crate) mod binding;
+pub(crate) mod condition;
 mod connection;
 mod endpoint;
 pub(crate) mod host;

@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::ports::Ordering;
+use pumphouse_contract::routing::{Unmatched, all_handlers};
 use pumphouse_contract::settings::{CircuitBreaker, DeduplicationKey, Rate};
-use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, OnFault, Policy};
+use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, LeaseBudget, OnFault, Policy};
 use pumphouse_reader::join;
 use pumphouse_reader::parser::{as_integer, boolean, duration, integer, one_of, rate, string};
-use pumphouse_reader::units::{DAY, MILLISECOND};
+use pumphouse_reader::units::{DAY, MILLISECOND, SECOND};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_transport::{Endpoint, SinkConfig, SourceConfig};
 
+use super::binding::{Binding, publish_grants};
+use super::condition::reject_misplaced_condition;
 use super::connection::Broker;
-use super::tenant::{HandlerConfig, handler_key_path};
+use super::tenant::HandlerConfig;
 use super::{endpoint, native};
 
 /// The key of the broker's own dead-letter policy.
@@ -24,12 +27,14 @@ pub(crate) const NATIVE: &str = "native";
 pub struct Subscription {
     /// Its name.
     pub name: String,
-    /// The tenant of its handler.
+    /// The tenant of its handlers.
     pub tenant: String,
     /// Where its messages come from.
     pub source: SourceConfig,
-    /// The handler's full name, `tenant/handler`.
-    pub handler: String,
+    /// `handler` or `handlers`, in the order in which they get a message. There is at least one.
+    pub bindings: Vec<Binding>,
+    /// What happens to a message that no handler gets.
+    pub unmatched: Unmatched,
     /// Maximum number of messages that are handled concurrently.
     pub concurrency: usize,
     /// The limit for this subscription alone. Its tenant's limit applies too.
@@ -44,8 +49,6 @@ pub struct Subscription {
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
     pub invalid_message: Option<SinkConfig>,
-    /// `grants.publish` of its handler.
-    pub publishes_to: BTreeMap<String, Endpoint>,
     /// `None` if duplicates are handled like other messages.
     pub deduplicate: Option<Deduplicate>,
     /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True
@@ -66,18 +69,17 @@ impl Subscription {
         handlers: &BTreeMap<String, HandlerConfig>,
     ) -> Option<Self> {
         let mut source = endpoint::read_source(table, brokers);
-        let handler = table.required("handler", handler_name()).unwrap_or_default();
+        let bindings = Binding::read_all(table, handlers);
+        let tenant = bindings.first().and_then(|first| first.handler.split('/').next());
+        let unmatched = [("reject", Unmatched::Reject), ("ack", Unmatched::Ack)];
         let semantics =
             [("at-least-once", Semantics::AtLeastOnce), ("deduplicated", Semantics::Deduplicated)];
         let orderings = [("none", Ordering::None), ("key", Ordering::Key)];
         Some(Self {
             name: name.to_owned(),
-            tenant: handler.split('/').next().unwrap_or_default().to_owned(),
-            publishes_to: handlers
-                .get(&handler)
-                .map(|it| it.grants.publish.clone())
-                .unwrap_or_default(),
-            handler,
+            tenant: tenant.unwrap_or_default().to_owned(),
+            bindings,
+            unmatched: table.optional("unmatched", one_of(unmatched)).unwrap_or_default(),
             concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
             messages_rate: table.optional("messages_rate", rate()),
             paused: table.optional("paused", boolean()).unwrap_or(false),
@@ -97,9 +99,53 @@ impl Subscription {
             // Keep this last, so that all keys are read even if the source is wrong.
             source: {
                 native::read(&table.table(NATIVE), source.as_mut(), brokers);
+                reject_misplaced_condition(table);
                 source?
             },
         })
+    }
+
+    /// The full names of its handlers.
+    pub fn handlers(&self) -> impl Iterator<Item = &String> {
+        self.bindings.iter().map(|binding| &binding.handler)
+    }
+
+    /// The handler's full name, if one handler gets every message.
+    #[must_use]
+    pub fn single_handler(&self) -> Option<&str> {
+        match &*self.bindings {
+            [only] if only.condition.is_empty() => Some(&only.handler),
+            _ => None,
+        }
+    }
+
+    /// The [single handler](Self::single_handler), or else `tenant/*`.
+    #[must_use]
+    pub fn handler_name(&self) -> String {
+        self.single_handler().map_or_else(|| all_handlers(&self.tenant), str::to_owned)
+    }
+
+    /// Whether each of its handlers has a condition, so that a message may match none.
+    pub(crate) fn may_leave_unmatched(&self) -> bool {
+        self.bindings.iter().all(|binding| !binding.condition.is_empty())
+    }
+
+    /// Whether it has handlers, and all of them are defined. If not, that is already reported.
+    pub(crate) fn has_known_handlers(&self, handlers: &BTreeMap<String, HandlerConfig>) -> bool {
+        !self.bindings.is_empty() && self.handlers().all(|name| handlers.contains_key(name))
+    }
+
+    /// The lease of its messages. It covers one call of each of its handlers.
+    #[must_use]
+    pub fn lease(&self, handlers: &BTreeMap<String, HandlerConfig>) -> LeaseBudget {
+        let own = self.handlers().filter_map(|name| handlers.get(name));
+        LeaseBudget {
+            deadline: own.map(|handler| handler.limits.deadline).sum(),
+            // Time to start the call, to publish a dead letter and to settle.
+            margin: 10 * SECOND,
+            settle_timeout: 5 * SECOND,
+            settle_tries: 3,
+        }
     }
 
     /// The destinations of its rejected messages, each with its key.
@@ -112,14 +158,19 @@ impl Subscription {
         self.sinks().chain(self.source.native_dead_letter().map(|sink| (NATIVE, sink)))
     }
 
-    /// Where its handler may publish, each with the full path of its key.
+    /// Where its handlers may publish, each with the full path of its key.
     pub(crate) fn publish_grants(&self) -> impl Iterator<Item = (String, &Endpoint)> {
-        publish_grants(&self.handler, &self.publishes_to)
+        publish_grants(&self.bindings)
     }
 
-    /// Everywhere that the host sends messages for it: its sinks, and its handler's destinations.
+    /// Where its handlers may publish, in the order of [`Self::publish_grants`].
+    pub(crate) fn publishes_to(&self) -> impl Iterator<Item = &Endpoint> {
+        self.bindings.iter().flat_map(|binding| binding.publishes_to.values())
+    }
+
+    /// Everywhere that the host sends messages for it: its sinks, and its handlers' destinations.
     pub fn outputs(&self) -> impl Iterator<Item = &Endpoint> {
-        self.sinks().map(|(_, sink)| &sink.endpoint).chain(self.publishes_to.values())
+        self.sinks().map(|(_, sink)| &sink.endpoint).chain(self.publishes_to())
     }
 
     /// Its source and its outputs.
@@ -177,15 +228,6 @@ pub(crate) fn sinks<'a>(
     sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)))
 }
 
-/// A handler's destinations, each with the full path of its key.
-pub(crate) fn publish_grants<'a>(
-    handler: &'a str,
-    destinations: &'a BTreeMap<String, Endpoint>,
-) -> impl Iterator<Item = (String, &'a Endpoint)> {
-    let path = move |name: &str| handler_key_path(handler, &join("grants.publish", name));
-    destinations.iter().map(move |(name, destination)| (path(name), destination))
-}
-
 fn read_policy(table: &Table<'_>) -> Policy {
     let defaults = Policy::default();
     let max_deliveries = table.optional("max_deliveries", Parser::new("integer", as_integer));
@@ -229,13 +271,6 @@ fn read_circuit_breaker(table: &Table<'_>) -> Option<CircuitBreaker> {
             .unwrap_or(defaults.probe_interval),
     };
     table.exists().then_some(settings)
-}
-
-fn handler_name() -> Parser<String> {
-    string("`\"TENANT/HANDLER\"`", |text| match *text.split('/').collect::<Vec<_>>() {
-        [tenant, name] if !tenant.is_empty() && !name.is_empty() => Ok(text.to_owned()),
-        _ => Err(format!("invalid handler {text:?}")),
-    })
 }
 
 /// `semantics`: the delivery guarantee that the configuration asks for (S-1).

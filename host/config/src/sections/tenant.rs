@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use pumphouse_contract::LeaseBudget;
 use pumphouse_contract::http_rule::HttpRule;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
 use pumphouse_reader::parser::{as_strings, boolean, duration, integer, path, rate, size, string};
-use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
+use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, format_duration};
 use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
@@ -104,18 +103,6 @@ impl HandlerConfig {
             reuse_instances: table.optional("reuse_instances", boolean()),
             limits: read_limits(&table.table("limits"), defaults),
             grants: Grants::read(&table.table("grants"), brokers),
-        }
-    }
-
-    /// The lease of its messages.
-    #[must_use]
-    pub fn lease(&self) -> LeaseBudget {
-        LeaseBudget {
-            deadline: self.limits.deadline,
-            // Time to start the call, to publish a dead letter and to settle.
-            margin: 10 * SECOND,
-            settle_timeout: 5 * SECOND,
-            settle_tries: 3,
         }
     }
 

@@ -11,6 +11,7 @@ mod common;
 mod concurrency;
 mod documentation;
 mod errors;
+mod handlers;
 mod keys;
 mod reading;
 mod rules;

@@ -235,7 +235,7 @@ impl<'a> Report<'a> {
 }
 
 fn is_within(key: &str, parent: &str) -> bool {
-    key.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    key.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 fn sibling(key: &str, name: &str) -> String {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use pumphouse_broker::EmbeddedTransport;
-use pumphouse_config::{Config, Subscription};
+use pumphouse_config::{Binding, Config, Subscription};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_pump::{Sinks, SystemClock};
@@ -26,13 +26,18 @@ use slot::Slot;
 use validate::SinkResults;
 pub(crate) use validate::Validity;
 
+use crate::error::name_handler_if_several;
+
+/// The open destinations of a handler, by their names in `grants.publish`.
+pub(crate) type GrantedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
+
 /// The open source and destinations of a subscription.
 pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
     pub(crate) broker_info: BrokerInfo,
     pub(crate) sinks: Sinks,
-    /// `grants.publish` of its handler.
-    pub(crate) publishes_to: BTreeMap<Arc<str>, Arc<dyn Sink>>,
+    /// The destinations of its handlers, in the order of the bindings.
+    pub(crate) publishes_to: Vec<GrantedSinks>,
     /// The queue of the broker's own dead-letter policy. The host only measures its depth (S-7).
     pub(crate) native_queue: Option<Arc<dyn Sink>>,
 }
@@ -212,14 +217,13 @@ impl Connections {
         };
         warn_about_smaller_destinations(subscription, &info, &sinks);
 
-        let mut publishes_to = BTreeMap::new();
-        for (name, destination) in &subscription.publishes_to {
-            let sink = shared.get_or_open(destination, Box::pin(self.open_sink(destination))).await;
-            let sink = sink.map_err(|error| OpenError {
-                message: format!("grants.publish.{name}: {}", error.message),
+        let mut publishes_to = Vec::new();
+        for binding in &subscription.bindings {
+            let sinks = self.open_granted_sinks(binding, shared).await;
+            publishes_to.push(sinks.map_err(|error| OpenError {
+                message: name_handler_if_several(subscription, &binding.handler, &error.message),
                 ..error
-            })?;
-            publishes_to.insert(name.as_str().into(), sink);
+            })?);
         }
 
         let native_queue = match self.share_sink(native_queue(subscription, &info), shared).await {
@@ -234,6 +238,23 @@ impl Connections {
             result => result?,
         };
         Ok(Endpoints { source, broker_info: info, sinks, publishes_to, native_queue })
+    }
+
+    async fn open_granted_sinks(
+        &self,
+        binding: &Binding,
+        shared: &SharedSinks,
+    ) -> Result<GrantedSinks, OpenError> {
+        let mut sinks = GrantedSinks::new();
+        for (name, destination) in &binding.publishes_to {
+            let sink = shared.get_or_open(destination, Box::pin(self.open_sink(destination))).await;
+            let sink = sink.map_err(|error| OpenError {
+                message: format!("grants.publish.{name}: {}", error.message),
+                ..error
+            })?;
+            sinks.insert(name.as_str().into(), sink);
+        }
+        Ok(sinks)
     }
 
     async fn share_sink(

@@ -164,7 +164,7 @@ fn read_sources(registry: &Registry) -> Sources {
         } else {
             return None;
         };
-        Some((SubscriptionKey::new(&subscription.handler, name), figures))
+        Some((SubscriptionKey::new(&subscription.handler_name(), name), figures))
     });
     sources.collect()
 }

@@ -152,11 +152,11 @@ pub struct SubscriptionView<'a> {
     pub source: &'a mut SourceConfig,
     /// Its destinations, each with its key.
     pub sinks: Vec<(&'static str, &'a SinkConfig)>,
-    /// Where its handler may publish, each with the path of its table.
+    /// Where its handlers may publish, each with the path of its table.
     pub publishes_to: Vec<(String, &'a Endpoint)>,
     /// The maximum number of messages that are handled concurrently.
     pub concurrency: usize,
-    /// The lease that its handler needs if leases can be renewed. `None` if it has no handler.
+    /// The lease that its handlers need if leases can be renewed. `None` if one is unknown.
     pub lease: Option<Duration>,
     /// The number of deliveries after which the host or the broker stops.
     pub delivery_limit: Option<u32>,

@@ -105,7 +105,7 @@ fn every_key_of_a_subscription_is_read() {
     assert_eq!((source.queue.as_str(), source.envelope), ("orders", Envelope::Enveloped));
     assert_eq!(source.topic.as_deref(), Some("arn:aws:sns:eu-west-1:1:events"));
     assert_eq!(
-        (subscription.tenant.as_str(), subscription.handler.as_str()),
+        (subscription.tenant.as_str(), subscription.handler_name().as_str()),
         ("acme", "acme/orders")
     );
     assert_eq!((subscription.concurrency, subscription.paused), (1, true));

@@ -59,6 +59,20 @@ fn a_lease_longer_than_the_brokers_is_refused() {
     assert!(text.contains("at most 12h: the deadline can be at most 11h59m50s"), "{text}");
 }
 
+#[test]
+fn the_deadlines_of_several_handlers_add_up() {
+    let with = |deadline: &str, max_backoff: &str| {
+        let rest = format!(
+            "retry = {{ backoff = \"0s\", max_backoff = \"{max_backoff}\" }}\n[tenants.acme.handlers.other]\n[tenants.acme.limits]\ndeadline = \"{deadline}\"\n"
+        );
+        let list = "handlers = [\"acme/orders\", \"acme/other\"]";
+        errors(&with_sqs("queue = \"q\"", &rest).replace("handler = \"acme/orders\"", list))
+    };
+    assert_eq!(with("5h", "2h"), []);
+    assert_eq!(with("5h", "3h"), at_key("retry.max_backoff", Code::S2));
+    assert_eq!(with("6h", "0s"), at_key("handlers", Code::Lease));
+}
+
 fn subscription(name: &str, source: &str, dead_letter: &str) -> String {
     format!(
         "[subscriptions.{name}]\nsource = {source}\nhandler = \"acme/orders\"\nmax_deliveries = 1\ndead_letter = {dead_letter}\n"

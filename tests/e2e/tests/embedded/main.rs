@@ -22,6 +22,7 @@ mod disk;
 mod effects;
 #[cfg(feature = "cloud")]
 mod effects_sql;
+mod handler_lists;
 mod jobs;
 mod kill;
 mod logs;
@@ -76,6 +77,7 @@ fn main() -> std::process::ExitCode {
             effects::TESTS,
             #[cfg(feature = "cloud")]
             effects_sql::TESTS,
+            handler_lists::TESTS,
             jobs::TESTS,
             kill::TESTS,
             logs::TESTS,

@@ -52,7 +52,7 @@ impl LocalHost {
             None => HandlerSpec::new(HANDLER, &component),
         };
         let subscription = project.as_ref().and_then(|config| {
-            config.subscriptions.iter().find(|subscription| subscription.handler == spec.name)
+            config.subscriptions.iter().find(|it| it.handlers().any(|name| *name == spec.name))
         });
         let mut config = local_config(folder.path(), &spec, subscription)?;
         admin.configure(&mut config.host);
@@ -119,7 +119,8 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
     })
 }
 
-/// The grants are in the loaded handler. This takes only the limits and the retry policy from the project.
+/// The grants are in the loaded handler. This takes only the limits and the retry policy from the
+/// project. The handler gets every message, whatever its `when` says.
 fn local_config(
     folder: &Path,
     spec: &HandlerSpec,
