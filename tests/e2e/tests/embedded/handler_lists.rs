@@ -56,7 +56,9 @@ fn publish_half_done(env: &TestEnv, host: &Host) -> String {
 
 #[track_caller]
 fn assert_handled_once_by(env: &TestEnv, host: &Host, id: &str, expected: &[&str]) {
+    host.wait_until(TIMEOUT, "an empty queue", || env.peek("orders").is_empty());
     host.wait_until_settled(TIMEOUT);
+
     let mut handlers = called(env, id);
     handlers.retain(|handler| handler != "acme/broken");
     assert_eq!(handlers, expected);
