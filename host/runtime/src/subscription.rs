@@ -218,7 +218,7 @@ impl SubscriptionState {
 
     /// The outcomes since the last call.
     pub(crate) fn take_counts(&self) -> Counts {
-        self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
+        self.pump().and_then(|pump| Some(pump.take_counts().pop()?.1)).unwrap_or_default()
     }
 
     pub(crate) fn source_depth(&self) -> Option<u64> {
