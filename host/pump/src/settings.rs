@@ -170,8 +170,8 @@ pub struct Routing {
     pub states: Option<Arc<dyn BindingStates>>,
     /// `tenant/subscription`.
     pub scope: Arc<str>,
-    /// Whether a handler that is no longer a binding has left states. The one remaining binding of
-    /// such a message may be done already, so each redelivery asks the store.
+    /// Whether half-done messages may have lost a binding, because the configuration has changed.
+    /// Their one remaining binding may be done already, so each redelivery asks the store.
     pub has_removed_handler: bool,
 }
 
