@@ -82,10 +82,7 @@ impl Processor {
         disposition
     }
 
-    /// Calls the bindings that are due, one after another (C-20).
-    ///
-    /// Saves each one's state before it goes on, so that a crash repeats only the call that it
-    /// interrupts. The last binding to finish needs no state, because the message is then removed.
+    /// Handles a message whose bindings have their states in the store (C-20).
     async fn process_shared(
         &self,
         bindings: &[&Binding],
@@ -102,37 +99,7 @@ impl Processor {
             message.hide_receipt_handle();
         }
 
-        let mut last = None;
-        let mut has_called = false;
-        for &binding in bindings {
-            let wait = match schedule.state(binding) {
-                BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
-                BindingState::DueIn(_) | BindingState::Done => continue,
-            };
-            if self.wait_until_due(wait, message, &mut slot).await.is_err() {
-                self.context.subscription.observer.record(Event::ReleasedWithoutCall);
-                break;
-            }
-            if mem::replace(&mut has_called, true) {
-                self.context.limits.add_received(1); // the receive has counted only one call
-            }
-
-            let mut attempt = Attempt::new(slot);
-            let (decision, action) = self.handle(binding, message, &mut attempt).await;
-            slot = attempt.slot;
-            slot.end_call();
-            message.forget_span();
-
-            schedule.set(binding, action.into());
-            if schedule.action() == Action::Ack {
-                last = Some((binding, decision));
-            } else if schedule.save(binding, message, &mut slot).await.is_err() {
-                log::state_not_saved(self.context.name(), binding.name(), message.message());
-                break;
-            } else if action == Action::Ack {
-                binding.activity().record_done(&decision);
-            }
-        }
+        let last = self.call_due_bindings(bindings, &mut schedule, message, &mut slot).await;
         drop(undecided);
 
         let action = match schedule.action() {
@@ -142,9 +109,58 @@ impl Processor {
         let disposition = self.settle(message, action, slot).await;
         if is_removed(action, disposition) {
             schedule.forget();
-            last.inspect(|(binding, decision)| binding.activity().record_done(decision));
+            if let Some((binding, decision)) = last {
+                binding.activity().record_done(&decision);
+            }
         }
         disposition
+    }
+
+    /// Calls the bindings that are due, one after another. Saves each one's state before it goes
+    /// on, so that a crash repeats only the call that it interrupts.
+    ///
+    /// The last binding to finish needs no state, because the message is then removed. Returns it
+    /// with its decision, which isn't final until then.
+    async fn call_due_bindings<'a>(
+        &self,
+        bindings: &[&'a Binding],
+        schedule: &mut Schedule<'a>,
+        message: &mut Received<'_>,
+        slot: &mut Slot,
+    ) -> Option<(&'a Binding, Decision)> {
+        let mut is_first_call = true;
+        for &binding in bindings {
+            let wait = match schedule.state(binding) {
+                BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
+                BindingState::DueIn(_) | BindingState::Done => continue,
+            };
+            if self.wait_until_due(wait, message, slot).await.is_err() {
+                self.context.subscription.observer.record(Event::ReleasedWithoutCall);
+                break;
+            }
+            if !mem::take(&mut is_first_call) {
+                self.context.limits.add_received(1); // the receive has counted only one call
+            }
+
+            let mut attempt = Attempt::new(mem::take(slot));
+            let (decision, action) = self.handle(binding, message, &mut attempt).await;
+            *slot = attempt.slot;
+            slot.end_call();
+            message.forget_span();
+
+            schedule.set(binding, action.into());
+            if schedule.action() == Action::Ack {
+                return Some((binding, decision));
+            }
+            if schedule.save(binding, message, slot).await.is_err() {
+                log::state_not_saved(self.context.name(), binding.name(), message.message());
+                break;
+            }
+            if action == Action::Ack {
+                binding.activity().record_done(&decision);
+            }
+        }
+        None
     }
 
     /// Rejects or acknowledges a message that no handler gets (S-4).
