@@ -54,7 +54,7 @@ grants.secrets.key = { env = "ORDERS_KEY" }
 
 [subscriptions.orders]
 source.embedded.queue = "orders"
-handler = "acme/orders"
+handlers = [{ handler = "acme/orders", when.headers.ignored_by_dev = true }]
 paused = true
 max_deliveries = 2
 retry = { backoff = "10ms", jitter = "none" }

@@ -21,7 +21,7 @@ use super::{Reply, screen};
 use crate::commands::effects::LocalEffects;
 use crate::commands::render;
 
-/// Shows the deliveries of one version. It's the handler and the observer of the subscription.
+/// Shows the deliveries of one version. It's the handler and the observer of the binding.
 #[derive(Clone)]
 pub(super) struct Deliveries {
     version: Arc<dyn Version>,

@@ -76,8 +76,10 @@ impl LocalHost {
         let builder = Host::builder(config).sandbox(sandbox).handler(loaded);
         let builder = builder.admin_listener(admin.listener()?).customize(move |subscription| {
             subscription.source_name = source.clone();
-            subscription.bindings.iter_mut().for_each(|it| it.handler = shown.clone());
-            subscription.observer = shown.clone();
+            for binding in &mut subscription.bindings {
+                binding.handler = shown.clone();
+                binding.observer = shown.clone();
+            }
         });
         Ok(Self { host: builder.start().await?, deliveries, _folder: folder })
     }
