@@ -6,15 +6,16 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::timeline::VersionChange;
 use pumphouse_contract::tokens::Role;
+use pumphouse_contract::versions::short_digest;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::api::{ApiError, ApiResult, Problem, json_response};
 use crate::caller::Caller;
-use crate::report::short;
 
 /// The most subscriptions that one request for the last hour may name.
 pub const MAX_SERIES: usize = 100;
@@ -27,12 +28,12 @@ pub trait ActivityPort: Send + Sync {
     /// The last measured number of messages in each subscription's source. Asks no broker.
     fn last_depths(&self) -> BTreeMap<String, u64>;
 
-    /// The last hour of each of `subscriptions`, which maps their names to their handlers. The
-    /// total covers `tenant`, or all tenants if it is `None`.
+    /// The last hour of each of `subscriptions`. The total covers `tenant`, or all tenants if it is
+    /// `None`.
     fn last_hour<'a>(
         &'a self,
         tenant: Option<&'a str>,
-        subscriptions: BTreeMap<String, String>,
+        subscriptions: Vec<SubscriptionStatus>,
     ) -> StoreResult<'a, LastHour>;
 }
 
@@ -48,10 +49,10 @@ pub struct LastHour {
 }
 
 /// One value for each minute, oldest first. The last minute is still running, and has only the
-/// figures of the host that answers.
+/// figures of the host that answers. A subscription's outcomes are the sum of its handlers'.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ActivitySeries {
-    /// Deliveries whose removal the broker has confirmed.
+    /// Acknowledgements that the broker or the store has confirmed.
     #[schema(min_items = 60, max_items = 60)]
     pub handled: Vec<u64>,
     /// Calls that answered `defer`.
@@ -86,7 +87,8 @@ impl DeploymentMark {
     /// `minute` is an index into the series.
     #[must_use]
     pub fn new(minute: usize, change: &VersionChange) -> Self {
-        Self { minute, handler: change.handler.clone(), version: short(&change.digest) }
+        let version = short_digest(&change.digest).to_owned();
+        Self { minute, handler: change.handler.clone(), version }
     }
 }
 
@@ -120,6 +122,5 @@ pub(crate) async fn read_activity(
 
     let names: BTreeSet<_> = subscriptions.split(',').collect();
     let known = ports.subscriptions.list().into_iter().filter(|it| names.contains(&*it.name));
-    let handlers = known.map(|status| (status.name, status.handler)).collect();
-    Ok(json_response(StatusCode::OK, ports.activity.last_hour(None, handlers).await?))
+    Ok(json_response(StatusCode::OK, ports.activity.last_hour(None, known.collect()).await?))
 }

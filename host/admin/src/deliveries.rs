@@ -1,10 +1,14 @@
 //! The latest deliveries, for `pumphouse tail`. Clients poll, so no connection stays open.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::activity::{DeliveryRecord, PublishedMessage};
+use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_contract::tokens::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -47,7 +51,7 @@ pub(crate) async fn read_deliveries(
     }
 
     let page = ports.deliveries.read(subscription.as_deref(), after);
-    let deliveries: Vec<_> = page.deliveries.iter().map(|record| delivery_json(record)).collect();
+    let deliveries = deliveries_json(ports, &page.deliveries);
     let body = json!({ "deliveries": deliveries, "skipped": page.skipped, "next": page.next });
     Ok(json_response(StatusCode::OK, body))
 }
@@ -87,11 +91,25 @@ fn published_json(message: &PublishedMessage) -> Value {
     })
 }
 
-fn delivery_json(record: &DeliveryRecord) -> Value {
+fn deliveries_json(ports: &AdminPorts, records: &[Arc<DeliveryRecord>]) -> Vec<Value> {
+    // Most polls find nothing, and needn't read the status of every subscription.
+    if records.is_empty() {
+        return Vec::new();
+    }
+
+    let statuses = ports.subscriptions.list().into_iter();
+    let with_list: BTreeSet<_> =
+        statuses.filter(|it| is_all_handlers(&it.handler)).map(|it| it.name).collect();
+    records.iter().map(|it| delivery_json(it, !with_list.contains(&*it.subscription))).collect()
+}
+
+fn delivery_json(record: &DeliveryRecord, has_single_handler: bool) -> Value {
     let mut json = outcome_json(&record.outcome);
     let mut set = |name: &str, value: Value| json.as_object_mut()?.insert(name.to_owned(), value);
     set("at", record.at.rfc3339().into());
     set("subscription", (*record.subscription).into());
+    set("handler", (*record.handler).into());
+    set("has_single_handler", has_single_handler.into());
     set("message_id", record.message_id.as_str().into());
     set("version", record.version.as_str().into());
     set("delivery_count", record.count.0.into());

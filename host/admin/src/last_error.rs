@@ -33,9 +33,9 @@ impl From<&RecentError> for LastError {
 /// Combines the last errors of each handler's subscriptions.
 pub(crate) fn by_handler(subscriptions: &[SubscriptionStatus]) -> BTreeMap<String, LastError> {
     let mut errors = BTreeMap::<&str, Vec<LastError>>::new();
-    for status in subscriptions {
-        if let Some(error) = &status.activity.last_error {
-            errors.entry(&status.handler).or_default().push(error.into());
+    for binding in subscriptions.iter().flat_map(|status| &status.bindings) {
+        if let Some(error) = &binding.activity.last_error {
+            errors.entry(&binding.handler).or_default().push(error.into());
         }
     }
 

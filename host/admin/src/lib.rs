@@ -23,6 +23,7 @@
 mod access;
 mod activity;
 mod api;
+mod bindings;
 mod caller;
 mod dead_letters;
 mod deliveries;

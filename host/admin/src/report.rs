@@ -7,9 +7,12 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions};
+use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::versions::short_digest;
 use serde::{Deserialize, Serialize};
 
+use crate::bindings::BindingCounts;
 use crate::last_error::{self, LastError};
 use crate::versions::CanaryStatus;
 
@@ -45,6 +48,11 @@ pub(crate) struct SubscriptionReport {
     pub(crate) failed: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) rejected: u64,
+    /// Empty if one handler gets all messages. Read it with [`Self::bindings`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    bindings: Vec<BindingCounts>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) unmatched: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
@@ -96,7 +104,8 @@ impl HostReport {
         let mut last_errors = last_error::by_handler(&statuses);
 
         let handlers = handlers.list().into_iter().map(|status| {
-            let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
+            let digest = short_digest(&status.digest).to_owned();
+            let last_error = last_errors.remove(&status.name);
             let (problem, has_file) = (status.problem, !status.component.is_empty());
             let report =
                 HandlerReport { digest, problem, last_error, has_file, ..HandlerReport::default() };
@@ -110,7 +119,7 @@ impl HostReport {
         Self {
             name: name.to_owned(),
             version: version.to_owned(),
-            configuration_digest: short(configuration_digest),
+            configuration_digest: short_digest(configuration_digest).to_owned(),
             is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
@@ -186,7 +195,10 @@ impl HostReport {
 
 impl SubscriptionReport {
     fn new(status: SubscriptionStatus, embedded_depth: Option<u64>) -> Self {
+        let bindings = status.bindings.iter().filter(|_| is_all_handlers(&status.handler));
         Self {
+            bindings: bindings.map(BindingCounts::from).collect(),
+            unmatched: status.unmatched,
             healthy: status.is_healthy(),
             handler: status.handler,
             condition: status.condition.label().to_owned(),
@@ -201,15 +213,20 @@ impl SubscriptionReport {
             embedded_depth,
         }
     }
+
+    /// The counts of each handler. Those of a single handler are the subscription's.
+    pub(crate) fn bindings(&self) -> Vec<BindingCounts> {
+        if is_all_handlers(&self.handler) {
+            return self.bindings.clone();
+        }
+
+        let Self { handled, deferred, failed, rejected, .. } = *self;
+        vec![BindingCounts { handler: self.handler.clone(), handled, deferred, failed, rejected }]
+    }
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-/// Enough of a digest to distinguish versions.
-pub(crate) fn short(digest: &str) -> String {
-    digest.chars().take(12).collect()
 }
 
 fn truncate(text: &mut String) {

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::api::{ApiError, ApiResult, Metrics, Problem, Readiness, ReadinessCheck, json_response};
+use crate::bindings::BindingCounts;
 use crate::caller::Caller;
 use crate::hosts::{Host, Reports};
 use crate::last_error::{self, LastError};
@@ -90,7 +91,13 @@ pub(crate) struct Subscription {
     /// The key of the limit that is lower than the subscription's own `concurrency`.
     pub(crate) concurrency_limited_by: Option<String>,
     pub(crate) oldest_in_progress_seconds: Option<f64>,
+    /// The handler's full name, if one handler gets all messages. Otherwise `TENANT/*`.
     pub(crate) handler: String,
+    /// Each handler, in the order of the calls. The subscription's counts are the sum of these and
+    /// of `unmatched`.
+    pub(crate) bindings: Vec<BindingCounts>,
+    /// The messages that no handler got. They also count as `handled` or `rejected`.
+    pub(crate) unmatched: u64,
 }
 
 impl Subscription {
@@ -119,6 +126,8 @@ impl Subscription {
             concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
             handler: status.handler,
+            bindings: status.bindings.iter().map(BindingCounts::from).collect(),
+            unmatched: status.unmatched,
         }
     }
 }

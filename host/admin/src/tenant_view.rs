@@ -117,9 +117,9 @@ impl ActivityPort for TenantView {
     fn last_hour<'a>(
         &'a self,
         _: Option<&'a str>,
-        mut subscriptions: BTreeMap<String, String>,
+        mut subscriptions: Vec<SubscriptionStatus>,
     ) -> StoreResult<'a, LastHour> {
-        subscriptions.retain(|_, handler| tenant_of(handler) == self.tenant);
+        subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
         self.all.activity.last_hour(Some(&self.tenant), subscriptions)
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::ports::{Condition, EffectiveConcurrency};
+use pumphouse_contract::routing::is_all_handlers;
 
 use crate::hosts::is_paused;
-use crate::last_error;
 use crate::report::{HostReport, SubscriptionReport};
 use crate::status::{Handler, Subscription};
+use crate::{bindings, last_error};
 
 /// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
 pub(crate) fn subscriptions(
@@ -39,6 +40,9 @@ fn subscription(
     let depth = depth.map(|depth| embedded_depth.unwrap_or(depth));
     let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
 
+    // While a list of handlers rolls out, some hosts still have a single one.
+    let with_list = reports.iter().find(|it| is_all_handlers(&it.handler));
+
     Some(Subscription {
         name: name.to_owned(),
         healthy: shown.healthy,
@@ -55,7 +59,9 @@ fn subscription(
         concurrency: concurrency.map(|it| it.max_calls),
         concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
         oldest_in_progress_seconds: ages.reduce(f64::max),
-        handler: shown.handler.clone(),
+        handler: with_list.unwrap_or(shown).handler.clone(),
+        bindings: bindings::total(reports.iter().flat_map(|it| it.bindings())),
+        unmatched: sum(|it| it.unmatched),
     })
 }
 

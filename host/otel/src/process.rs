@@ -14,6 +14,8 @@ use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::ports::{
     ChildSpan, DeliveryResult, Operation, ProcessSpan, RetryCause, TracedDelivery, Tracer,
 };
+use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Decision, FaultKind, TraceContext};
 
 use crate::operation::{OperationSpan, describe};
@@ -53,8 +55,7 @@ impl Tracer for HostTracer {
             .with_links(link_to(creation))
             .start_with_context(&self.0, &as_parent(parent, true));
 
-        let (tenant, _) = delivery.handler.split_once('/').unwrap_or_default();
-        let tenant = KeyValue::new(TENANT, Arc::<str>::from(tenant));
+        let tenant = KeyValue::new(TENANT, Arc::<str>::from(tenant_of(delivery.handler)));
         if span.is_recording() {
             span.set_attribute(tenant.clone());
             span.set_attributes(attributes(delivery));
@@ -168,7 +169,7 @@ fn error_type(result: DeliveryResult<'_>) -> Option<&'static str> {
 }
 
 fn version(digest: &str) -> KeyValue {
-    KeyValue::new(VERSION, digest.get(..12).unwrap_or(digest).to_owned())
+    KeyValue::new(VERSION, short_digest(digest).to_owned())
 }
 
 /// Counts the operations of a delivery, including those without a span.

@@ -1,6 +1,6 @@
 //! The metrics of a host.
 //!
-//! Each metric is defined where it gets its value: in `events.rs` if it counts the events of a
+//! Each metric is defined where it gets its value: in `events/` if it counts the events of a
 //! pump, or in `sampled.rs` if it is read from the host's status at each scrape.
 //!
 //! Names that start with `messaging_` follow OpenTelemetry's messaging conventions, which are still
@@ -80,7 +80,18 @@ impl Metrics {
         subscription: Subscription<'_>,
         native_limit: Option<u32>,
     ) -> Arc<dyn Observer> {
-        Arc::new(Recorder::new(&self.families, subscription, native_limit))
+        Arc::new(Recorder::for_subscription(&self.families, subscription, native_limit))
+    }
+
+    /// Returns an observer for one handler of a subscription whose own observer has the handler
+    /// `tenant/*`. It has no series for receiving and settling.
+    #[must_use]
+    pub fn binding(
+        &self,
+        labels: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Arc<dyn Observer> {
+        Arc::new(Recorder::for_binding(&self.families, labels, native_limit))
     }
 
     /// Sets the depth of the queue to which the broker's own policy moves a subscription's

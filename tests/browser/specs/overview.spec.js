@@ -1,7 +1,16 @@
 // The screen that says whether everything is all right.
 
 import { handler, service, subscription } from "../support/config.js";
-import { button, expectAccessible, heading, region, rows, signIn } from "../support/page.js";
+import {
+  button,
+  expectAccessible,
+  goTo,
+  heading,
+  link,
+  region,
+  rows,
+  signIn,
+} from "../support/page.js";
 import { expect, test } from "../support/test.js";
 
 const SHIPPING = service("acme/shipping", "conformance");
@@ -20,6 +29,43 @@ test("a paused subscription needs attention until it is resumed", async ({ page,
   await expect(heading(page)).toHaveText("Everything is all right");
   await expect(rows(page, "Subscriptions").getByRole("cell", { name: /^3$/ })).toBeVisible();
   await host.waitForHandled("shipping", 3);
+});
+
+test("each handler of a subscription has a row", async ({ page, startHost }) => {
+  const orders = `
+[subscriptions.orders]
+source.embedded.queue = "orders"
+dead_letter.embedded.queue = "orders-dead-letter"
+handlers = [
+  { handler = "acme/billing", when = { body.type = ["placed", "changed"] } },
+  { handler = "acme/shipping", when = { body.type = "placed" } },
+]
+`;
+  const host = await startHost(SHIPPING + handler("acme/billing", "conformance") + orders);
+  for (const type of ["placed", "changed", "unknown"]) {
+    await host.publish("orders", { body: { type } });
+  }
+  await signIn(page, host);
+
+  const expected = [
+    /^orders\s*2 handlers/,
+    "acme/billing2000",
+    "acme/shipping1000",
+    "no handler0001",
+  ];
+  const subscriptions = rows(page, "Subscriptions");
+  await expect(subscriptions).toHaveText([...expected, /^shipping/]);
+  await expect(region(page, "Needs attention")).toContainText("1 dead letter that no handler got");
+  await expectAccessible(page, "several-handlers");
+
+  await link(subscriptions, "acme/billing").click();
+  await expect(heading(page)).toHaveText("acme/billing");
+  await expect(subscriptions).toHaveText(expected);
+
+  await goTo(page, "Dead letters");
+  const owner = rows(page, "Groups").getByRole("cell", { name: "no handler (acme)" });
+  await expect(owner).toBeVisible();
+  await expect(owner.getByRole("link")).toHaveCount(0);
 });
 
 test("the page reports a lost connection, and recovers", async ({ page, startHost }) => {

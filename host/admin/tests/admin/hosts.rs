@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{ActivityPort, HostReport, Hosts};
-use pumphouse_contract::ports::{Activity, Condition, SubscriptionStatus};
+use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
 use serde_json::{Value, json};
 
@@ -45,6 +45,7 @@ impl Hosts for FakeHosts {
 }
 
 fn fake_host(problem: Option<String>) -> FakeHost {
+    let activity = Activity { handled: 10, ..Activity::default() };
     let orders = SubscriptionStatus {
         name: "orders".into(),
         condition: Condition::Running,
@@ -52,7 +53,9 @@ fn fake_host(problem: Option<String>) -> FakeHost {
         in_flight: 2,
         oldest_in_progress: None,
         handler: "t0000/a".into(),
-        activity: Activity { handled: 10, ..Activity::default() },
+        bindings: vec![BindingStatus { handler: "t0000/a".into(), activity: activity.clone() }],
+        unmatched: 0,
+        activity,
     };
     FakeHost { tenants: 1, subscriptions: vec![orders].into(), ..FakeHost::default() }
 }
@@ -113,6 +116,31 @@ async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
     let orders = &get_status(hosts, "").await["subscriptions"][0];
     assert_eq!(orders["messages_per_second"], 0.3);
     assert_eq!([&orders["handled"], &orders["waiting"]], [21, 9 - 4]);
+}
+
+#[tokio::test]
+async fn each_handlers_counts_add_up_while_hosts_have_different_handlers() {
+    let host = fake_host(None);
+    for orders in &mut *host.subscriptions.lock().unwrap() {
+        let activity =
+            Activity { handled: 1, deferred: 2, failed: 3, rejected: 4, last_error: None };
+        orders.bindings.insert(0, BindingStatus { handler: "t0000/c".into(), activity });
+        orders.handler = "t0000/*".into();
+        orders.unmatched = 5;
+    }
+    let updated = |name| Heartbeat {
+        report: HostReport::new(name, "1.2.3", "new", &host, &host, &BTreeMap::new()).encode(),
+        age: Duration::ZERO,
+    };
+
+    let orders = &status_with([updated("b"), updated("c")]).await["subscriptions"][0];
+    let expected = json!([
+        { "handler": "t0000/a", "handled": 30, "deferred": 0, "failed": 0, "rejected": 0 },
+        { "handler": "t0000/c", "handled": 2, "deferred": 4, "failed": 6, "rejected": 8 },
+    ]);
+    assert_eq!(orders["bindings"], expected);
+    assert_eq!(orders["handler"], "t0000/*");
+    assert_eq!(orders["unmatched"], 10);
 }
 
 #[tokio::test]

@@ -86,7 +86,7 @@ impl ActivityPort for FakeHost {
     fn last_hour<'a>(
         &'a self,
         _: Option<&'a str>,
-        _: BTreeMap<String, String>,
+        _: Vec<SubscriptionStatus>,
     ) -> StoreResult<'a, LastHour> {
         Box::pin(pending())
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pumphouse_admin::{CONNECTION_TIMEOUT, Readiness, SHUTDOWN_TIMEOUT};
 use pumphouse_contract::activity::{Activity, RecentError};
-use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use pumphouse_contract::ports::{BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_contract::tokens::{self, Role, Token};
 use pumphouse_contract::{FaultKind, Timestamp};
 use serde_json::{Value, json};
@@ -34,6 +34,8 @@ async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
 fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> SubscriptionStatus {
     let error =
         RecentError { kind: FaultKind::Trap, detail: "boom".into(), times: 3, at: Timestamp(0) };
+    let activity =
+        Activity { handled: 7, deferred: 6, failed: 5, rejected: 4, last_error: Some(error) };
     SubscriptionStatus {
         name: name.into(),
         condition,
@@ -41,13 +43,9 @@ fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> Subs
         in_flight: 2,
         oldest_in_progress: Some(Duration::from_millis(1500)),
         handler: "t0000/a".into(),
-        activity: Activity {
-            handled: 7,
-            deferred: 6,
-            failed: 5,
-            rejected: 4,
-            last_error: Some(error),
-        },
+        bindings: vec![BindingStatus { handler: "t0000/a".into(), activity: activity.clone() }],
+        unmatched: 0,
+        activity,
     }
 }
 
@@ -130,6 +128,8 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "handler": "t0000/a",
             "messages_per_second": 0.1,
             "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,
+            "bindings": [{ "handler": "t0000/a", "handled": 7, "deferred": 6, "failed": 5, "rejected": 4 }],
+            "unmatched": 0,
         }],
         "unread_queues": [{ "name": "old", "waiting": 3, "is_destination": false }],
         "handlers": [

@@ -1,6 +1,7 @@
 // Decides what needs attention. An item has a `key`, a `level`, a `subject` and a `text`, maybe a
 // `detail`, and one action: a `link`, a `command`, or a subscription to `resume`.
 
+import { handlersOf, isAllHandlers, tenantOf } from "./bindings.js";
 import { command } from "./commands.js";
 import { count, deadLetters, duration, number, sum } from "./format.js";
 import { links } from "./router.js";
@@ -40,7 +41,7 @@ export function findAttention(status, summary, activity) {
     ...each(status.handlers, handlerItems),
     ...(summary ? groupItems(summary) : []),
     ...each(summary?.destinations, unknownItems),
-    ...each(status.subscriptions, (it) => subscriptionItems(it, handlers.get(it.handler))),
+    ...each(status.subscriptions, (it) => subscriptionItems(it, handlers)),
     ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
     ...each(status.subscriptions, (it) => rejectionItems(it, seriesOf(activity, it.name), summary)),
     ...each(status.unread_queues, queueItems),
@@ -87,6 +88,13 @@ function item(level, kind, subject, text, rest) {
 
 function showHandler(name) {
   return { href: links.handler(name), label: "Show handler" };
+}
+
+/** The action for a subscription's item. With several handlers, any of them may be the cause. */
+function investigate({ name, handler }) {
+  return isAllHandlers(handler)
+    ? { command: command("status", { subscription: name }) }
+    : { link: showHandler(handler) };
 }
 
 function showDeadLetters(href) {
@@ -147,11 +155,14 @@ function* groupItems({ groups, total }) {
     const amount = (others > 0 ? "at least " : "") + deadLetters(sum(own.map((it) => it.count)));
     const isOnlyGroup = own.length === 1;
 
-    const text = isOnlyGroup ? `has ${amount}` : `has ${amount}, most often`;
+    const [subject, what] = isAllHandlers(handler ?? "")
+      ? [tenantOf(handler), `${amount} that no handler got`]
+      : [owner, amount];
+    const text = isOnlyGroup ? `has ${what}` : `has ${what}, most often`;
     const link = showDeadLetters(
       isOnlyGroup ? links.list({ group: id }) : links.groups({ handler }),
     );
-    yield item("error", "dead letters", owner, text, { detail: cause, link });
+    yield item("error", `dead letters of ${owner}`, subject, text, { detail: cause, link });
   }
 
   if (others > 0) {
@@ -167,21 +178,25 @@ function* unknownItems({ name, depth, indexed }) {
   }
 }
 
-function* subscriptionItems(subscription, handler) {
+function* subscriptionItems(subscription, handlers) {
   if (isRunning(subscription)) return;
 
   const { name, condition, problem, waiting, healthy } = subscription;
   const state = condition === "running" ? "has a problem" : `is ${condition}`;
   const backlog = waiting > 0 ? `, and ${count(waiting, "message waits", "messages wait")}` : "";
   const details = { detail: problem ?? EXPLANATIONS.get(condition) };
+  const undeployed = handlersOf(subscription).find(
+    (it) => handlers.has(it) && isUndeployed(handlers.get(it)),
+  );
 
   if (canResume(subscription)) {
     details.resume = subscription;
-  } else if (condition === "held" && handler && isUndeployed(handler)) {
-    details.detail = "its handler has no version yet";
-    details.command = command("deploy", { handler: handler.name });
+  } else if (condition === "held" && undeployed) {
+    const who = isAllHandlers(subscription.handler) ? undeployed : "its handler";
+    details.detail = `${who} has no version yet`;
+    details.command = command("deploy", { handler: undeployed });
   } else {
-    details.link = showHandler(subscription.handler);
+    Object.assign(details, investigate(subscription));
   }
   yield item(healthy ? "warning" : "error", "subscription", name, state + backlog, details);
 }
@@ -189,20 +204,24 @@ function* subscriptionItems(subscription, handler) {
 function* backlogItems(subscription, series) {
   if (!series || !isRunning(subscription)) return;
 
-  const { name, handler, waiting } = subscription;
+  const { name, waiting } = subscription;
   const [first, middle] = [2, 1].map((periods) => series.waiting.at(-1 - periods * GROWTH_MINUTES));
   if (first !== null && first < middle && middle < waiting && waiting - first >= MIN_GROWTH) {
     const before = `${number(first)} about ${2 * GROWTH_MINUTES} minutes ago`;
     yield item("warning", "backlog", name, "has a growing backlog", {
       detail: `${number(waiting)} messages wait, up from ${before}`,
-      link: showHandler(handler),
+      ...investigate(subscription),
     });
   }
 }
 
 /** Rejections leave no dead letters here if they have no destination, or one that tenants share. */
-function* rejectionItems({ name, handler }, series, summary) {
-  if (!series || !summary || summary.groups.some((group) => group.handler === handler)) return;
+function* rejectionItems(subscription, series, summary) {
+  if (!series || !summary) return;
+
+  const { name, handler } = subscription;
+  const owners = [handler, ...handlersOf(subscription)];
+  if (summary.groups.some((group) => owners.includes(group.handler))) return;
 
   const minutes = series.rejected.map((rejected, at) => ({
     rejected,
@@ -214,7 +233,7 @@ function* rejectionItems({ name, handler }, series, summary) {
     const rejected = number(sum(active.map((it) => it.rejected)));
     yield item("warning", "rejections", name, "has rejected most of its latest messages", {
       detail: `${rejected} in the last ${RECENT_MINUTES} minutes`,
-      link: showHandler(handler),
+      ...investigate(subscription),
     });
   }
 }

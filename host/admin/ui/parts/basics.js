@@ -1,6 +1,7 @@
 // The small parts that all views use.
 
 import { useEffect, useState } from "preact/hooks";
+import { isAllHandlers, tenantOf } from "../lib/bindings.js";
 import { escapeAll, INVISIBLE } from "../lib/bytes.js";
 import { capitalize, dateTime, number, shortDigest, shorten } from "../lib/format.js";
 import { html } from "../lib/html.js";
@@ -51,6 +52,9 @@ export function Version({ digest }) {
 }
 
 export function HandlerLink({ name }) {
+  if (isAllHandlers(name)) {
+    return html`<span class="muted">no handler (<${Text} value=${tenantOf(name)} max=${140} />)</span>`;
+  }
   return html`<a href=${links.handler(name)}><${Text} value=${name} max=${140} /></a>`;
 }
 

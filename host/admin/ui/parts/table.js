@@ -8,8 +8,9 @@ import { Button } from "./basics.js";
 /**
  * A column has a `title`, a function `cell`, and maybe a `kind`: `main` names the row, `number`
  * aligns right, `long` has sentences, and `control` has a button or checkbox and no visible title.
+ * A row for which `isNested` is true is a part of the row above it.
  */
-export function Table({ label, columns, rows, rowKey }) {
+export function Table({ label, columns, rows, rowKey, isNested }) {
   const header = ({ title, kind = "" }) =>
     html`<th scope="col" class=${kind}>
       <span class=${kind.includes("control") ? "visually-hidden" : ""}>${title}</span>
@@ -18,10 +19,12 @@ export function Table({ label, columns, rows, rowKey }) {
     columns.map(
       ({ title, kind, cell }) => html`<td class=${kind} data-title=${title}>${cell(row)}</td>`,
     );
+  const line = (row) =>
+    html`<tr key=${rowKey(row)} class=${isNested?.(row) ? "nested" : undefined}>${cells(row)}</tr>`;
 
   return html`<table aria-label=${label}>
     <thead><tr>${columns.map(header)}</tr></thead>
-    <tbody>${rows.map((row) => html`<tr key=${rowKey(row)}>${cells(row)}</tr>`)}</tbody>
+    <tbody>${rows.map(line)}</tbody>
   </table>`;
 }
 

@@ -1,5 +1,6 @@
 // One handler: its versions, errors, logs and usage.
 
+import { handlersOf } from "../lib/bindings.js";
 import { html } from "../lib/html.js";
 import { links } from "../lib/router.js";
 import { Empty, Notice, PageHeader, Text, Version } from "../parts/basics.js";
@@ -49,7 +50,7 @@ function Subtitle({ handler }) {
 
 function Content({ handler, status }) {
   const { name, component, problem, canary_error } = handler;
-  const subscriptions = status.subscriptions.filter((it) => it.handler === name);
+  const subscriptions = status.subscriptions.filter((it) => handlersOf(it).includes(name));
 
   return html`
     ${problem && html`<${Notice} level="error"><${Text} value=${problem} /><//>`}

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { get, withQuery } from "../lib/api.js";
+import { isAllHandlers, tenantOf } from "../lib/bindings.js";
 import { PERIODS, toApiFilter } from "../lib/filter.js";
 import { capitalize, deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";
@@ -61,7 +62,7 @@ export function Filters({ filter, link, status }) {
     ${select("reason", "Reason", "Any reason", REASONS)}
     ${select("since", "Time of rejection", "Any time", PERIODS.keys(), describePeriod)}
     ${chip("group", `Group ${filter.group}`)}
-    ${chip("handler", `Handler ${filter.handler}`)}
+    ${chip("handler", describeHandler(filter.handler))}
     ${chip("missing", "Only in the index")}
   </div>`;
 }
@@ -136,6 +137,10 @@ function Lines({ destinations, describe }) {
     ${destinations.slice(0, MAX_NOTICE_LINES).map(line)}
     ${hidden > 0 && html`<p>and ${number(hidden)} more</p>`}
   `;
+}
+
+function describeHandler(name = "") {
+  return isAllHandlers(name) ? `No handler (${tenantOf(name)})` : `Handler ${name}`;
 }
 
 function describePeriod(name) {

@@ -3,8 +3,9 @@
 import { useState } from "preact/hooks";
 import { path, request, withQuery } from "../lib/api.js";
 import { canResume, isRunning, seriesOf } from "../lib/attention.js";
+import { handlersOf, isAllHandlers } from "../lib/bindings.js";
 import { command } from "../lib/commands.js";
-import { capitalize, rate } from "../lib/format.js";
+import { capitalize, count, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { refresh, usePoll } from "../lib/poll.js";
 import {
@@ -35,7 +36,7 @@ export function useActivity(names) {
 export function Subscriptions({ subscriptions }) {
   const urgency = (it) => !it.healthy + !isRunning(it);
   const sorted = subscriptions.toSorted((a, b) => urgency(b) - urgency(a));
-  const names = (it) => [it.name, it.handler, it.condition];
+  const names = (it) => [it.name, ...handlersOf(it), it.condition];
   const { rows, pager, search } = useSearch(sorted, "subscriptions", names);
   const activity = useActivity(rows.length > 0 ? rows.map((it) => it.name).sort() : null);
 
@@ -53,8 +54,9 @@ export function Subscriptions({ subscriptions }) {
         : html`<${Table}
             label="Subscriptions"
             columns=${columns(activity.data)}
-            rows=${rows}
+            rows=${rows.flatMap((it) => [it, ...nestedRows(it)])}
             rowKey=${(it) => it.name}
+            isNested=${(it) => it.isNested}
           />`
     }
     ${pager}
@@ -67,6 +69,17 @@ export function Subscriptions({ subscriptions }) {
   <//>`;
 }
 
+/** Splits a subscription's counts by handler, unless one handler gets all messages. */
+function nestedRows(subscription) {
+  const { name, handler, bindings = [], unmatched } = subscription;
+  if (!isAllHandlers(handler)) return [];
+
+  const remainder = (key) => [key, subscription[key] - sum(bindings.map((it) => it[key]))];
+  const noHandler = unmatched > 0 ? [Object.fromEntries(OUTCOMES.map(remainder))] : [];
+  const nest = (row) => ({ ...row, name: `${name}/${row.handler ?? ""}`, isNested: true });
+  return [...bindings, ...noHandler].map(nest);
+}
+
 function columns(activity) {
   const counter = (name) => ({
     title: capitalize(name),
@@ -74,11 +87,17 @@ function columns(activity) {
     cell: (it) => html`<${Count} value=${it[name]} />`,
   });
 
-  return [
-    { title: "Subscription", kind: "main", cell: (it) => html`<${Name} subscription=${it} />` },
+  const unlessNested = (column) => ({
+    ...column,
+    cell: (it) => (it.isNested ? null : column.cell(it)),
+  });
+
+  const before = [
     { title: "State", cell: (it) => html`<${State} subscription=${it} />` },
     { title: "Rate", kind: "number", cell: (it) => rate(it.messages_per_second) },
-    ...[...OUTCOMES, "waiting"].map(counter),
+  ];
+  const after = [
+    counter("waiting"),
     {
       title: "Last hour",
       kind: "trend",
@@ -86,11 +105,25 @@ function columns(activity) {
     },
     { title: "Action", kind: "control", cell: (it) => html`<${PauseButton} subscription=${it} />` },
   ];
+
+  return [
+    { title: "Subscription", kind: "main", cell: (it) => html`<${Name} row=${it} />` },
+    ...before.map(unlessNested),
+    ...OUTCOMES.map(counter),
+    ...after.map(unlessNested),
+  ];
 }
 
-function Name({ subscription: { name, handler } }) {
+function Name({ row }) {
+  const { name, handler, isNested } = row;
+  if (!handler) return html`<span class="muted">no handler</span>`;
+
+  const link = html`<${HandlerLink} name=${handler} />`;
+  if (isNested) return link;
+
+  const handlers = isAllHandlers(handler) ? count(handlersOf(row).length, "handler") : link;
   return html`<${Text} value=${name} max=${140} />
-    <div class="secondary"><${HandlerLink} name=${handler} /></div>`;
+    <div class="secondary">${handlers}</div>`;
 }
 
 function State({ subscription }) {

@@ -198,7 +198,7 @@ pub(crate) struct Status {
     /// Show each subscription's last hour, with its deployments
     #[arg(long, conflicts_with = "ready")]
     pub(crate) last_hour: bool,
-    /// Show or check only this subscription and its handler
+    /// Show or check only this subscription and its handlers
     #[arg(long, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
     /// Print JSON

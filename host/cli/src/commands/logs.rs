@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use pumphouse_admin::{LogEntry, LogPage};
+use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 
 use crate::args::Logs;
 use crate::commands::handler_name;
-use crate::commands::render::{count, short_digest};
+use crate::commands::render::count;
 use crate::exit::{Exit, note, try_print};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -49,7 +50,7 @@ fn describe(line: &LogEntry) -> String {
     };
 
     let mut columns = vec![line.at.rfc3339(), format!("{:5}", line.level.to_uppercase())];
-    columns.extend(line.version.as_deref().map(short_digest));
+    columns.extend(line.version.as_deref().map(short_digest).map(str::to_owned));
     columns.extend(line.message_id.clone());
     columns.push(text);
 

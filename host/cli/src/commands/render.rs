@@ -7,6 +7,9 @@ use pumphouse_config::format_duration;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
+/// Takes the place of a handler's name if no handler got a message.
+pub(super) const NO_HANDLER: &str = "(no handler)";
+
 /// The value at a path such as `last_error/times`. Empty if there is none.
 pub(super) fn text(entry: &Value, path: &str) -> String {
     match entry.pointer(&format!("/{path}")) {
@@ -18,11 +21,6 @@ pub(super) fn text(entry: &Value, path: &str) -> String {
 
 pub(super) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
     entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
-}
-
-/// Enough of a digest to distinguish versions.
-pub(super) fn short_digest(digest: &str) -> String {
-    digest.chars().take(12).collect()
 }
 
 /// A number with its noun: `1 error`, `2 errors`.

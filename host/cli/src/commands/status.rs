@@ -2,6 +2,8 @@
 //! that share its store.
 
 use anyhow::{Result, anyhow};
+use pumphouse_contract::routing::is_all_handlers;
+use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 use serde_json::{Map, Value, json};
 
@@ -9,7 +11,7 @@ use crate::args::Status;
 use crate::commands::client::Client;
 use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
 use crate::commands::last_hour;
-use crate::commands::render::{list, short_digest, text};
+use crate::commands::render::{NO_HANDLER, count, list, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
@@ -142,30 +144,32 @@ fn is_undeployed(handler: &Value) -> bool {
     ["digest", "component", "compiling", "problem"].iter().all(|key| text(handler, key).is_empty())
 }
 
-fn find<'a>(status: &'a Value, key: &str, name: &str) -> Option<&'a Value> {
-    list(status, key).iter().find(|entry| text(entry, "name") == name)
-}
-
 pub(super) fn find_subscription<'a>(status: &'a Value, name: &str) -> Result<&'a Value> {
-    find(status, "subscriptions", name)
-        .ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))
+    let found = list(status, "subscriptions").iter().find(|entry| text(entry, "name") == name);
+    found.ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))
 }
 
-/// The part of the status that is about one subscription and its handler.
+/// The part of the status that is about one subscription and its handlers.
 fn only_subscription(status: &Value, name: &str) -> Result<Value> {
     let subscription = find_subscription(status, name)?;
-    let handler = text(subscription, "handler");
+    // An older host has `handler`, but no `bindings`.
+    let bindings = list(subscription, "bindings").iter().chain([subscription]);
+    let names: Vec<_> = bindings.map(|binding| text(binding, "handler")).collect();
+    let handlers = list(status, "handlers").iter().filter(|it| names.contains(&text(it, "name")));
 
     let mut part = Map::new();
     part.insert("subscriptions".into(), json!([subscription]));
-    part.insert("handlers".into(), json!(Vec::from_iter(find(status, "handlers", &handler))));
+    part.insert("handlers".into(), json!(Vec::from_iter(handlers)));
     if let Some(problem) = status.get("store_problem") {
         part.insert("store_problem".into(), problem.clone());
     }
 
     let mut hosts = list(status, "hosts").to_vec();
     for problems in hosts.iter_mut().filter_map(|host| host.get_mut("problems")?.as_array_mut()) {
-        problems.retain(|problem| ["", name, &handler].contains(&&*text(problem, "about")));
+        problems.retain(|problem| {
+            let about = text(problem, "about");
+            about.is_empty() || about == name || names.contains(&about)
+        });
     }
     if !hosts.is_empty() {
         part.insert("hosts".into(), hosts.into());
@@ -227,13 +231,49 @@ fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
 
 fn subscriptions(entries: &[Value], with_problems: bool) -> String {
     let is_unknown = entries.iter().any(|entry| text(entry, "waiting").is_empty());
-    let mut table = section(SUBSCRIPTIONS, entries, with_problems);
+    let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
+    let mut table = section(SUBSCRIPTIONS, &rows, with_problems);
 
     let notes: Vec<_> = entries.iter().filter_map(concurrency_note).collect();
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
+}
+
+/// The subscription's row. Unless one handler gets all messages, indented rows split its counts.
+fn subscription_rows(subscription: &Value) -> Vec<Value> {
+    if !is_all_handlers(&text(subscription, "handler")) {
+        return vec![subscription.clone()];
+    }
+
+    let bindings = list(subscription, "bindings");
+    let mut total = subscription.clone();
+    if let Some(handler) = total.get_mut("handler") {
+        *handler = count(bindings.len() as u64, "handler").into();
+    }
+
+    let mut rows = vec![total];
+    for binding in bindings {
+        rows.push(indented_row(&text(binding, "handler"), |key| number(binding, key)));
+    }
+    if number(subscription, "unmatched") > 0 {
+        let of_handlers = |key: &str| bindings.iter().map(|it| number(it, key)).sum();
+        let remainder = |key: &str| number(subscription, key).saturating_sub(of_handlers(key));
+        rows.push(indented_row(NO_HANDLER, remainder));
+    }
+    rows
+}
+
+fn indented_row(name: &str, count_of: impl Fn(&str) -> u64) -> Value {
+    let counts =
+        ["handled", "deferred", "failed", "rejected"].map(|key| (key, count_of(key).into()));
+    let name = ("name", Value::from(format!("  {name}")));
+    counts.into_iter().chain([name]).collect()
+}
+
+fn number(entry: &Value, key: &str) -> u64 {
+    entry.get(key).and_then(Value::as_u64).unwrap_or_default()
 }
 
 /// Names the limit that is lower than the subscription's own `concurrency`, if there is one.
@@ -252,10 +292,10 @@ fn section(columns: &[(Column, &str)], entries: &[Value], with_problems: bool) -
 
 fn cell(entry: &Value, path: &str) -> String {
     match (path, &*text(entry, path)) {
-        ("digest" | "compiling" | "canary/digest", digest) => short_digest(digest),
+        ("digest" | "compiling" | "canary/digest", digest) => short_digest(digest).to_owned(),
         ("canary/percent", percent) => format!("{percent}%"),
         ("messages_per_second", rate) => rate.parse().map(format_rate).unwrap_or_default(),
-        ("waiting", "") => "-".to_owned(),
+        ("waiting", "") if entry.get(path).is_some() => "-".to_owned(),
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),
         (_, text) => text.to_owned(),

@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use pumphouse_contract::routing::is_all_handlers;
+use pumphouse_contract::versions::short_digest;
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::args::Tail;
 use crate::commands::check_name;
 use crate::commands::client::Client;
-use crate::commands::render::{count, first_messages, indented, list, result, short_digest, text};
+use crate::commands::render::{NO_HANDLER, count, first_messages, indented, list, result, text};
 use crate::exit::{Exit, note, try_print};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -47,9 +49,8 @@ pub(crate) fn tail(arguments: &Tail) -> Result<Exit> {
 }
 
 fn describe(delivery: &Value) -> String {
-    let [at, subscription, id] =
-        ["at", "subscription", "message_id"].map(|name| text(delivery, name));
-    let version = short_digest(&text(delivery, "version"));
+    let [at, id] = ["at", "message_id"].map(|name| text(delivery, name));
+    let receiver = describe_receiver(delivery);
     let time = at.split('T').next_back().unwrap_or_default();
     let attempt = delivery.get("delivery_count").and_then(Value::as_u64).unwrap_or_default() + 1;
     let took = match delivery.get("duration_seconds").and_then(Value::as_f64) {
@@ -59,11 +60,25 @@ fn describe(delivery: &Value) -> String {
 
     let result = result(delivery);
     let output = indented(delivery, "output");
-    let mut lines = vec![format!(
-        "{time}  {subscription}@{version}  {id}  attempt {attempt}  {took:>7}  {result}{output}"
-    )];
+    let mut lines =
+        vec![format!("{time}  {receiver}  {id}  attempt {attempt}  {took:>7}  {result}{output}")];
     lines.extend(first_messages(list(delivery, "published"), describe_published));
     lines.join("\n  → ")
+}
+
+/// The subscription and the version. Names the handler too, unless it gets all messages.
+fn describe_receiver(delivery: &Value) -> String {
+    let [subscription, handler, digest] =
+        ["subscription", "handler", "version"].map(|name| text(delivery, name));
+    let version = short_digest(&digest);
+
+    if is_all_handlers(&handler) {
+        format!("{subscription} {NO_HANDLER}")
+    } else if delivery.get("has_single_handler") == Some(&Value::Bool(false)) {
+        format!("{subscription}/{handler}@{version}")
+    } else {
+        format!("{subscription}@{version}")
+    }
 }
 
 fn describe_published(message: &Value) -> String {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use pumphouse_admin::{ActivitySeries, DeploymentMark, LastHour};
+use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::timeline::{
     Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of,
 };
@@ -30,11 +31,10 @@ impl Chart {
         &self,
         host: i64,
         tenant: Option<&str>,
-        subscriptions: &BTreeMap<String, String>,
+        subscriptions: &[SubscriptionStatus],
     ) -> SumQuery {
         let mut series = BTreeSet::from([total_series(None), total_series(tenant)]);
-        let keys = subscriptions.iter().map(|(name, handler)| SubscriptionKey::new(handler, name));
-        series.extend(keys.map(|key| key.series()));
+        series.extend(subscriptions.iter().map(series_of));
 
         SumQuery {
             series: series.into_iter().collect(),
@@ -54,13 +54,13 @@ impl Chart {
     pub(super) fn last_hour(
         &self,
         tenant: Option<&str>,
-        subscriptions: &BTreeMap<String, String>,
+        subscriptions: &[SubscriptionStatus],
         deployments: &[VersionChange],
     ) -> LastHour {
-        let subscriptions = subscriptions.iter().map(|(name, handler)| {
-            let series = SubscriptionKey::new(handler, name).series();
-            let deployments = deployments.iter().filter(|change| change.handler == *handler);
-            (name.clone(), self.series(&series, deployments))
+        let subscriptions = subscriptions.iter().map(|status| {
+            let has_handler = |name: &str| status.bindings.iter().any(|it| it.handler == name);
+            let deployments = deployments.iter().filter(|change| has_handler(&change.handler));
+            (status.name.clone(), self.series(&series_of(status), deployments))
         });
 
         LastHour {
@@ -111,4 +111,8 @@ impl Chart {
     fn get(&self, series: &str, minute: i64) -> Option<&Figures> {
         self.figures.get(series)?.get(&minute)
     }
+}
+
+fn series_of(status: &SubscriptionStatus) -> String {
+    SubscriptionKey::new(&status.handler, &status.name).series()
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use parking_lot::Mutex;
 use pumphouse_admin::{ActivityPort, LastHour};
-use pumphouse_contract::ports::{Subscriptions, Version};
+use pumphouse_contract::ports::{SubscriptionStatus, Subscriptions, Version};
 use pumphouse_contract::store::{StateError, StoreResult};
 use pumphouse_contract::timeline::{Figures, Timeline};
 use tokio::time::{sleep, timeout};
@@ -203,7 +203,7 @@ impl ActivityPort for ActivityApi {
     fn last_hour<'a>(
         &'a self,
         tenant: Option<&'a str>,
-        subscriptions: BTreeMap<String, String>,
+        subscriptions: Vec<SubscriptionStatus>,
     ) -> StoreResult<'a, LastHour> {
         Box::pin(async move {
             let HostTimeline { store, host, .. } = &*self.timeline;

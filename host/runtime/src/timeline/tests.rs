@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::timeline::{Counts, Figures, start_of};
+use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
+use pumphouse_contract::timeline::{Counts, Figures, VersionChange, start_of};
 use tokio::time::advance;
 
 use super::chart::Chart;
@@ -25,6 +26,23 @@ fn handled(handled: u64) -> Counts {
 
 fn source(name: &str, shared_depth: Option<u64>) -> (SubscriptionKey, Figures) {
     (key(name), Figures { shared_depth, ..Figures::default() })
+}
+
+/// A subscription with two handlers.
+fn status(name: &str) -> SubscriptionStatus {
+    let binding =
+        |name: &str| BindingStatus { handler: name.into(), activity: Activity::default() };
+    SubscriptionStatus {
+        name: name.into(),
+        condition: Condition::Running,
+        problem: None,
+        in_flight: 0,
+        oldest_in_progress: None,
+        handler: "acme/*".into(),
+        activity: Activity::default(),
+        bindings: vec![binding("acme/work"), binding("acme/audit")],
+        unmatched: 0,
+    }
 }
 
 /// A recorder 50 seconds into the first minute.
@@ -92,15 +110,36 @@ async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
     let series = Vec::from_iter(rows.iter().map(|row| &*row.series));
     assert_eq!(series, ["", "acme/", "acme/flaky", "", "acme/flaky", ""]);
 
-    let names = ["idle", "flaky", "unmeasured"].map(|name| (name.into(), "acme/work".into()));
+    let subscriptions = ["idle", "flaky", "unmeasured"].map(status);
     let chart = Chart::new(recorder.snapshot(&sources(Some(2))).unwrap());
-    let hour = chart.last_hour(Some("acme"), &names.into(), &[]);
+    let hour = chart.last_hour(Some("acme"), &subscriptions, &[]);
     let waiting = |name: &str| &hour.subscriptions[name].waiting[55..];
 
     assert_eq!(hour.start, start_of(FIRST + 3 - 59));
     assert_eq!(waiting("idle"), [None, Some(0), Some(0), Some(0), Some(0)]);
     assert_eq!(waiting("flaky"), [None, Some(7), None, Some(0), Some(2)]);
     assert_eq!(waiting("unmeasured"), [None; 5]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscription_has_the_counts_and_deployments_of_all_its_handlers() {
+    let mut recorder = started();
+    for handler in ["acme/work", "acme/audit", "acme/*"] {
+        recorder.count(SubscriptionKey::new(handler, "orders"), &handled(2));
+    }
+    let deployments = ["acme/audit", "acme/other", "acme/work"].map(|handler| VersionChange {
+        minute: FIRST,
+        handler: handler.into(),
+        digest: "0123".into(),
+    });
+
+    let chart = Chart::new(recorder.snapshot(&vec![source("orders", Some(7))]).unwrap());
+    let hour = chart.last_hour(Some("acme"), &[status("orders")], &deployments);
+    let orders = &hour.subscriptions["orders"];
+
+    assert_eq!((orders.handled[59], orders.waiting[59]), (6, Some(7)));
+    let marked = Vec::from_iter(orders.deployments.iter().map(|mark| &*mark.handler));
+    assert_eq!(marked, ["acme/work", "acme/audit"]);
 }
 
 #[tokio::test(start_paused = true)]

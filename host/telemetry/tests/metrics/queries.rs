@@ -11,7 +11,7 @@ use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Rea
 use pumphouse_telemetry::{HostStatus, Metrics, SharedStoreStatus};
 use serde_json::{Value, json};
 
-use crate::scrape::{ORDERS, handler, status, tenant};
+use crate::scrape::{ALL_HANDLERS, ORDERS, handler, status, tenant};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/alerts");
 const FIRING: &str = r#"group by (alertname) (ALERTS{alertstate="firing"})"#;
@@ -39,23 +39,30 @@ fn healthy_host() -> String {
     })
 }
 
+/// Its subscription has several handlers, so the queries must join series with different labels.
 fn host_with_every_problem() -> String {
     let metrics = Metrics::new();
-    let recorder = metrics.subscription(ORDERS);
+    let (subscription, binding) =
+        (metrics.subscription(ALL_HANDLERS), metrics.binding(ORDERS, None));
     let (took, reason) = (TOOK, Reason::Unacceptable);
     for event in [
         Event::Received { messages: 1, took },
         Event::ReceiveFailed { kind: "unavailable", took },
         Event::ReceiveTimedOut,
+        Event::Unmatched,
+        Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took },
+    ] {
+        subscription.record(event);
+    }
+    for event in [
         call(Some(FaultKind::Trap)),
         Event::CopyPublished { to: Destination::DeadLetter, reason, took },
         Event::CopyPublished { to: Destination::InvalidMessage, reason, took },
         Event::CopyFailed { to: Destination::DeadLetter, reason },
         Event::Discarded { reason },
         Event::Redriven { result: DeadLetterResult::Failed },
-        Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took },
     ] {
-        recorder.record(event);
+        binding.record(event);
     }
     let two_days = Some(Duration::from_hours(48));
     let depth = Depth { messages: Some(1), oldest_age: two_days };

@@ -19,6 +19,9 @@ pub(crate) const ORDERS: Subscription<'static> = Subscription {
     source: "orders-queue",
 };
 
+/// The same subscription, if it has several handlers.
+pub(crate) const ALL_HANDLERS: Subscription<'static> = Subscription { handler: "acme/*", ..ORDERS };
+
 /// The samples of one scrape.
 pub(crate) struct Scrape(Vec<Sample>);
 
@@ -80,6 +83,8 @@ pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
         in_flight: 3,
         oldest_in_progress: Some(Duration::from_millis(2500)),
         handler: "acme/orders".into(),
+        bindings: Vec::new(),
+        unmatched: 0,
     }
 }
 
@@ -126,6 +131,7 @@ pub(crate) fn encode_all_metrics() -> String {
     ] {
         recorder.record(event);
     }
+    metrics.subscription(ALL_HANDLERS).record(Event::Unmatched);
     let depth = Depth { messages: Some(1), oldest_age: Some(took) };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
     metrics.set_source_stats(ORDERS.name, 7, 1);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::scrape::{ORDERS, Scrape, encode_all_metrics, handler, status};
+use crate::scrape::{ALL_HANDLERS, ORDERS, Scrape, encode_all_metrics, handler, status};
 use pumphouse_contract::decide::RejectionCause;
 use pumphouse_contract::ports::{Condition, Depth, Event, HandlerStatus, SettleFailure};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
@@ -35,7 +35,7 @@ fn every_metric_is_declared_once_and_has_a_sample() {
         let has_sample = |suffix| scrape.labels(&format!("{name}{suffix}")).is_some();
         assert!(["", "_total", "_info", "_bucket"].into_iter().any(has_sample), "{name}");
     }
-    assert!(names.len() >= 44, "a metric was removed: {names:#?}");
+    assert!(names.len() >= 45, "a metric was removed: {names:#?}");
     assert!(text.ends_with("# EOF\n"), "{text}");
 }
 
@@ -180,6 +180,26 @@ fn each_event_increments_its_metrics() {
         let is_counter = |(name, _): &(&str, &str)| name.ends_with("_total");
         let counters = expected.iter().filter(|e| is_counter(e)).count();
         assert_eq!(scrape.nonzero_counters(), counters, "{event:?}\n{text}");
+    }
+}
+
+#[test]
+fn with_several_handlers_only_the_subscription_receives_and_only_handlers_are_called() {
+    let metrics = Metrics::new();
+    metrics.subscription(ALL_HANDLERS).record(Event::Unmatched);
+    metrics.binding(ORDERS, None).record(call_ended(&Decision::Ack, 0, None));
+
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
+    for (name, of_subscription, of_handler) in [
+        ("messaging_client_consumed_messages_total", Some(0.0), None),
+        ("pumphouse_lease_lost_total", Some(0.0), None),
+        ("pumphouse_unmatched_messages_total", Some(1.0), None),
+        (CALLS, None, Some(1.0)),
+        ("pumphouse_faults_total", None, Some(0.0)),
+        ("pumphouse_dead_letter_messages_total", Some(0.0), Some(0.0)),
+    ] {
+        assert_eq!(scrape.value(name, r#"handler="acme/*""#), of_subscription, "{name}");
+        assert_eq!(scrape.value(name, r#"handler="acme/orders""#), of_handler, "{name}");
     }
 }
 

@@ -1,0 +1,18 @@
+// The handlers of a subscription.
+
+/**
+ * Whether a name is `TENANT/*`. A subscription has it unless one handler gets all its messages, and
+ * a dead letter has it if no handler got the message.
+ */
+export function isAllHandlers(name) {
+  return name.endsWith("/*");
+}
+
+export function tenantOf(name) {
+  return name.split("/")[0];
+}
+
+/** The names of a subscription's handlers. An older host reports no `bindings`. */
+export function handlersOf({ handler, bindings = [] }) {
+  return isAllHandlers(handler) ? bindings.map((it) => it.handler) : [handler];
+}

@@ -1,0 +1,111 @@
+//! The metrics of one handler's calls in one subscription.
+
+use prometheus_client::metrics::counter::Counter;
+use pumphouse_contract::ports::Event;
+use pumphouse_contract::{CallUsage, FaultKind};
+
+use super::Subscription;
+use crate::metrics::histogram::{COUNTS, Histogram, MEMORY, SHORT_LATENCY};
+use crate::metrics::series::{CounterVec, Scope, Timer};
+
+const TRANSACTION_RESULTS: [&str; 4] = ["committed", "rolled-back", "conflict", "outage"];
+
+pub(super) struct CallMetrics {
+    delivery_count: Histogram,
+    dedup_hits: Counter,
+
+    call_duration: Timer,
+    faults: CounterVec<1>,
+    cpu_time: Histogram,
+    memory_peak: Histogram,
+    instantiation: Histogram,
+
+    published: Counter,
+    publish_failures: Counter,
+    transactions: CounterVec<1>,
+}
+
+impl CallMetrics {
+    pub(super) fn new(scope: &Scope<'_>, subscription: Subscription<'_>) -> Self {
+        Self {
+            delivery_count: scope.histogram(
+                "pumphouse_delivery_count",
+                "Number of earlier deliveries of each handled message, 0 for the first",
+                &COUNTS,
+            ),
+            dedup_hits: scope.counter(
+                "pumphouse_dedup_hits_total",
+                "Duplicates acknowledged without calling the handler",
+            ),
+
+            call_duration: subscription.operation(scope, "process").timer(
+                "messaging_process_duration_seconds",
+                "Duration of handler calls",
+                &FaultKind::ALL.map(FaultKind::label),
+            ),
+            faults: scope.counter_vec(
+                "pumphouse_faults_total",
+                "Handler calls that failed, by kind of fault",
+                ["kind"],
+                FaultKind::ALL.map(|kind| [kind.label()]),
+            ),
+            cpu_time: scope.histogram(
+                "pumphouse_guest_cpu_time_seconds",
+                "Processor time of handler calls",
+                &SHORT_LATENCY,
+            ),
+            memory_peak: scope.histogram(
+                "pumphouse_guest_memory_peak_bytes",
+                "Peak memory of handler calls",
+                &MEMORY,
+            ),
+            instantiation: scope.histogram(
+                "pumphouse_guest_instantiation_duration_seconds",
+                "Time to create a handler instance",
+                &SHORT_LATENCY,
+            ),
+
+            published: scope.counter(
+                "pumphouse_published_messages_total",
+                "Messages of the handler that their destinations confirmed, including repeats",
+            ),
+            publish_failures: scope.counter(
+                "pumphouse_publish_failures_total",
+                "Failed attempts to publish a message of the handler",
+            ),
+            transactions: scope.counter_vec(
+                "pumphouse_transactions_total",
+                "Transactions in the handler's database, by result",
+                ["result"],
+                TRANSACTION_RESULTS.map(|result| [result]),
+            ),
+        }
+    }
+
+    pub(super) fn record(&self, event: &Event<'_>) {
+        match *event {
+            Event::CallEnded { fault, count, took, usage, .. } => {
+                self.delivery_count.observe(count.0.into());
+                self.record_usage(usage);
+                self.call_duration.observe(took, fault.map(FaultKind::label));
+                if let Some(kind) = fault {
+                    self.faults.inc([kind.label()]);
+                }
+            }
+            Event::Duplicate => _ = self.dedup_hits.inc(),
+            Event::Published { .. } => _ = self.published.inc(),
+            Event::PublishFailed { .. } => _ = self.publish_failures.inc(),
+            Event::TransactionEnded { result } => self.transactions.inc([result]),
+            _ => {}
+        }
+    }
+
+    fn record_usage(&self, usage: CallUsage) {
+        // Usage is empty if it wasn't measured. Zeros would distort the histograms.
+        if usage != CallUsage::default() {
+            self.cpu_time.observe_duration(usage.cpu);
+            self.memory_peak.observe(usage.memory_peak);
+            self.instantiation.observe_duration(usage.instantiation);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The metrics that count the events of a subscription.
+//!
+//! A subscription with a single handler has one observer. Otherwise each handler has one, and the
+//! subscription has one with the label `handler="TENANT/*"`. An observer omits the groups of
+//! metrics that its events never change.
+
+mod calls;
+mod outcomes;
+mod source;
+
+use prometheus_client::metrics::counter::Counter;
+use pumphouse_contract::ports::{Event, Observer};
+use pumphouse_contract::routing::is_all_handlers;
+
+use self::calls::CallMetrics;
+use self::outcomes::OutcomeMetrics;
+use self::source::SourceMetrics;
+use super::series::{Families, Scope, Timer};
+
+/// The labels of a subscription's metrics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Subscription<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// The tenant of its handler.
+    pub tenant: &'a str,
+    /// Its handler: `tenant/name`, or `tenant/*` for its handlers as a whole.
+    pub handler: &'a str,
+    /// OpenTelemetry's `messaging.system` for its source.
+    pub system: &'a str,
+    /// Its source, as configured.
+    pub source: &'a str,
+}
+
+impl Subscription<'_> {
+    fn scope(self, families: &Families) -> Scope<'_> {
+        let Self { name, tenant, handler, .. } = self;
+        Scope::new(families).with([
+            ("subscription", name),
+            ("tenant", tenant),
+            ("handler", handler),
+        ])
+    }
+
+    /// Adds the labels of OpenTelemetry's conventions.
+    fn operation<'f>(self, scope: &Scope<'f>, name: &str) -> Scope<'f> {
+        scope.with([
+            ("messaging_system", self.system),
+            ("messaging_destination_name", self.source),
+            ("messaging_operation_name", name),
+        ])
+    }
+
+    fn request_timer(self, scope: &Scope<'_>, name: &str, error_types: &[&'static str]) -> Timer {
+        self.operation(scope, name).timer(
+            "messaging_client_operation_duration_seconds",
+            "Duration of requests to the broker, including the time spent waiting for messages",
+            error_types,
+        )
+    }
+}
+
+/// The counters and histograms of one observer.
+pub(super) struct Recorder {
+    source: Option<SourceMetrics>,
+    calls: Option<CallMetrics>,
+    outcomes: OutcomeMetrics,
+    unmatched: Option<Counter>,
+}
+
+impl Recorder {
+    pub(super) fn for_subscription(
+        families: &Families,
+        labels: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Self {
+        let scope = labels.scope(families);
+        let source = Some(SourceMetrics::new(&scope, labels));
+        if !is_all_handlers(labels.handler) {
+            return Self { source, ..Self::for_binding(families, labels, native_limit) };
+        }
+
+        let unmatched = scope.counter(
+            "pumphouse_unmatched_messages_total",
+            "Deliveries that matched the condition of no handler, acknowledged or rejected",
+        );
+        // Only a handler's deferral counts as a move by the broker.
+        let outcomes = OutcomeMetrics::new(&scope, labels, None);
+        Self { source, calls: None, outcomes, unmatched: Some(unmatched) }
+    }
+
+    pub(super) fn for_binding(
+        families: &Families,
+        labels: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Self {
+        let scope = labels.scope(families);
+        Self {
+            source: None,
+            calls: Some(CallMetrics::new(&scope, labels)),
+            outcomes: OutcomeMetrics::new(&scope, labels, native_limit),
+            unmatched: None,
+        }
+    }
+}
+
+impl Observer for Recorder {
+    fn record(&self, event: Event<'_>) {
+        self.outcomes.record(&event);
+        if let Some(source) = &self.source {
+            source.record(&event);
+        }
+        if let Some(calls) = &self.calls {
+            calls.record(&event);
+        }
+        if let (Event::Unmatched, Some(unmatched)) = (event, &self.unmatched) {
+            unmatched.inc();
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The metrics of what happens to a message, whether or not a handler got it.
+
+use prometheus_client::metrics::counter::Counter;
+use pumphouse_contract::dead_letters::DeadLetterResult;
+use pumphouse_contract::ports::Event;
+use pumphouse_contract::{Count, Decision, Destination, Reason};
+
+use super::Subscription;
+use crate::metrics::NATIVE;
+use crate::metrics::series::{CounterVec, Scope, Timer};
+
+const REDRIVE_RESULTS: [DeadLetterResult; 6] = [
+    DeadLetterResult::Handled,
+    DeadLetterResult::Published,
+    DeadLetterResult::Removed,
+    DeadLetterResult::NotRemoved,
+    DeadLetterResult::NotFound,
+    DeadLetterResult::Failed,
+];
+
+pub(super) struct OutcomeMetrics {
+    deliveries: CounterVec<3>,
+    released: Counter,
+
+    send_duration: Timer,
+    sent_messages: Counter,
+    dead_letters: CounterVec<2>,
+    native_limit: Option<u32>,
+    dead_letter_failures: CounterVec<2>,
+    discarded: CounterVec<1>,
+    redriven: CounterVec<1>,
+
+    delays_shortened: Counter,
+}
+
+impl OutcomeMetrics {
+    pub(super) fn new(
+        scope: &Scope<'_>,
+        subscription: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Self {
+        Self {
+            deliveries: scope.counter_vec(
+                "pumphouse_deliveries_total",
+                "Deliveries by outcome",
+                ["outcome", "reason", "redelivered"],
+                delivery_outcomes(),
+            ),
+            released: scope.counter(
+                "pumphouse_released_total",
+                "Deliveries released without calling the handler. The broker still counts them",
+            ),
+
+            send_duration: subscription.request_timer(scope, "send", &[]),
+            sent_messages: subscription.operation(scope, "send").counter(
+                "messaging_client_sent_messages_total",
+                "Messages published and confirmed",
+            ),
+            dead_letters: scope.counter_vec(
+                "pumphouse_dead_letter_messages_total",
+                "Messages published to a rejection destination, or left to the broker's own policy",
+                ["destination", "reason"],
+                rejection_routes().chain(native_limit.map(|_| native_route())),
+            ),
+            native_limit,
+            dead_letter_failures: scope.counter_vec(
+                "pumphouse_dead_letter_publish_failures_total",
+                "Rejected messages that could not be published. They were released",
+                ["destination", "reason"],
+                rejection_routes(),
+            ),
+            discarded: scope.counter_vec(
+                "pumphouse_discarded_messages_total",
+                "Rejected messages discarded because no destination is configured",
+                ["reason"],
+                Reason::ALL.map(|reason| [reason.label()]),
+            ),
+            redriven: scope.counter_vec(
+                "pumphouse_redrive_messages_total",
+                "Dead letters that a redrive selected, by result",
+                ["result"],
+                REDRIVE_RESULTS.map(|result| [result.label()]),
+            ),
+
+            delays_shortened: scope.counter(
+                "pumphouse_delays_shortened_total",
+                "Deferrals whose delay was longer than the broker allows",
+            ),
+        }
+    }
+
+    fn record_decision(&self, decision: &Decision, count: Count) {
+        let redelivered = if count.0 == 0 { "false" } else { "true" };
+        self.deliveries.inc(match decision {
+            Decision::Ack => ["ack", "", redelivered],
+            Decision::Release { .. } => ["defer", "", redelivered],
+            Decision::Reject(reason, _) => ["reject", reason.label(), redelivered],
+        });
+
+        let is_last = self.native_limit.is_some_and(|limit| count.0.saturating_add(1) >= limit);
+        if is_last && matches!(decision, Decision::Release { .. }) {
+            self.dead_letters.inc(native_route());
+        }
+    }
+
+    pub(super) fn record(&self, event: &Event<'_>) {
+        match *event {
+            Event::CallEnded { decision, count, .. } => self.record_decision(decision, count),
+            Event::Duplicate => self.deliveries.inc(["duplicate", "", ""]),
+            Event::RejectedWithoutCall { reason } => {
+                self.deliveries.inc(["reject", reason.label(), ""]);
+            }
+            Event::ReleasedWithoutCall => {
+                self.deliveries.inc(["released", "", ""]);
+                self.released.inc();
+            }
+            Event::DelayShortened => _ = self.delays_shortened.inc(),
+            Event::CopyPublished { to, reason, took } => {
+                self.send_duration.observe(took, None);
+                self.sent_messages.inc();
+                self.dead_letters.inc([to.label(), reason.label()]);
+            }
+            Event::CopyFailed { to, reason } => {
+                self.dead_letter_failures.inc([to.label(), reason.label()]);
+            }
+            Event::Discarded { reason } => self.discarded.inc([reason.label()]),
+            Event::Redriven { result } => self.redriven.inc([result.label()]),
+            _ => {}
+        }
+    }
+}
+
+/// The combinations of `outcome`, `reason` and `redelivered`, the most frequent first.
+/// `redelivered` is empty if the handler wasn't called.
+fn delivery_outcomes() -> Vec<[&'static str; 3]> {
+    let mut outcomes = Vec::new();
+    for redelivered in ["false", "true"] {
+        outcomes.extend([["ack", "", redelivered], ["defer", "", redelivered]]);
+        outcomes.extend(Reason::ALL.map(|reason| ["reject", reason.label(), redelivered]));
+    }
+    outcomes.extend([["duplicate", "", ""], ["released", "", ""]]);
+    outcomes.extend(Reason::ALL.map(|reason| ["reject", reason.label(), ""]));
+    outcomes
+}
+
+/// The combinations of `destination` and `reason`. Only unacceptable messages go to the
+/// invalid-message destination (C-10).
+fn rejection_routes() -> impl Iterator<Item = [&'static str; 2]> {
+    let dead_letter = Reason::ALL.map(|reason| [Destination::DeadLetter.label(), reason.label()]);
+    let invalid = [Destination::InvalidMessage.label(), Reason::Unacceptable.label()];
+    dead_letter.into_iter().chain([invalid])
+}
+
+fn native_route() -> [&'static str; 2] {
+    [NATIVE, Reason::DeliveryError.label()]
+}
