@@ -93,8 +93,8 @@ pub(crate) struct Subscription {
     pub(crate) oldest_in_progress_seconds: Option<f64>,
     /// The handler's full name, if one handler gets all messages. Otherwise `TENANT/*`.
     pub(crate) handler: String,
-    /// Each handler, in the order of the calls. The subscription's counts are the sum of these and
-    /// of `unmatched`.
+    /// Each handler, in the order of the calls. The subscription's counts are the sum of these, of
+    /// `unmatched`, and of the handlers that a reload has removed.
     pub(crate) bindings: Vec<BindingCounts>,
     /// The messages that no handler got. They also count as `handled` or `rejected`.
     pub(crate) unmatched: u64,

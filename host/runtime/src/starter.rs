@@ -13,6 +13,7 @@ use pumphouse_dead_letters::IndexingSink;
 use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
 };
+use pumphouse_telemetry::Subscription as Labels;
 use pumphouse_transport::{OpenError, Provision, SinkConfig};
 use tokio::time::timeout;
 
@@ -286,14 +287,20 @@ impl Starter {
         routing: Routing,
     ) -> Option<Subscription> {
         let Self { subscription, services, active, .. } = self;
-        let pumphouse_config::Subscription { name, tenant, .. } = subscription;
-        let observer = self.observer(&subscription.handler_name(), &endpoints);
+        let pumphouse_config::Subscription { name, tenant, source, .. } = subscription;
+
+        let handler = &subscription.handler_name();
+        let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
+        let labels = Labels { name, tenant, handler, system, source };
+        let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
+        let observer = services.metrics.subscription_with_native_limit(labels, native_limit);
 
         let mut bindings = Vec::new();
         for (binding, sinks) in subscription.bindings.iter().zip(&endpoints.publishes_to) {
+            let labels = Labels { handler: &binding.handler, ..labels };
             let observer = match subscription.single_handler() {
                 Some(_) => observer.clone(),
-                None => self.observer(&binding.handler, &endpoints),
+                None => services.metrics.binding(labels, native_limit),
             };
             bindings.push(self.assemble_binding(binding, sinks, databases, observer)?);
         }
@@ -349,15 +356,6 @@ impl Starter {
             limit: active.limits.get(handler).cloned(),
             observer,
         })
-    }
-
-    /// Records the subscription's metrics with this `handler` label.
-    fn observer(&self, handler: &str, endpoints: &Endpoints) -> Arc<dyn Observer> {
-        let pumphouse_config::Subscription { name, tenant, source, .. } = &self.subscription;
-        let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
-        let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
-        let native_limit = endpoints.broker_info.native_limit.or(self.subscription.native_limit());
-        self.services.metrics.subscription_with_native_limit(labels, native_limit)
     }
 
     /// Makes the destinations record rejected messages in the index of dead letters.

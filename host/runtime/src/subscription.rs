@@ -208,17 +208,13 @@ impl SubscriptionState {
         &self.name
     }
 
-    pub(crate) fn handler(&self) -> &str {
-        &self.handler
-    }
-
     pub(crate) fn has_lost_binding(&self) -> bool {
         self.has_lost_binding
     }
 
-    /// The outcomes since the last call.
-    pub(crate) fn take_counts(&self) -> Counts {
-        self.pump().and_then(|pump| Some(pump.take_counts().pop()?.1)).unwrap_or_default()
+    /// The outcomes since the last call, of each handler that has any.
+    pub(crate) fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
+        self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
     }
 
     pub(crate) fn source_depth(&self) -> Option<u64> {

@@ -47,12 +47,7 @@ handlers = [
   }
   await signIn(page, host);
 
-  const expected = [
-    /^orders\s*2 handlers/,
-    "acme/billing2000",
-    "acme/shipping1000",
-    "no handler0001",
-  ];
+  const expected = [/^orders\s*2 handlers/, "acme/billing2000", "acme/shipping1000", "1 unmatched"];
   const subscriptions = rows(page, "Subscriptions");
   await expect(subscriptions).toHaveText([...expected, /^shipping/]);
   await expect(region(page, "Needs attention")).toContainText("1 dead letter that no handler got");

@@ -5,7 +5,7 @@ import { path, request, withQuery } from "../lib/api.js";
 import { canResume, isRunning, seriesOf } from "../lib/attention.js";
 import { handlersOf, isAllHandlers } from "../lib/bindings.js";
 import { command } from "../lib/commands.js";
-import { capitalize, count, rate, sum } from "../lib/format.js";
+import { capitalize, count, number, rate } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { refresh, usePoll } from "../lib/poll.js";
 import {
@@ -74,10 +74,9 @@ function nestedRows(subscription) {
   const { name, handler, bindings = [], unmatched } = subscription;
   if (!isAllHandlers(handler)) return [];
 
-  const remainder = (key) => [key, subscription[key] - sum(bindings.map((it) => it[key]))];
-  const noHandler = unmatched > 0 ? [Object.fromEntries(OUTCOMES.map(remainder))] : [];
+  const rows = unmatched > 0 ? [...bindings, { unmatched }] : bindings;
   const nest = (row) => ({ ...row, name: `${name}/${row.handler ?? ""}`, isNested: true });
-  return [...bindings, ...noHandler].map(nest);
+  return rows.map(nest);
 }
 
 function columns(activity) {
@@ -87,10 +86,11 @@ function columns(activity) {
     cell: (it) => html`<${Count} value=${it[name]} />`,
   });
 
-  const unlessNested = (column) => ({
+  const onlyIf = (applies) => (column) => ({
     ...column,
-    cell: (it) => (it.isNested ? null : column.cell(it)),
+    cell: (it) => (applies(it) ? column.cell(it) : null),
   });
+  const unlessNested = onlyIf((it) => !it.isNested);
 
   const before = [
     { title: "State", cell: (it) => html`<${State} subscription=${it} />` },
@@ -109,14 +109,14 @@ function columns(activity) {
   return [
     { title: "Subscription", kind: "main", cell: (it) => html`<${Name} row=${it} />` },
     ...before.map(unlessNested),
-    ...OUTCOMES.map(counter),
+    ...OUTCOMES.map(counter).map(onlyIf((it) => it.handler)),
     ...after.map(unlessNested),
   ];
 }
 
 function Name({ row }) {
-  const { name, handler, isNested } = row;
-  if (!handler) return html`<span class="muted">no handler</span>`;
+  const { name, handler, unmatched, isNested } = row;
+  if (!handler) return html`<span class="muted">${number(unmatched)} unmatched</span>`;
 
   const link = html`<${HandlerLink} name=${handler} />`;
   if (isNested) return link;

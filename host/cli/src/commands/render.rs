@@ -7,9 +7,6 @@ use pumphouse_config::format_duration;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
-/// Takes the place of a handler's name if no handler got a message.
-pub(super) const NO_HANDLER: &str = "(no handler)";
-
 /// The value at a path such as `last_error/times`. Empty if there is none.
 pub(super) fn text(entry: &Value, path: &str) -> String {
     match entry.pointer(&format!("/{path}")) {

@@ -11,7 +11,7 @@ use crate::args::Status;
 use crate::commands::client::Client;
 use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
 use crate::commands::last_hour;
-use crate::commands::render::{NO_HANDLER, count, list, text};
+use crate::commands::render::{count, list, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
@@ -254,26 +254,18 @@ fn subscription_rows(subscription: &Value) -> Vec<Value> {
     }
 
     let mut rows = vec![total];
-    for binding in bindings {
-        rows.push(indented_row(&text(binding, "handler"), |key| number(binding, key)));
-    }
-    if number(subscription, "unmatched") > 0 {
-        let of_handlers = |key: &str| bindings.iter().map(|it| number(it, key)).sum();
-        let remainder = |key: &str| number(subscription, key).saturating_sub(of_handlers(key));
-        rows.push(indented_row(NO_HANDLER, remainder));
+    rows.extend(bindings.iter().map(binding_row));
+    if let Some(unmatched @ 1..) = subscription.get("unmatched").and_then(Value::as_u64) {
+        rows.push(json!({ "name": format!("  ({unmatched} unmatched)") }));
     }
     rows
 }
 
-fn indented_row(name: &str, count_of: impl Fn(&str) -> u64) -> Value {
-    let counts =
-        ["handled", "deferred", "failed", "rejected"].map(|key| (key, count_of(key).into()));
-    let name = ("name", Value::from(format!("  {name}")));
-    counts.into_iter().chain([name]).collect()
-}
-
-fn number(entry: &Value, key: &str) -> u64 {
-    entry.get(key).and_then(Value::as_u64).unwrap_or_default()
+fn binding_row(binding: &Value) -> Value {
+    let mut row = binding.as_object().cloned().unwrap_or_default();
+    row.remove("handler");
+    row.insert("name".into(), format!("  {}", text(binding, "handler")).into());
+    row.into()
 }
 
 /// Names the limit that is lower than the subscription's own `concurrency`, if there is one.

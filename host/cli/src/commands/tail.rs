@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::args::Tail;
 use crate::commands::check_name;
 use crate::commands::client::Client;
-use crate::commands::render::{NO_HANDLER, count, first_messages, indented, list, result, text};
+use crate::commands::render::{count, first_messages, indented, list, result, text};
 use crate::exit::{Exit, note, try_print};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -73,7 +73,7 @@ fn describe_receiver(delivery: &Value) -> String {
     let version = short_digest(&digest);
 
     if is_all_handlers(&handler) {
-        format!("{subscription} {NO_HANDLER}")
+        format!("{subscription} (unmatched)")
     } else if delivery.get("has_single_handler") == Some(&Value::Bool(false)) {
         format!("{subscription}/{handler}@{version}")
     } else {

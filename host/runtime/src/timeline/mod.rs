@@ -50,11 +50,10 @@ impl HostTimeline {
         Self { store, host: rand::random(), recorder: Mutex::default(), rates: Mutex::default() }
     }
 
-    /// Adds a subscription's new outcomes to the running minute.
+    /// Adds the new outcomes of all of a subscription's handlers to its running minute.
     pub(crate) fn collect(&self, subscription: &SubscriptionState) {
-        let counts = subscription.take_counts();
-        if counts.total() > 0 {
-            let key = SubscriptionKey::new(subscription.handler(), subscription.name());
+        for (handler, counts) in subscription.take_counts() {
+            let key = SubscriptionKey::new(&handler, subscription.name());
             self.recorder.lock().count(key, &counts);
             self.rates.lock().count(subscription.name(), counts.total());
         }

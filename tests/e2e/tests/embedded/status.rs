@@ -93,13 +93,13 @@ fn tail_status_and_metrics_show_each_handler_of_a_subscription() {
     assert_line(&shown(), &["work/acme/billing@", &both, "ms ack"]);
     assert_line(&shown(), &["work/acme/shipping@", &both, "ms ack"]);
     assert_line(&shown(), &["work/acme/shipping@", &failing, "failed (trap), rejected"]);
-    assert_line(&shown(), &["work (no handler)", &unmatched, "no call ack"]);
+    assert_line(&shown(), &["work (unmatched)", &unmatched, "no call ack"]);
 
     let status = env.command("status", &["--subscription", "work"]).ok().stdout;
     assert_line(&status, &["work running ", " 3 0 1 1 2 handlers"]);
     assert_line(&status, &["acme/billing 1 0 0 0"]);
     assert_line(&status, &["acme/shipping 1 0 1 1"]);
-    assert_line(&status, &["(no handler) 1 0 0 0"]);
+    assert_line(&status, &["(1 unmatched)"]);
     assert_line(&status, &["acme/shipping", "Z 1 ", "boom"]);
 
     let metrics = host.metrics();
