@@ -20,11 +20,6 @@ pub(super) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
     entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Enough of a digest to distinguish versions.
-pub(super) fn short_digest(digest: &str) -> String {
-    digest.chars().take(12).collect()
-}
-
 /// A number with its noun: `1 error`, `2 errors`.
 pub(super) fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })

@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use parking_lot::Mutex;
 use pumphouse_admin::{ActivityPort, LastHour};
-use pumphouse_contract::ports::{Subscriptions, Version};
+use pumphouse_contract::ports::{SubscriptionStatus, Subscriptions, Version};
 use pumphouse_contract::store::{StateError, StoreResult};
 use pumphouse_contract::timeline::{Figures, Timeline};
 use tokio::time::{sleep, timeout};
@@ -50,11 +50,10 @@ impl HostTimeline {
         Self { store, host: rand::random(), recorder: Mutex::default(), rates: Mutex::default() }
     }
 
-    /// Adds a subscription's new outcomes to the running minute.
+    /// Adds the new outcomes of all of a subscription's handlers to its running minute.
     pub(crate) fn collect(&self, subscription: &SubscriptionState) {
-        let counts = subscription.take_counts();
-        if counts.total() > 0 {
-            let key = SubscriptionKey::new(subscription.handler(), subscription.name());
+        for (handler, counts) in subscription.take_counts() {
+            let key = SubscriptionKey::new(&handler, subscription.name());
             self.recorder.lock().count(key, &counts);
             self.rates.lock().count(subscription.name(), counts.total());
         }
@@ -203,7 +202,7 @@ impl ActivityPort for ActivityApi {
     fn last_hour<'a>(
         &'a self,
         tenant: Option<&'a str>,
-        subscriptions: BTreeMap<String, String>,
+        subscriptions: Vec<SubscriptionStatus>,
     ) -> StoreResult<'a, LastHour> {
         Box::pin(async move {
             let HostTimeline { store, host, .. } = &*self.timeline;
