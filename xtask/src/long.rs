@@ -10,7 +10,7 @@ use crate::guests;
 use crate::run::{cargo, join, remove_package_variables, root, run};
 
 const MINUTES: &str = "10";
-/// Each round has at least 10,000 messages, ten kills and a crash of the database.
+/// Each round has at least 10,000 messages and five kills.
 const ROUNDS: &str = "10";
 /// Deployments and rollbacks.
 const CHANGES: &str = "500";
@@ -37,7 +37,7 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
-/// `[--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger]`
+/// `[--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]`
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
     let mut variables = vec![("PUMPHOUSE_SOAK_MINUTES", MINUTES)];
     let mut test = vec!["test", "-p", "pumphouse-e2e"];
@@ -66,8 +66,13 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
                 suites = &["cloud"];
                 filter = &["postgres_ledger_soak::"];
             }
+            ["--only", "bindings"] => {
+                variables.push(("PUMPHOUSE_SOAK_ROUNDS", ROUNDS));
+                suites = &["cloud"];
+                filter = &["postgres_bindings_soak::"];
+            }
             _ => bail!(
-                "usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger]"
+                "usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]"
             ),
         }
     }

@@ -38,11 +38,12 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
-  soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger]
+  soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]
                            check that no message is lost, with random settings, restarts and an operator;
                            `--only hosts` instead kills and freezes three hosts that share PostgreSQL,
                            `--only deployments` kills them during 500 deployments and rollbacks,
-                           and `--only ledger` checks that each of 100,000 transfers counts once
+                           `--only ledger` checks that each of 100,000 transfers counts once,
+                           and `--only bindings` that each of three handlers finishes each of 100,000 messages
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

@@ -15,6 +15,7 @@ mod cluster;
 mod common;
 mod hosts;
 mod lifecycle;
+mod postgres_bindings_soak;
 mod postgres_deploy_soak;
 mod postgres_ledger_soak;
 mod postgres_sign_in;
@@ -36,6 +37,7 @@ fn main() -> std::process::ExitCode {
             postgres_soak::TESTS,
             postgres_deploy_soak::TESTS,
             postgres_ledger_soak::TESTS,
+            postgres_bindings_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),

@@ -2,15 +2,15 @@
 
 use std::fs;
 
-use pumphouse_e2e::{Host, Line, TestEnv};
+use pumphouse_e2e::{Host, Line, Signal, TestEnv, wait_until};
 use pumphouse_test_brokers::unique;
 
-use crate::common::new_env;
-
-pub(crate) const HOSTS: usize = 3;
+use super::Sender;
+use crate::common::{RECOVERY_TIMEOUT, new_env};
 
 /// What all hosts have in common.
 pub(crate) struct Setup {
+    pub(crate) hosts: usize,
     pub(crate) config: String,
     /// The variables that have the URLs of databases. One of them must be `STORE`.
     pub(crate) urls: Vec<(&'static str, String)>,
@@ -25,7 +25,7 @@ pub(crate) struct Hosts {
 
 /// A host with its disk.
 struct Machine {
-    /// The database knows the host by this name.
+    /// The `application_name` of its connections to databases.
     name: String,
     host: Host,
     disk: TestEnv,
@@ -36,7 +36,7 @@ impl Hosts {
     pub(crate) fn start(setup: Setup) -> Self {
         let mut hosts = Self { setup, running: Vec::new() };
 
-        hosts.running = (0..HOSTS).map(|_| hosts.spawn()).collect();
+        hosts.running = (0..hosts.setup.hosts).map(|_| hosts.spawn()).collect();
         hosts.running.iter_mut().for_each(|machine| machine.host.wait_ready());
         hosts
     }
@@ -45,13 +45,30 @@ impl Hosts {
         &mut self.running[host].host
     }
 
-    /// The `application_name` of a host's connections.
-    pub(crate) fn name(&self, host: usize) -> &str {
-        &self.running[host].name
-    }
-
     pub(crate) fn env(&self, host: usize) -> &TestEnv {
         &self.running[host].disk
+    }
+
+    /// Stops a host at a moment when `condition` holds, so that the next fault can't miss that
+    /// moment. The condition gets the host and its name.
+    pub(crate) fn freeze_when(
+        &self,
+        host: usize,
+        sender: &mut Sender,
+        what: &str,
+        condition: impl Fn(&Host, &str) -> bool,
+    ) {
+        let Machine { name, host, .. } = &self.running[host];
+        wait_until(RECOVERY_TIMEOUT, what, || {
+            sender.send_if_empty();
+            host.signal(Signal::STOP);
+
+            let holds = condition(host, name);
+            if !holds {
+                host.signal(Signal::CONT);
+            }
+            holds
+        });
     }
 
     /// Kills a host, deletes its disk, and starts another. Returns the old one's name and log.

@@ -35,6 +35,10 @@ impl Sender {
         self.keys
     }
 
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &str> {
+        self.sent.keys().map(String::as_str)
+    }
+
     pub(crate) fn key_of(&self, id: &str) -> usize {
         self.sent[id]
     }

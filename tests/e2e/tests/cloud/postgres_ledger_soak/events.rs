@@ -2,11 +2,11 @@
 
 use pumphouse_test_brokers::proxy::Proxy;
 use pumphouse_test_brokers::unique;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::transfer::Transfer;
 use crate::common::block_on;
-use crate::sqs::{SERVER, call};
+use crate::sqs::{SERVER, take_all};
 
 pub(super) struct Event {
     pub(super) transfer: Transfer,
@@ -27,24 +27,7 @@ impl Events {
 
     /// Receives and deletes events until none is left.
     pub(super) fn receive(&mut self) {
-        let request = json!({ "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"] });
-        loop {
-            let response = call(&self.queue, "ReceiveMessage", request.clone());
-            let Some(messages) = response["Messages"].as_array().filter(|all| !all.is_empty())
-            else {
-                return;
-            };
-            self.received.extend(messages.iter().map(parse));
-
-            let entries = messages.iter().map(|message| {
-                json!({ "Id": message["MessageId"], "ReceiptHandle": message["ReceiptHandle"] })
-            });
-            call(
-                &self.queue,
-                "DeleteMessageBatch",
-                json!({ "Entries": Value::from_iter(entries) }),
-            );
-        }
+        self.received.extend(take_all(&self.queue).iter().map(parse));
     }
 }
 

@@ -23,7 +23,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
-use crate::cluster::{HOSTS, Hosts, KEY_HEADER, Sender, Setup};
+use crate::cluster::{Hosts, KEY_HEADER, Sender, Setup};
 use crate::common::{RECOVERY_TIMEOUT, block_on};
 use crate::sqs::{SERVER, depth};
 use counts::Counts;
@@ -36,6 +36,7 @@ pumphouse_e2e::tests! {
     each_transfer_counts_once_despite_duplicates_faults_redrives_and_kills,
 }
 
+const HOSTS: usize = 3;
 const SUBSCRIPTION: &str = "transfers";
 
 /// What happens in each round.
@@ -128,6 +129,7 @@ impl Soak {
         let sender = Sender::new(|number| json!(Transfer::new(number)));
         let (events, dead_letter_queue) = (Events::new(), unique("dead"));
         let hosts = Hosts::start(Setup {
+            hosts: HOSTS,
             config: configuration(&sender.queue, &dead_letter_queue, &events),
             urls: vec![("STORE", store_url), ("LEDGER_URL", ledger.handler_url())],
             keeps_compile_cache: true,
@@ -212,17 +214,9 @@ impl Soak {
         }
     }
 
-    /// Stops a host in the middle of a transaction, so that the next fault can't miss it.
     fn freeze_in_transaction(&mut self, host: usize) {
-        wait_until(RECOVERY_TIMEOUT, "a freeze in a transaction", || {
-            self.sender.send_if_empty();
-            self.hosts.get(host).signal(Signal::STOP);
-
-            let is_open = self.ledger.has_open_transaction(self.hosts.name(host));
-            if !is_open {
-                self.hosts.get(host).signal(Signal::CONT);
-            }
-            is_open
+        self.hosts.freeze_when(host, &mut self.sender, "a freeze in a transaction", |_, name| {
+            self.ledger.has_open_transaction(name)
         });
     }
 

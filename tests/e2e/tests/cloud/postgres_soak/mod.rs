@@ -21,7 +21,7 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::{IteratorRandom, SliceRandom};
 
-use crate::cluster::{HOSTS, Hosts, KEY_HEADER, Sender, Setup};
+use crate::cluster::{Hosts, KEY_HEADER, Sender, Setup};
 use crate::common::{RECOVERY_TIMEOUT, block_on};
 use crate::sqs::{SERVER, depth};
 use evidence::Evidence;
@@ -31,6 +31,7 @@ pumphouse_e2e::tests! {
     three_hosts_mark_each_key_once_despite_kills_freezes_and_database_crashes,
 }
 
+const HOSTS: usize = 3;
 const SUBSCRIPTION: &str = "orders";
 /// Long enough that faults and duplicates meet running calls.
 const CALL_MS: u64 = 100;
@@ -112,6 +113,7 @@ fn three_hosts_mark_each_key_once_despite_kills_freezes_and_database_crashes() {
     let url = block_on(database.create_database()).unwrap();
     let sender = Sender::new(|_| done_after(CALL_MS));
     let hosts = Hosts::start(Setup {
+        hosts: HOSTS,
         config: configuration(&sender.queue, plan.deadline),
         urls: vec![("STORE", url.clone())],
         keeps_compile_cache: plan.keeps_compile_cache,
@@ -169,7 +171,9 @@ impl Soak {
     }
 
     fn cause(&mut self, fault: Fault, host: usize) {
-        self.freeze_during_calls(host);
+        self.hosts.freeze_when(host, &mut self.sender, "a freeze during calls", |host, _| {
+            !running_calls(&host.log.lines()).is_empty()
+        });
 
         match fault {
             Fault::Kill => {
@@ -192,21 +196,6 @@ impl Soak {
                 self.counts.database_crashes += 1;
             }
         }
-    }
-
-    /// Stops a host in the middle of calls, so that the next fault can't miss them.
-    fn freeze_during_calls(&mut self, host: usize) {
-        wait_until(RECOVERY_TIMEOUT, "a freeze during calls", || {
-            self.sender.send_if_empty();
-            let host = self.hosts.get(host);
-            host.signal(Signal::STOP);
-
-            let has_calls = !running_calls(&host.log.lines()).is_empty();
-            if !has_calls {
-                host.signal(Signal::CONT);
-            }
-            has_calls
-        });
     }
 
     /// Lets other hosts handle half of the frozen host's keys, and then wakes it. It finishes its
