@@ -144,7 +144,7 @@ provision = "create"
 [tenants.acme]
 # The messages of a killed host come back ten seconds after the sum of the three deadlines.
 # The test needs every line that the handlers log.
-limits = {{ memory = "16MiB", deadline = "2s", concurrency = {CONCURRENCY}, log_rate = "1GiB" }}
+limits = {{ memory = "16MiB", deadline = "1s", concurrency = {CONCURRENCY}, log_rate = "1GiB" }}
 handlers.billing = {{ component = "{{guests}}/version_one.wasm", reuse_instances = true }}
 handlers.shipping = {{ component = "{{guests}}/conformance.wasm", reuse_instances = true }}
 handlers.statistics = {{ component = "{{guests}}/version_one.wasm", reuse_instances = true }}
