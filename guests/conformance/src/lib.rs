@@ -20,6 +20,7 @@
 //! | `sql` | runs a statement, logs its rows as JSON with the context `sql`, then runs `then` | `statement`; `parameters`: each text or null; `ignore_error`; `then` |
 //! | `expect-count` | acknowledges if the delivery count is `n`, otherwise rejects | `n` |
 //! | `sequence` | runs one of the `steps`: the first on the first delivery, and so on; the last one is repeated | `steps` |
+//! | `by-role` | runs the command that its setting `ROLE` selects, or else acknowledges | a command for each role |
 //!
 //! Any other body is acknowledged. An invalid command is rejected as `delivery-error`, because the
 //! test is wrong.
@@ -85,6 +86,7 @@ fn run(command: &Value, message: &Message) -> Answer {
         "sql" => after(effects::query(command), command, message),
         "expect-count" => Ok(expect_count(number(command, "n"), message)),
         "sequence" => sequence(command, message),
+        "by-role" => by_role(command, message),
         _ => Ok(unknown(command)),
     }
 }
@@ -129,6 +131,12 @@ fn sequence(command: &Value, message: &Message) -> Answer {
         Some(step) => run(step, message),
         None => Ok(unknown(command)),
     }
+}
+
+/// Reads the environment, because importing `wasi:config` would make every host want a grant.
+fn by_role(command: &Value, message: &Message) -> Answer {
+    let own = std::env::var("ROLE").ok().and_then(|role| command.get(role));
+    own.map_or(Ok(Outcome::Ack), |own| run(own, message))
 }
 
 fn unknown(command: &Value) -> Outcome {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
-
+use pumphouse_contract::routing::all_handlers;
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_pump::Pump;
 
 /// The rejection destinations and subscriptions of a host. Errors are texts for the operator.
@@ -52,8 +53,8 @@ pub struct DestinationInfo {
 
 /// A subscription that dead letters can be redriven to.
 pub struct Target {
-    /// Its handler: `tenant/name`.
-    pub handler: String,
+    /// Its handlers, each as `tenant/name`. They have the same tenant.
+    pub handlers: Vec<String>,
     /// Its source, as configured.
     pub source: String,
     /// The topic of its source, if the source is a subscription to one. A dead letter names either
@@ -65,6 +66,17 @@ pub struct Target {
     pub publishing: Publishing,
     /// Its pump, if it has started.
     pub pump: Option<Arc<Pump>>,
+}
+
+impl Target {
+    pub(crate) fn tenant(&self) -> &str {
+        self.handlers.first().map_or("", |handler| tenant_of(handler))
+    }
+
+    /// Whether its dead letters can name this handler: one of its own, or its tenant's `TENANT/*`.
+    pub(crate) fn has_handler(&self, name: &str) -> bool {
+        self.handlers.iter().any(|handler| handler == name) || name == all_handlers(self.tenant())
+    }
 }
 
 /// Whether a message that is published to a subscription's source reaches that subscription, and no

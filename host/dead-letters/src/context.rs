@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
 use pumphouse_contract::store::{State, StateError, Store};
-use pumphouse_contract::tokens::{Tokens, tenant_of};
+use pumphouse_contract::tokens::Tokens;
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
@@ -50,7 +50,7 @@ impl Context {
     /// The destinations that only this tenant's subscriptions use.
     pub(crate) fn owner(&self, tenant: &str) -> Owner {
         let is_own = |subscription: &String| {
-            self.catalog.target(subscription).is_some_and(|it| tenant_of(&it.handler) == tenant)
+            self.catalog.target(subscription).is_some_and(|it| it.tenant() == tenant)
         };
 
         let mut destinations = self.catalog.destinations();
@@ -77,9 +77,10 @@ impl Context {
         // Missing dead letters are all in the index, and a group belongs to one destination.
         let is_located = filter.missing || (filter.group.is_some() && !with_matches.is_empty());
         let may_match = |subscription: &String| {
-            let handler = || self.catalog.target(subscription).map(|target| target.handler);
+            let has_handler =
+                |name| self.catalog.target(subscription).is_some_and(|it| it.has_handler(name));
             filter.subscription.as_ref().is_none_or(|wanted| wanted == subscription)
-                && (filter.handler.is_none() || filter.handler == handler())
+                && filter.handler.as_deref().is_none_or(has_handler)
         };
 
         let mut destinations = self.destinations_with_former(with_matches);

@@ -36,7 +36,10 @@ impl<'a> Plan<'a> {
         if !request.is_scan()
             && let Some(id) = matches.ambiguous_message_id()
         {
-            let error = format!("several dead letters have the message id {id}; use their own ids");
+            let error = format!(
+                "several dead letters have the message id {id}; add --handler, or use their own \
+                ids, which `pumphouse dead-letters list {id}` shows"
+            );
             return Err(error.into());
         }
 

@@ -11,8 +11,9 @@ use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetterResult, Entry, JobRequest, Redrive, Via,
 };
 use pumphouse_contract::ports::{Event, PublishError, Sink};
+use pumphouse_contract::routing::{MessageFields, is_all_handlers};
 use pumphouse_contract::{Message, Outgoing};
-use pumphouse_pump::{DeduplicationKey, Pump, RedriveError};
+use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, RedriveError};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -27,6 +28,8 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 /// For an error in a result.
 const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
+const UNMATCHED: &str =
+    "it matches no handler's `when`; change the subscription, or correct it with --with-body";
 
 /// A source that is open for publishing, or why it can't be opened.
 type Publisher = Result<Arc<dyn Sink>, String>;
@@ -70,7 +73,7 @@ impl<'a> Redriver<'a> {
         let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
-            Via::Handler => self.call_handler(entry, &target.handler, pump, message).await,
+            Via::Handler => self.call_handlers(entry, pump, message).await,
             Via::Source => {
                 check_publishing(&target, pump, &message)?;
                 self.publish(&subscription, &target.source, message).await
@@ -83,8 +86,8 @@ impl<'a> Redriver<'a> {
         Some(self.pump(self.options.subscription_for(entry)?)?.max_calls())
     }
 
-    /// Counts a result in the metrics of the dead letter's subscription, or else of the
-    /// destination's first one.
+    /// Counts a result in the metrics of the dead letter's handler, or else of its subscription, or
+    /// else of the destination's first one.
     pub(crate) fn count(&self, entry: &Entry, result: DeadLetterResult) {
         let subscriptions = &self.destination.subscriptions;
         let subscription = match &entry.subscription {
@@ -95,7 +98,11 @@ impl<'a> Redriver<'a> {
         if !self.request.dry_run
             && let Some(pump) = subscription.and_then(|name| self.pump(name))
         {
-            pump.subscription().observer.record(Event::Redriven { result });
+            let subscription = pump.subscription();
+            let mut bindings = subscription.bindings.iter();
+            let binding = bindings.find(|it| entry.handler == Some(handler_of(it)));
+            let observer = binding.map_or(&subscription.observer, |binding| &binding.observer);
+            observer.record(Event::Redriven { result });
         }
     }
 
@@ -163,19 +170,24 @@ impl<'a> Redriver<'a> {
         Ok(letter)
     }
 
-    async fn call_handler(
+    /// Calls the handler that the dead letter names, or else all that match (D-3).
+    async fn call_handlers(
         &self,
         entry: &Entry,
-        handler: &str,
         pump: &Pump,
         message: Message,
     ) -> Result<Resolution, String> {
+        let named = entry.handler.as_deref().filter(|name| !is_all_handlers(name));
+        let handlers = match named {
+            Some(name) => name.to_owned(),
+            None => matching_handlers(pump, &message).ok_or(UNMATCHED)?,
+        };
         if self.request.dry_run {
-            return Ok(Resolution::new(DeadLetterResult::Planned, format!("to call {handler}")));
+            return Ok(Resolution::new(DeadLetterResult::Planned, format!("to call {handlers}")));
         }
 
-        let detail = format!("by {handler} as {}", message.id);
-        match pump.redrive(message).await {
+        let detail = format!("by {handlers} as {}", message.id);
+        match pump.redrive(message, named).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(error.to_owned()),
             Err(RedriveError::Handler(error)) => {
@@ -232,7 +244,7 @@ impl<'a> Redriver<'a> {
 /// Checks that the subscription `name` still has the handler and the source in the metadata.
 fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<(), String> {
     let handler = letter.entry.handler.as_deref().unwrap_or_default();
-    if handler != target.handler {
+    if !target.has_handler(handler) {
         return Err(format!("handler {handler} no longer exists in subscription {name}"));
     }
 
@@ -244,29 +256,53 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
     Ok(())
 }
 
-/// Fails if the message could reach other readers, or be dropped, after its dead letter was removed
-/// (D-1). Also fails if the new id that the source gives it would hide earlier work (T-7).
+fn handler_of(binding: &BindingSettings) -> String {
+    binding.handler.version().name().to_owned()
+}
+
+/// The names of the handlers whose conditions hold for a message, as a text. `None` if none does.
+fn matching_handlers(pump: &Pump, message: &Message) -> Option<String> {
+    let mut fields = MessageFields::new(message);
+    let bindings = pump.subscription().bindings.iter();
+    let matching = bindings.filter(|binding| binding.condition.matches(&mut fields));
+
+    let names: Vec<_> = matching.map(handler_of).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Fails if the message could reach other readers or handlers, or be dropped, after its dead letter
+/// was removed (D-1). Also fails if the new id that the source gives it would hide earlier work
+/// (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), String> {
+    let refuse =
+        |why| Err(format!("can't publish to {}, because {why}; use --via handler", target.source));
+
+    // During a reload, the configuration is ahead of the pump.
     let subscription = pump.subscription();
-    let may_be_duplicate = match subscription.deduplicate.as_ref().map(|settings| &settings.key) {
+    let ([binding], [_]) = (&*subscription.bindings, &*target.handlers) else {
+        return refuse("the subscription has several handlers");
+    };
+    let may_be_duplicate = match binding.deduplicate.as_ref().map(|settings| &settings.key) {
         Some(DeduplicationKey::Header(name)) => message.headers.get(name).is_some(),
         _ => false,
     };
 
     let why = if let Publishing::Unsafe(why) = target.publishing {
         why
+    } else if !binding.condition.matches(&mut MessageFields::new(message)) {
+        "it doesn't match the handler's `when`"
     } else if subscription.sinks.may_discard() {
         "the subscription has no `dead_letter`, so another rejection could discard it"
     } else if may_be_duplicate {
         "`deduplicate.key` could drop it as a duplicate"
-    } else if subscription.has_marks_in_database() {
+    } else if binding.has_marks_in_database() {
         "it would get a new id, so a transaction that is already committed could be repeated"
-    } else if !subscription.grants.destinations.is_empty() {
+    } else if !binding.grants.destinations.is_empty() {
         "it would get a new id, and so would the messages that its handler may have published"
     } else {
         return Ok(());
     };
-    Err(format!("can't publish to {}, because {why}; use --via handler", target.source))
+    refuse(why)
 }
 
 /// A queue's name without the rest of a URL or an ARN.

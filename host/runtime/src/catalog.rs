@@ -67,7 +67,7 @@ impl Catalog for Registry {
         let subscription = active.subscription(name)?;
         let source = self.get(name).and_then(|subscription| subscription.source());
         Some(Target {
-            handler: subscription.handler.clone(),
+            handlers: subscription.bindings.iter().map(|it| it.handler.clone()).collect(),
             source: subscription.source.endpoint.name.clone(),
             topic: source.and_then(|source| source.topic().map(str::to_owned)),
             is_ordered: subscription.source.capabilities.ordering == Ordering::Key,

@@ -21,7 +21,7 @@ use crate::faulty_transport::{Faults, FaultyTransport};
 use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
-use crate::recorder::{Calls, Events, RecordingHandler};
+use crate::recorder::{Call, Calls, Events, RecordingHandler};
 use crate::timeouts::ReceiveTimeouts;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
@@ -55,6 +55,9 @@ impl Host {
         let mut store = pumphouse_state::open_temporary(directory.path())?;
         if let Some(state) = &options.state {
             store.state = state.clone();
+        }
+        if let Some(states) = &options.binding_states {
+            store.binding_states = states.clone();
         }
 
         let source_faults = Arc::<SourceFaults>::default();
@@ -151,11 +154,8 @@ impl Host {
     }
 
     pub(crate) async fn wait_for_ack(&self, tag: &str) -> Result<()> {
-        let is_acked = |call: &crate::recorder::Call| {
-            call.ended.as_ref().is_some_and(|(_, result)| result == "Ok(Ack)")
-        };
         wait_until(&format!("{tag} is acknowledged"), || {
-            self.calls.for_tag(tag).iter().any(is_acked)
+            self.calls.for_tag(tag).iter().any(Call::is_acknowledged)
         })
         .await
     }
@@ -200,10 +200,10 @@ impl Host {
     /// Describes what happened, for the error message of a failed trial.
     pub(crate) fn history(&self) -> String {
         let mut history = format!("host {}: calls", self.name);
-        for call in self.calls.all() {
-            let ended = call.ended.map_or_else(|| "running".to_owned(), |(_, result)| result);
+        for Call { tag, handler, count, ended, .. } in self.calls.all() {
+            let ended = ended.map_or_else(|| "running".to_owned(), |(_, result)| result);
             // Writing to a string can't fail.
-            let _ = write!(history, " [{} count {} {ended:.60}]", call.tag, call.count);
+            let _ = write!(history, " [{tag} {handler} count {count} {ended:.60}]");
         }
         history.push_str("\n  settled");
         for settlement in self.source.settled().iter().rev().take(20).rev() {

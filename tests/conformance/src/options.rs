@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::State;
+use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::{Backoff, Jitter, LeaseBudget, OnFault};
 use pumphouse_pump::SharedLimit;
 
@@ -33,9 +34,36 @@ const SHORT_LEASE: LeaseBudget = LeaseBudget {
     settle_tries: 2,
 };
 
+/// An entry of `handlers`.
+#[derive(Clone, Copy)]
+pub(crate) struct Binding {
+    /// The handler's name without its tenant.
+    pub(crate) name: &'static str,
+    /// Selects its part of the command `by-role`.
+    pub(crate) role: &'static str,
+    /// The keys of `when`.
+    pub(crate) when: Option<&'static str>,
+}
+
+impl Binding {
+    /// A handler that gets every message, and whose role is its name.
+    pub(crate) const fn new(name: &'static str) -> Self {
+        Self { name, role: name, when: None }
+    }
+
+    fn to_toml(self) -> String {
+        let when = self.when.map(|keys| format!(", when = {{ {keys} }}")).unwrap_or_default();
+        format!("{{ handler = 'test/{}'{when} }}", self.name)
+    }
+}
+
 /// The host settings that a case can change.
 #[derive(Clone)]
 pub(crate) struct HostOptions {
+    /// `handlers`. If it is empty, the subscription has one `handler` with its own name.
+    pub(crate) bindings: Vec<Binding>,
+    /// `unmatched`.
+    pub(crate) unmatched: Option<&'static str>,
     /// `max_deliveries`; -1 means no limit.
     pub(crate) budget: i64,
     pub(crate) backoff: Backoff,
@@ -55,6 +83,8 @@ pub(crate) struct HostOptions {
     pub(crate) deduplicate_by: Option<&'static str>,
     /// Records handled messages and calls in progress. The default is a new store in memory.
     pub(crate) state: Option<Arc<dyn State>>,
+    /// Records which bindings are done with a message. The default is a new store in memory.
+    pub(crate) binding_states: Option<Arc<dyn BindingStates>>,
     /// The source of a second subscription, `neighbour`. It is paused and has no destinations.
     pub(crate) neighbour: Option<Role>,
     /// Limits shared with other hosts.
@@ -68,6 +98,8 @@ impl Default for HostOptions {
     /// No delivery limit, no backoff, both destinations.
     fn default() -> Self {
         Self {
+            bindings: Vec::new(),
+            unmatched: None,
             budget: -1,
             backoff: Backoff { base: Duration::ZERO, max: ms(60_000), jitter: Jitter::None },
             window: None,
@@ -80,6 +112,7 @@ impl Default for HostOptions {
             loses_first_response: false,
             deduplicate_by: None,
             state: None,
+            binding_states: None,
             neighbour: None,
             limits: Vec::new(),
             guest: Guest::Scripted,
@@ -106,24 +139,19 @@ impl HostOptions {
     pub(crate) fn to_toml(&self, queues: &Queues) -> String {
         let backend = queues.fixture.backend();
         let name = queues.subscription(self.reads);
-        // A transport may derive its lease from the deadline, plus a margin of ten seconds.
-        let deadline = if self.short_lease { "1ms" } else { "20s" };
 
         let mut lines = vec![
             "[host]\nadmin.listen = 'off'\nshutdown_timeout = '20s'".to_owned(),
             format!("[{}]", backend.transport().info().key),
             backend.section_keys(),
-            format!("[tenants.test.handlers.{name}]"),
-            format!("component = {:?}", self.guest.component()),
-            format!("limits.deadline = '{deadline}'"),
-            "grants.config.greeting = 'Hello'".to_owned(),
-            self.publish_keys(queues),
+            self.handler_sections(queues),
             format!("[subscriptions.{name}]"),
             backend.source_keys(&queues.names, self.reads),
-            format!("handler = 'test/{name}'"),
+            self.handler_key(&name),
             format!("concurrency = {}", queues.fixture.dispatch().concurrency()),
             format!("reads_dead_letters = {}", self.reads != Role::Source),
         ];
+        lines.extend(self.unmatched.map(|action| format!("unmatched = '{action}'")));
         lines.extend(self.policy_keys());
         for (key, role) in
             [("dead_letter", self.dead_letter), ("invalid_message", self.invalid_message)]
@@ -139,6 +167,38 @@ impl HostOptions {
                 .push(format!("[subscriptions.neighbour]\nhandler = 'test/{name}'\npaused = true"));
             lines.push(backend.source_keys(&queues.names, role));
         }
+        lines.join("\n")
+    }
+
+    fn handler_key(&self, subscription: &str) -> String {
+        if self.bindings.is_empty() {
+            return format!("handler = 'test/{subscription}'");
+        }
+        let entries: Vec<_> = self.bindings.iter().copied().map(Binding::to_toml).collect();
+        format!("handlers = [{}]", entries.join(", "))
+    }
+
+    fn handler_sections(&self, queues: &Queues) -> String {
+        if self.bindings.is_empty() {
+            return self.handler_section(queues, &queues.subscription(self.reads));
+        }
+        let sections = self.bindings.iter().map(|Binding { name, role, .. }| {
+            format!("{}\ngrants.config.ROLE = '{role}'", self.handler_section(queues, name))
+        });
+        sections.collect::<Vec<_>>().join("\n")
+    }
+
+    fn handler_section(&self, queues: &Queues, name: &str) -> String {
+        // A transport may derive its lease from the deadline, plus a margin of ten seconds. The
+        // handlers' deadlines add up.
+        let deadline = if self.short_lease { 1 } else { 20_000 / self.bindings.len().max(1) };
+        let lines = [
+            format!("[tenants.test.handlers.{name}]"),
+            format!("component = {:?}", self.guest.component()),
+            format!("limits.deadline = '{deadline}ms'"),
+            "grants.config.greeting = 'Hello'".to_owned(),
+            self.publish_keys(queues),
+        ];
         lines.join("\n")
     }
 

@@ -11,12 +11,20 @@ use pumphouse_contract::{CallReport, Fault, Message};
 pub(crate) struct Call {
     /// The name that the sender gave the message.
     pub(crate) tag: String,
+    /// The handler's full name.
+    pub(crate) handler: String,
     /// The delivery count that the handler received.
     pub(crate) count: u32,
     pub(crate) message: Arc<Message>,
     pub(crate) started: Instant,
     /// When the call ended, and its result.
     pub(crate) ended: Option<(Instant, String)>,
+}
+
+impl Call {
+    pub(crate) fn is_acknowledged(&self) -> bool {
+        self.ended.as_ref().is_some_and(|(_, result)| result == "Ok(Ack)")
+    }
 }
 
 /// The calls of one or more hosts, in the order in which they started.
@@ -45,10 +53,11 @@ impl Calls {
         self.calls().iter().filter(|call| call.tag == tag).map(|call| call.count).collect()
     }
 
-    fn begin(&self, invocation: &Invocation) -> usize {
+    fn begin(&self, handler: String, invocation: &Invocation) -> usize {
         let mut calls = self.calls();
         calls.push(Call {
             tag: tag(&invocation.message.body),
+            handler,
             count: invocation.count.0,
             message: invocation.message.clone(),
             started: Instant::now(),
@@ -101,11 +110,11 @@ impl Version for RecordingVersion {
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
-        let calls = self.calls.clone();
+        let (calls, name) = (self.calls.clone(), self.name().to_owned());
         Box::pin(async move {
             let inner = self.inner.ready().await?;
             let call = move |invocation: Invocation| async move {
-                let index = calls.begin(&invocation);
+                let index = calls.begin(name, &invocation);
                 let ended = inner.run(invocation).await;
                 calls.end(index, &ended);
                 ended

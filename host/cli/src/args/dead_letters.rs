@@ -108,7 +108,7 @@ pub(crate) struct RedriveOptions {
     /// Replace the body of one dead letter; `-` reads standard input
     #[arg(long, value_name = "FILE")]
     pub(crate) with_body: Option<PathBuf>,
-    /// Call the handler once, or publish to the subscription's source
+    /// Call the handler that failed, or publish to the source of a subscription with one handler
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
     /// The subscription for dead letters that name none, such as those that the broker moved
@@ -132,7 +132,7 @@ pub(crate) struct FilterOptions {
     /// Only messages of this subscription
     #[arg(long, global = true, value_name = "NAME")]
     subscription: Option<String>,
-    /// Only messages of this handler
+    /// Only messages that this handler rejected; `TENANT/*` for those that no handler got
     #[arg(long, global = true, value_name = "TENANT/NAME")]
     handler: Option<String>,
     /// Only messages that were rejected for this reason

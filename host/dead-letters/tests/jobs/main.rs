@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod depth;
+mod handlers;
 mod host;
 mod lease;
 

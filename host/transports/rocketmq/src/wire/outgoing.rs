@@ -94,11 +94,11 @@ impl WireMessage {
 pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMessage, String> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
     // Every message on a FIFO topic needs a group. Only copies can store their key if it has to be
-    // replaced.
+    // replaced. Two handlers' dead letters of one message have different deduplication ids, so
+    // neither hides the other.
     let group = match (key, metadata_to_send(&message)) {
         ("", _) if kind == Kind::Normal => None,
-        ("", Some(metadata)) => Some(to_group(&metadata.original_message_id)),
-        ("", None) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
+        ("", _) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
         (key, None) if message.is_bare_copy() && !key.contains(SEPARATORS) => Some(key.to_owned()),
         (key, _) => Some(to_group(key)),
     };

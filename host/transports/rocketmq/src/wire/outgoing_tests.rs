@@ -182,8 +182,8 @@ fn c_11_every_copy_for_an_ordered_topic_has_a_group() {
         (Some("key"), Kind::Normal, Some("key")),
         (None, Kind::Normal, None),
         (Some(""), Kind::Normal, None),
-        (None, Kind::Fifo, Some("m-1")),
-        (Some(""), Kind::Fifo, Some("m-1")),
+        (None, Kind::Fifo, Some("orders/m-1/DeliveryError")),
+        (Some(""), Kind::Fifo, Some("orders/m-1/DeliveryError")),
     ];
     for (key, kind, expected) in cases {
         let message = Outgoing {

@@ -1,0 +1,146 @@
+//! D-3 for a subscription with several handlers, or with conditions.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, Handled, Published};
+use pumphouse_contract::dead_letters::{Filter, JobRequest, Operation, Redrive, Via};
+use pumphouse_contract::ports::{Event, Observer};
+use pumphouse_contract::routing::{Field, MessageCondition};
+use pumphouse_pump::BindingSettings;
+
+use crate::host::{Host, TestHandler, job};
+use crate::redrive;
+
+/// Holds for the body `{"for": NAME}`, and for `{"for": "all"}`.
+fn condition(name: &str) -> MessageCondition {
+    let values = vec![name.to_owned(), "all".to_owned()];
+    MessageCondition([(Field::Body(vec!["for".into()]), values)].into())
+}
+
+const FOR_ALL: &str = r#"{"for": "all"}"#;
+const FOR_WORK: &str = r#"{"for": "work"}"#;
+
+/// The subscription has `acme/work`, followed by `acme/stock`.
+struct TwoHandlers {
+    host: Host,
+    stock: TestHandler,
+    stock_redrives: Arc<Redrives>,
+}
+
+impl TwoHandlers {
+    async fn start() -> Self {
+        let (stock, stock_redrives) = (TestHandler::new("acme/stock"), Arc::<Redrives>::default());
+        let host = Host::start_with(|subscription| {
+            let work = &mut subscription.bindings[0];
+            work.condition = condition("work");
+            let stock = BindingSettings {
+                condition: condition("stock"),
+                ..BindingSettings::new(Arc::new(stock.clone()), work.deadline, stock_redrives.clone())
+            };
+            subscription.bindings.push(stock);
+        });
+        Self { host: host.await, stock, stock_redrives }
+    }
+
+    /// The number of calls of each handler.
+    fn calls(&self) -> [usize; 2] {
+        [self.host.handler.calls().len(), self.stock.calls().len()]
+    }
+}
+
+#[derive(Default)]
+struct Redrives(Mutex<usize>);
+
+impl Observer for Redrives {
+    fn record(&self, event: Event<'_>) {
+        *self.0.lock() += usize::from(matches!(event, Event::Redriven { .. }));
+    }
+}
+
+/// The texts of a job's results.
+async fn details(host: &Host, request: JobRequest) -> Vec<String> {
+    host.run(request).await.results.into_iter().map(|report| report.detail).collect()
+}
+
+fn dry_run() -> JobRequest {
+    JobRequest { dry_run: true, ..job(redrive(), &[]) }
+}
+
+#[tokio::test]
+async fn d_3_a_message_id_needs_a_handler_if_two_have_rejected_the_message() {
+    let two = TwoHandlers::start().await;
+    for rejected_by in ["work/acme/work@0", "work/acme/stock@0"] {
+        two.host.reject_by(rejected_by, "m-1").await;
+    }
+    let by_id = Filter { ids: Some(["m-1".to_owned()].into()), ..Filter::default() };
+    assert_eq!(details(&two.host, dry_run()).await, ["to call acme/work", "to call acme/stock"]);
+
+    let status = two.host.run(JobRequest { filter: by_id.clone(), ..job(redrive(), &[]) }).await;
+    assert!(status.errors[0].contains("add --handler"), "{status:?}");
+    assert_eq!(two.calls(), [0, 0]);
+
+    // The message matches no condition.
+    let filter = Filter { handler: Some("acme/stock".into()), ..by_id };
+    assert_eq!(two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await, [Handled]);
+    assert_eq!((two.calls(), *two.stock_redrives.0.lock()), ([0, 1], 1));
+    assert_eq!(two.host.entries().await[0].handler.as_deref(), Some("acme/work"));
+}
+
+#[tokio::test]
+async fn d_3_a_message_that_no_handler_got_goes_to_those_that_match() {
+    let two = TwoHandlers::start().await;
+    for body in [FOR_ALL, FOR_WORK, "for nobody"] {
+        two.host.reject_by("work/acme/*", body).await;
+    }
+
+    let planned = details(&two.host, dry_run()).await;
+    assert_eq!(planned[..2], ["to call acme/work, acme/stock", "to call acme/work"]);
+    assert!(planned[2].contains("matches no handler"), "{planned:?}");
+
+    let filter = Filter { handler: Some("acme/*".into()), ..Filter::default() };
+    let results = two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await;
+    assert_eq!((results, two.calls()), (vec![Handled, Handled, Failed], [2, 1]));
+}
+
+#[tokio::test]
+async fn d_3_a_second_redrive_skips_the_handlers_that_acknowledged_the_first() {
+    let two = TwoHandlers::start().await;
+    two.host.reject_by("work/acme/*", FOR_ALL).await;
+
+    two.stock.set_deferring(true);
+    let failures = details(&two.host, job(redrive(), &[])).await;
+    assert!(failures[0].contains("acme/stock"), "{failures:?}");
+    assert_eq!(two.calls(), [1, 1]);
+
+    two.stock.set_deferring(false);
+    assert_eq!(two.host.results(job(redrive(), &[])).await, [Handled]);
+    assert_eq!(two.calls(), [1, 2]);
+}
+
+#[tokio::test]
+async fn d_3_a_removed_handler_and_another_tenant_are_refused() {
+    let two = TwoHandlers::start().await;
+    for rejected_by in ["work/acme/removed@0", "work/other/*"] {
+        let entry = two.host.reject_by(rejected_by, FOR_ALL).await;
+
+        let failures = details(&two.host, job(redrive(), &[&entry])).await;
+        assert!(failures[0].contains("no longer exists in subscription work"), "{failures:?}");
+    }
+    assert_eq!(two.calls(), [0, 0]);
+}
+
+#[tokio::test]
+async fn d_3_a_redrive_publishes_only_what_reaches_exactly_its_handler() {
+    let publish = || job(Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() }), &[]);
+
+    let two = TwoHandlers::start().await;
+    two.host.reject(None, FOR_WORK).await;
+    assert!(details(&two.host, publish()).await[0].contains("several handlers"));
+
+    let one = Host::start_with(|it| it.bindings[0].condition = condition("work")).await;
+    one.reject(None, FOR_WORK).await;
+    one.reject(None, "for nobody").await;
+    assert_eq!(one.results(publish()).await, [Failed, Published]);
+    assert_eq!((one.depth("work"), one.entries().await[0].message_id.as_str()), (1, "for nobody"));
+}
