@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::{is_dead_letter, names, shorten};
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetterResult, Entry, JobRequest, Redrive, Via,
 };
@@ -29,7 +29,7 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
 const UNMATCHED: &str =
-    "it matches no handler's `when`; change the subscription, or correct it with --with-body";
+    "it matches the `when` of no handler; change the configuration, or use --with-body";
 
 /// A source that is open for publishing, or why it can't be opened.
 type Publisher = Result<Arc<dyn Sink>, String>;
@@ -70,7 +70,7 @@ impl<'a> Redriver<'a> {
         let target = self.check_target(&letter, &subscription, owners).await?;
         let pump = target.pump.as_ref().ok_or(NOT_STARTED)?;
 
-        let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
+        let message = into_message(self.decode(letter, pump)?, self.options, pump);
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
             Via::Handler => self.call_handlers(entry, pump, message).await,
@@ -100,7 +100,7 @@ impl<'a> Redriver<'a> {
         {
             let subscription = pump.subscription();
             let mut bindings = subscription.bindings.iter();
-            let binding = bindings.find(|it| entry.handler == Some(handler_of(it)));
+            let binding = bindings.find(|it| entry.handler.as_deref() == Some(&it.handler_name()));
             let observer = binding.map_or(&subscription.observer, |binding| &binding.observer);
             observer.record(Event::Redriven { result });
         }
@@ -256,8 +256,21 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
     Ok(())
 }
 
-fn handler_of(binding: &BindingSettings) -> String {
-    binding.handler.version().name().to_owned()
+/// Makes the message that redrives a dead letter.
+///
+/// The pump skips the handlers that are done with the message in `redrivenFrom`. If a copy had room
+/// for its original's id but not for its handler, that would skip the handler that rejected it.
+fn into_message(letter: DeadLetter, options: &Redrive, pump: &Pump) -> Message {
+    let subscription = pump.subscription();
+    let may_skip = subscription.bindings.len() > 1 || subscription.routing.has_removed_handler;
+    let lacks_handler = letter.entry.handler.is_none() && is_dead_letter(&letter.message.headers);
+    let id = letter.entry.id.clone();
+
+    let mut message = letter.into_redriven(options.body.clone());
+    if may_skip && lacks_handler {
+        message.headers.set(names::REDRIVEN_FROM, id);
+    }
+    message
 }
 
 /// The names of the handlers whose conditions hold for a message, as a text. `None` if none does.
@@ -266,7 +279,7 @@ fn matching_handlers(pump: &Pump, message: &Message) -> Option<String> {
     let bindings = pump.subscription().bindings.iter();
     let matching = bindings.filter(|binding| binding.condition.matches(&mut fields));
 
-    let names: Vec<_> = matching.map(handler_of).collect();
+    let names: Vec<_> = matching.map(BindingSettings::handler_name).collect();
     (!names.is_empty()).then(|| names.join(", "))
 }
 

@@ -272,11 +272,12 @@ impl Recording {
             self.timeouts.clone(),
         );
         subscription.source = source.clone();
+        let deadline = self.options.lease().deadline / self.options.bindings.len().max(1) as u32;
         for binding in &mut subscription.bindings {
             let (inner, calls) = (binding.handler.clone(), self.options.calls.clone());
             binding.handler = Arc::new(RecordingHandler { inner, calls });
             binding.observer = self.events.clone();
-            binding.deadline = self.options.lease().deadline;
+            binding.deadline = deadline;
         }
         subscription.observer = self.events.clone();
         subscription.limits.extend(self.options.limits.iter().cloned());

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, Handled, Published};
 use pumphouse_contract::dead_letters::{Filter, JobRequest, Operation, Redrive, Via};
 use pumphouse_contract::ports::{Event, Observer};
-use pumphouse_contract::routing::{Field, MessageCondition};
+use pumphouse_contract::routing::{BindingState, Field, MessageCondition, MessageKey};
 use pumphouse_pump::BindingSettings;
 
 use crate::host::{Host, TestHandler, job};
@@ -36,7 +36,11 @@ impl TwoHandlers {
             work.condition = condition("work");
             let stock = BindingSettings {
                 condition: condition("stock"),
-                ..BindingSettings::new(Arc::new(stock.clone()), work.deadline, stock_redrives.clone())
+                ..BindingSettings::new(
+                    Arc::new(stock.clone()),
+                    work.deadline,
+                    stock_redrives.clone(),
+                )
             };
             subscription.bindings.push(stock);
         });
@@ -96,7 +100,7 @@ async fn d_3_a_message_that_no_handler_got_goes_to_those_that_match() {
 
     let planned = details(&two.host, dry_run()).await;
     assert_eq!(planned[..2], ["to call acme/work, acme/stock", "to call acme/work"]);
-    assert!(planned[2].contains("matches no handler"), "{planned:?}");
+    assert!(planned[2].contains("`when` of no handler"), "{planned:?}");
 
     let filter = Filter { handler: Some("acme/*".into()), ..Filter::default() };
     let results = two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await;
@@ -119,6 +123,19 @@ async fn d_3_a_second_redrive_skips_the_handlers_that_acknowledged_the_first() {
 }
 
 #[tokio::test]
+async fn d_3_a_copy_without_room_for_its_handler_reaches_the_one_that_rejected_it() {
+    let two = TwoHandlers::start().await;
+    two.host.reject_with_less_metadata(FOR_ALL).await;
+    // The original still waits for the other handler.
+    let original = MessageKey::new("acme/work".into(), FOR_ALL, FOR_ALL.as_bytes());
+    two.host.binding_states.save(&original, "acme/work", BindingState::Done).await.unwrap();
+
+    let to_work = Operation::Redrive(Redrive { to: Some("work".into()), ..Redrive::default() });
+    assert_eq!(two.host.results(job(to_work, &[])).await, [Handled]);
+    assert_eq!(two.calls(), [1, 1]);
+}
+
+#[tokio::test]
 async fn d_3_a_removed_handler_and_another_tenant_are_refused() {
     let two = TwoHandlers::start().await;
     for rejected_by in ["work/acme/removed@0", "work/other/*"] {
@@ -132,7 +149,8 @@ async fn d_3_a_removed_handler_and_another_tenant_are_refused() {
 
 #[tokio::test]
 async fn d_3_a_redrive_publishes_only_what_reaches_exactly_its_handler() {
-    let publish = || job(Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() }), &[]);
+    let publish =
+        || job(Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() }), &[]);
 
     let two = TwoHandlers::start().await;
     two.host.reject(None, FOR_WORK).await;

@@ -14,6 +14,7 @@ use pumphouse_contract::ports::{
     BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
     ReceiveRequest, SettleError, Settlement, Sink, Source, Version,
 };
+use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{
     CallReport, Clock, Count, Delivery, Fault, LeaseBudget, Message, Outcome, Outgoing, Policy,
@@ -32,6 +33,7 @@ pub(crate) struct Host {
     pub(crate) catalog: Arc<TestCatalog>,
     pub(crate) handler: TestHandler,
     pub(crate) index: Arc<dyn Index>,
+    pub(crate) binding_states: Arc<dyn BindingStates>,
     pub(crate) state: Arc<ExpiringState>,
     /// Publishes to the destination, and records in the index.
     indexing_sink: Arc<IndexingSink>,
@@ -60,7 +62,7 @@ impl Host {
             index: index.clone(),
         });
 
-        let handler = TestHandler::default();
+        let handler = TestHandler::new("acme/work");
         let mut subscription = Subscription {
             name: "work".into(),
             source_name: "work".into(),
@@ -70,7 +72,11 @@ impl Host {
                 settings().lease.deadline,
                 Arc::new(NoObserver),
             )],
-            routing: Routing::default(),
+            routing: Routing {
+                states: Some(store.binding_states.clone()),
+                scope: "acme/work".into(),
+                ..Routing::default()
+            },
             sinks: Sinks { dead_letter: Some(indexing_sink.clone()), invalid_message: None },
             limits: Vec::new(),
             rate_limiters: Vec::new(),
@@ -99,6 +105,7 @@ impl Host {
             catalog,
             handler,
             index,
+            binding_states: store.binding_states,
             state,
             indexing_sink,
             clock,
@@ -110,6 +117,21 @@ impl Host {
     pub(crate) async fn reject(&self, key: Option<&str>, body: &str) -> Entry {
         self.indexing_sink.publish(self.dead_letter(key, body)).await.unwrap();
         self.entries().await.pop().unwrap()
+    }
+
+    /// Like [`reject`](Self::reject), with another `rejectedBy`.
+    pub(crate) async fn reject_by(&self, rejected_by: &str, body: &str) -> Entry {
+        let mut letter = self.dead_letter(None, body);
+        rejected_by.clone_into(&mut letter.rejection.as_mut().unwrap().rejected_by);
+        self.indexing_sink.publish(letter).await.unwrap();
+        self.entries().await.pop().unwrap()
+    }
+
+    /// Adds a dead letter that the index doesn't know, and that has no room for `rejectedBy`.
+    pub(crate) async fn reject_with_less_metadata(&self, body: &str) {
+        let mut letter = self.dead_letter(None, body);
+        letter.reduce_metadata();
+        self.indexing_sink.sink.publish(letter).await.unwrap();
     }
 
     /// Like [`reject`](Self::reject), on a host whose clock is an hour ahead.
@@ -234,8 +256,9 @@ impl Catalog for TestCatalog {
     }
 
     fn target(&self, subscription: &str) -> Option<Target> {
+        let bindings = &self.pump.subscription().bindings;
         (subscription == "work").then(|| Target {
-            handler: "acme/work".into(),
+            handlers: bindings.iter().map(|it| it.handler_name().to_string()).collect(),
             source: "work".into(),
             topic: None,
             is_ordered: true,
@@ -285,13 +308,26 @@ impl Source for SameIds {
 }
 
 /// Defers the body `bad`, and acknowledges all others.
-#[derive(Clone, Default)]
-pub(crate) struct TestHandler(Arc<Mutex<Vec<String>>>);
+#[derive(Clone)]
+pub(crate) struct TestHandler {
+    name: &'static str,
+    calls: Arc<Mutex<Vec<String>>>,
+    is_deferring: Arc<AtomicBool>,
+}
 
 impl TestHandler {
+    pub(crate) fn new(name: &'static str) -> Self {
+        Self { name, calls: Arc::default(), is_deferring: Arc::default() }
+    }
+
+    /// Makes it defer every message.
+    pub(crate) fn set_deferring(&self, is_deferring: bool) {
+        self.is_deferring.store(is_deferring, SeqCst);
+    }
+
     /// The bodies of all calls.
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.0.lock().clone()
+        self.calls.lock().clone()
     }
 }
 
@@ -307,7 +343,7 @@ impl Handler for TestHandler {
 
 impl Version for TestHandler {
     fn name(&self) -> &str {
-        "acme/work"
+        self.name
     }
 
     fn digest(&self) -> &str {
@@ -315,10 +351,11 @@ impl Version for TestHandler {
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
-        let calls = self.0.clone();
+        let (calls, is_deferring) = (self.calls.clone(), self.is_deferring.load(SeqCst));
         let call = move |invocation: Invocation| async move {
             let body = String::from_utf8_lossy(&invocation.message.body).into_owned();
-            let outcome = if body == "bad" { Outcome::Defer(None) } else { Outcome::Ack };
+            let outcome =
+                if is_deferring || body == "bad" { Outcome::Defer(None) } else { Outcome::Ack };
             calls.lock().push(body);
             CallReport::outcome(outcome)
         };

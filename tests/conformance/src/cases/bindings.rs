@@ -66,7 +66,8 @@ async fn shared_budget(fixture: &Fixture) -> Result<()> {
     let options = HostOptions { bindings, ..HostOptions::budget(BUDGET.into()) };
     let host = queues.start_host(options).await?;
 
-    let command = json!({ "do": "by-role", "slow": defer_ms(LONG_DELAY_MS), "fast": defer_ms(100) });
+    let command =
+        json!({ "do": "by-role", "slow": defer_ms(LONG_DELAY_MS), "fast": defer_ms(100) });
     queues.send_keyed("k", "m", command).await?;
     queues.send_keyed("k", "next", ack()).await?;
     host.wait_for_events("CopyPublished", 2).await?;
@@ -263,7 +264,8 @@ async fn reject_twice(operator: &Operator, tag: &str) -> Result<[Entry; 2]> {
 
 /// A message for [`BY_HEADER`] and [`BY_BODY`]. Its tag is also its ordering key and its header `id`.
 fn message(tag: &str, kind: &str, size: u32, command: Value) -> Outgoing {
-    let body = json!({ "tag": tag, "detail": { "size": size }, "do": "sequence", "steps": [command] });
+    let body =
+        json!({ "tag": tag, "detail": { "size": size }, "do": "sequence", "steps": [command] });
     Outgoing {
         headers: [("id", tag), ("kind", kind)].into_iter().collect(),
         ordering_key: Some(tag.to_owned()),
