@@ -104,7 +104,7 @@ async fn d_3_a_message_that_no_handler_got_goes_to_those_that_match() {
 
     let filter = Filter { handler: Some("acme/*".into()), ..Filter::default() };
     let results = two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await;
-    assert_eq!((results, two.calls()), (vec![Handled, Handled, Failed], [2, 1]));
+    assert_eq!((results, two.calls()), (vec![Failed, Handled, Handled], [2, 1]));
 }
 
 #[tokio::test]

@@ -121,9 +121,7 @@ impl Host {
 
     /// Like [`reject`](Self::reject), with another `rejectedBy`.
     pub(crate) async fn reject_by(&self, rejected_by: &str, body: &str) -> Entry {
-        let mut letter = self.dead_letter(None, body);
-        rejected_by.clone_into(&mut letter.rejection.as_mut().unwrap().rejected_by);
-        self.indexing_sink.publish(letter).await.unwrap();
+        self.indexing_sink.publish(self.dead_letter_of(rejected_by, None, body)).await.unwrap();
         self.entries().await.pop().unwrap()
     }
 
@@ -147,18 +145,18 @@ impl Host {
     }
 
     fn dead_letter(&self, key: Option<&str>, body: &str) -> Outgoing {
+        self.dead_letter_of("work/acme/work@0", key, body)
+    }
+
+    fn dead_letter_of(&self, rejected_by: &str, key: Option<&str>, body: &str) -> Outgoing {
         let message = Message {
             id: body.to_owned(),
             ordering_key: key.map(str::to_owned),
             body: body.to_owned().into(),
             ..Message::default()
         };
-        let origin = RejectionOrigin {
-            source: "work",
-            position: None,
-            rejected_by: "work/acme/work@0",
-            now: self.clock.wall(),
-        };
+        let origin =
+            RejectionOrigin { source: "work", position: None, rejected_by, now: self.clock.wall() };
         let cause = RejectionCause::Handler("no".into());
         to_dead_letter(&message, Count(0), Reason::None, &cause, origin)
     }
