@@ -32,13 +32,19 @@ impl HeaderValue {
         }
     }
 
+    /// The bytes, or the text in UTF-8.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        match self {
+            Self::Text(text) | Self::Number(text) => text.as_bytes(),
+            Self::Binary(bytes) => bytes,
+        }
+    }
+
     /// The length in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
-        match self {
-            Self::Text(text) | Self::Number(text) => text.len(),
-            Self::Binary(bytes) => bytes.len(),
-        }
+        self.as_bytes().len()
     }
 
     /// Whether the length is 0.

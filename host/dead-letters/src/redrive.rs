@@ -13,7 +13,7 @@ use pumphouse_contract::dead_letters::{
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
 use pumphouse_contract::{Message, Outgoing};
-use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, RedriveError};
+use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -70,10 +70,11 @@ impl<'a> Redriver<'a> {
         let target = self.check_target(&letter, &subscription, owners).await?;
         let pump = target.pump.as_ref().ok_or(NOT_STARTED)?;
 
-        let message = into_message(self.decode(letter, pump)?, self.options, pump);
+        let to = recipients(entry, &letter.message);
+        let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
-            Via::Handler => self.call_handlers(entry, pump, message).await,
+            Via::Handler => self.call_handlers(entry, pump, message, to).await,
             Via::Source => {
                 check_publishing(&target, pump, &message)?;
                 self.publish(&subscription, &target.source, message).await
@@ -170,24 +171,25 @@ impl<'a> Redriver<'a> {
         Ok(letter)
     }
 
-    /// Calls the handler that the dead letter names, or else all that match (D-3).
     async fn call_handlers(
         &self,
         entry: &Entry,
         pump: &Pump,
         message: Message,
+        to: Recipients<'_>,
     ) -> Result<Resolution, String> {
-        let named = entry.handler.as_deref().filter(|name| !is_all_handlers(name));
-        let handlers = match named {
-            Some(name) => name.to_owned(),
-            None => matching_handlers(pump, &message).ok_or(UNMATCHED)?,
+        let handlers = match to {
+            Recipients::Handler(name) => name.to_owned(),
+            Recipients::Unfinished | Recipients::Matching => {
+                matching_handlers(pump, &message).ok_or(UNMATCHED)?
+            }
         };
         if self.request.dry_run {
             return Ok(Resolution::new(DeadLetterResult::Planned, format!("to call {handlers}")));
         }
 
         let detail = format!("by {handlers} as {}", message.id);
-        match pump.redrive(message, named).await {
+        match pump.redrive(message, to).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(error.to_owned()),
             Err(RedriveError::Handler(error)) => {
@@ -256,24 +258,17 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
     Ok(())
 }
 
-/// Makes the message that redrives a dead letter.
-///
-/// The pump skips the handlers that are done with the message in `redrivenFrom`. If a copy had room
-/// for its original's id but not for its handler, that would skip the handler that rejected it.
-fn into_message(letter: DeadLetter, options: &Redrive, pump: &Pump) -> Message {
-    let subscription = pump.subscription();
-    let may_skip = subscription.bindings.len() > 1 || subscription.routing.has_removed_handler;
-    let lacks_handler = letter.entry.handler.is_none() && is_dead_letter(&letter.message.headers);
-    let id = letter.entry.id.clone();
-
-    let mut message = letter.into_redriven(options.body.clone());
-    if may_skip && lacks_handler {
-        message.headers.set(names::REDRIVEN_FROM, id);
+/// The handlers that get a dead letter (D-3).
+fn recipients<'a>(entry: &'a Entry, message: &Message) -> Recipients<'a> {
+    match entry.handler.as_deref() {
+        Some(name) if !is_all_handlers(name) => Recipients::Handler(name),
+        // The copy had no room for the name. The handler that rejected it counts as done.
+        None if is_dead_letter(&message.headers) => Recipients::Matching,
+        Some(_) | None => Recipients::Unfinished,
     }
-    message
 }
 
-/// The names of the handlers whose conditions hold for a message, as a text. `None` if none does.
+/// The names of the handlers that match a message, as a text. `None` if none does.
 fn matching_handlers(pump: &Pump, message: &Message) -> Option<String> {
     let mut fields = MessageFields::new(message);
     let bindings = pump.subscription().bindings.iter();

@@ -48,7 +48,7 @@ impl Carryover {
         totals
     }
 
-    /// The outcomes since the last call, of each handler that has any.
+    /// The outcomes that haven't been taken yet, of each handler that has any.
     pub(crate) fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
         let activities = self.activities.lock();
         let all = activities.iter().map(|(handler, it)| (handler.clone(), it.take_counts()));

@@ -60,7 +60,7 @@ pub use clock::SystemClock;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
-pub use redrive::RedriveError;
+pub use redrive::{Recipients, RedriveError};
 pub use settings::{
     BindingSettings, CrashGuard, Deduplicate, DeduplicationKey, EffectGrants, Routing, Settings,
     Sinks, Subscription,

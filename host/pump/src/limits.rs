@@ -51,10 +51,10 @@ impl Slot {
 
 /// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The subscription's `concurrency`, or its handlers' if that is lower.
+    /// The subscription's `concurrency`, or a handler's if that is lower.
     concurrency: usize,
-    /// The limits of a single handler and of the tenant. All subscriptions acquire a handler's
-    /// limit before the tenant's, to avoid deadlocks.
+    /// The handler's limit if there is only one handler, and the tenant's. All subscriptions
+    /// acquire a handler's limit before the tenant's, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
     rate_limiters: Vec<Arc<RateLimiter>>,
 }
@@ -77,8 +77,8 @@ impl BindingLimits {
         binding: &BindingSettings,
         call_limit: impl FnOnce(usize) -> Arc<SharedLimit>,
     ) -> Self {
-        let own = [binding.handler.max_calls(), binding.grants.max_connections];
-        let max = own.into_iter().flatten().fold(subscription.settings.concurrency, usize::min);
+        let limits = [binding.handler.max_calls(), binding.grants.max_connections];
+        let max = limits.into_iter().flatten().fold(subscription.settings.concurrency, usize::min);
         let handler = if subscription.bindings.len() > 1 { binding.limit.clone() } else { None };
         Self { calls: call_limit(max), handler }
     }
@@ -86,11 +86,13 @@ impl BindingLimits {
 
 impl Limits {
     pub(crate) fn new(subscription: &Subscription) -> Self {
-        let of_handlers = subscription.bindings.iter().map(|it| it.handler.max_calls());
-        let of_handlers = of_handlers.map(|max| max.unwrap_or(usize::MAX));
-        // Messages can wait for a busy handler only if their leases can be extended.
-        let extends_lease = subscription.source.capabilities().extends_lease;
-        let of_handlers = if extends_lease { of_handlers.max() } else { of_handlers.min() };
+        // A handler with a condition doesn't limit the messages of the others, unless its own
+        // messages can't wait because their leases can't be extended.
+        let can_wait = subscription.source.capabilities().extends_lease;
+        let all_apply = subscription.bindings.len() == 1 || !can_wait;
+        let limiting =
+            subscription.bindings.iter().filter(|it| all_apply || it.condition.is_empty());
+        let max_calls = limiting.filter_map(|binding| binding.handler.max_calls());
 
         let mut shared = subscription.limits.clone();
         if let [BindingSettings { limit: Some(limit), .. }] = &*subscription.bindings {
@@ -98,7 +100,7 @@ impl Limits {
         }
 
         Self {
-            concurrency: subscription.settings.concurrency.min(of_handlers.unwrap_or(1)).max(1),
+            concurrency: max_calls.fold(subscription.settings.concurrency, usize::min).max(1),
             shared,
             rate_limiters: subscription.rate_limiters.clone(),
         }
@@ -138,6 +140,11 @@ impl Limits {
     /// Counts messages that will need a call towards the rate limits.
     pub(crate) fn add_received(&self, messages: usize) {
         self.rate_limiters.iter().for_each(|limiter| limiter.add_received(messages));
+    }
+
+    /// Takes back one of those messages.
+    pub(crate) fn remove_received(&self) {
+        self.rate_limiters.iter().for_each(|limiter| limiter.remove_received());
     }
 
     /// Waits until the rate limits allow a call. Cancel-safe.

@@ -66,7 +66,7 @@ impl Processor {
             Route::Shared(bindings) => {
                 return Box::pin(self.process_shared(&bindings, message, slot, undecided)).await;
             }
-            Route::Nobody => {
+            Route::Unmatched => {
                 return Box::pin(self.process_unmatched(message, slot, undecided)).await;
             }
         };
@@ -134,7 +134,7 @@ impl Processor {
                 BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
                 BindingState::DueIn(_) | BindingState::Done => continue,
             };
-            if self.wait_until_due(wait, message, slot).await.is_err() {
+            if self.wait_to_start_call(wait, message, slot).await.is_err() {
                 self.context.subscription.observer.record(Event::ReleasedWithoutCall);
                 break;
             }
@@ -171,6 +171,8 @@ impl Processor {
         undecided: Undecided,
     ) -> Disposition {
         let Context { subscription, all_handlers, unmatched, .. } = &*self.context;
+        self.context.limits.remove_received(); // the rates count calls
+
         let decision = match (admit(&message.info()), subscription.routing.unmatched) {
             (Admission::Reject(reason, cause), _) => Decision::Reject(reason, cause),
             (Admission::Call, Unmatched::Ack) => Decision::Ack,
@@ -196,9 +198,9 @@ impl Processor {
     }
 
     fn route(&self, message: &Received<'_>) -> Route<'_> {
-        // No condition can be tested. A single handler has none, and answers for every message.
+        // No condition can be tested. Only a single handler's name can go on the dead letter.
         if !message.is_decodable() && !self.context.subscription.has_single_handler() {
-            return Route::Nobody;
+            return Route::Unmatched;
         }
         route(&self.context, message.message(), message.is_new())
     }
@@ -224,6 +226,8 @@ impl Processor {
             }
         };
 
+        message.set_deadline(Duration::ZERO); // the lease need no longer cover this call
+
         binding.end_span(&decision, message, attempt);
         self.outcomes.record_decision(binding, message, attempt, &decision, action);
         (decision, action)
@@ -236,7 +240,7 @@ impl Processor {
     }
 
     /// Waits before the call of one of several bindings. Fails if the pump is paused or stops.
-    async fn wait_until_due(
+    async fn wait_to_start_call(
         &self,
         wait: Duration,
         message: &mut Received<'_>,
@@ -351,7 +355,8 @@ impl Processor {
         delay: Duration,
     ) -> Disposition {
         self.context.subscription.observer.record(Event::ReleasedWithoutCall);
-        self.settle(message, Action::Release(delay), slot).await
+        drop(slot);
+        self.settle(message, Action::Release(delay), Slot::default()).await
     }
 
     /// Processes a message after the earlier ones with its ordering key. If one of them returns to

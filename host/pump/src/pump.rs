@@ -16,7 +16,7 @@ use crate::carryover::Carryover;
 use crate::context::Context;
 use crate::process::Processor;
 use crate::receiver::Receiver;
-use crate::redrive::{RedriveError, redrive};
+use crate::redrive::{Recipients, RedriveError, redrive};
 use crate::settings::Subscription;
 use crate::settle::Settler;
 use crate::{log, status};
@@ -181,19 +181,14 @@ impl Pump {
         self.context.hold().end();
     }
 
-    /// Calls a handler once with a message that doesn't come from the source, whatever the
-    /// handler's condition says (D-3). Without a name, calls each handler that matches and isn't
-    /// done with the message. The subscription's limits, order and deduplication apply. Not
-    /// cancel-safe.
+    /// Calls handlers once with a message that doesn't come from the source. The subscription's
+    /// limits, order and deduplication apply. If only some handlers acknowledge, another try calls
+    /// only the rest. Not cancel-safe.
     ///
     /// # Errors
-    /// Unless there is such a handler, and each acknowledges the message (D-4).
-    pub async fn redrive(
-        &self,
-        message: Message,
-        handler: Option<&str>,
-    ) -> Result<(), RedriveError> {
-        redrive(&self.context, message, handler).await
+    /// Unless there is a recipient, and each acknowledges the message (D-4).
+    pub async fn redrive(&self, message: Message, to: Recipients<'_>) -> Result<(), RedriveError> {
+        redrive(&self.context, message, to).await
     }
 
     /// The subscription that the pump was started with.

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::settings::Rate;
-use tokio::time::{Instant, sleep_until};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Timers are coarse, so calls that start up to this much too late catch up. The interval is a
 /// little longer in return.
@@ -30,6 +31,8 @@ pub struct RateLimiter {
     hosts: Arc<AtomicU32>,
     /// When the calls of all received messages will have started.
     busy_until: Mutex<Instant>,
+    /// Wakes the receives if `busy_until` becomes earlier.
+    shortened: Notify,
     /// When the next call may start. Calls queue for this lock.
     next_call: tokio::sync::Mutex<Instant>,
 }
@@ -58,7 +61,14 @@ impl RateLimiter {
         let base_interval = (period + CATCH_UP) / messages.max(1) + Duration::from_nanos(1);
 
         let now = Instant::now();
-        Self { rate, base_interval, hosts, busy_until: now.into(), next_call: now.into() }
+        Self {
+            rate,
+            base_interval,
+            hosts,
+            busy_until: now.into(),
+            shortened: Notify::new(),
+            next_call: now.into(),
+        }
     }
 
     /// The configured rate.
@@ -81,11 +91,12 @@ impl RateLimiter {
     /// that a receive without messages costs nothing. Cancel-safe.
     pub async fn wait_to_receive(&self) -> usize {
         loop {
+            let shortened = self.shortened.notified(); // before the check, so that none is missed
             let now = Instant::now();
             let backlog = self.busy_until().saturating_duration_since(now);
             match LOOKAHEAD.checked_sub(backlog) {
                 Some(free) => return self.calls_within(free),
-                None => sleep_until(now + backlog - LOOKAHEAD).await,
+                None => _ = timeout_at(now + backlog - LOOKAHEAD, shortened).await,
             }
         }
     }
@@ -95,6 +106,13 @@ impl RateLimiter {
         let time = self.interval().saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
         let mut busy_until = self.busy_until();
         *busy_until = (*busy_until).max(Instant::now()) + time;
+    }
+
+    /// Takes back one message of [`Self::add_received`], because it needs no call.
+    pub(crate) fn remove_received(&self) {
+        let mut busy_until = self.busy_until();
+        *busy_until = busy_until.checked_sub(self.interval()).unwrap_or(*busy_until);
+        self.shortened.notify_waiters();
     }
 
     /// Waits until the next call may start. Callers get permits in the order in which they came.

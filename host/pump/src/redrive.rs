@@ -21,7 +21,7 @@ use crate::context::Context;
 use crate::limits::Slot;
 use crate::log;
 use crate::router::{Route, route};
-use crate::settings::{DeduplicationKey, Routing};
+use crate::settings::DeduplicationKey;
 use crate::spans::DeliverySpan;
 use crate::tail::rejection;
 
@@ -29,6 +29,17 @@ use crate::tail::rejection;
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// How often to check whether an ordering key is free.
 const LANE_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Which handlers get a redriven message (D-3).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Recipients<'a> {
+    /// The handler with this full name, whatever its condition says.
+    Handler(&'a str),
+    /// Those that match, except the ones that were done with the original message.
+    Unfinished,
+    /// All that match.
+    Matching,
+}
 
 /// Why a redriven message wasn't handled.
 #[derive(Debug)]
@@ -69,39 +80,50 @@ enum Finished {
     Duplicate,
 }
 
-/// Calls the handler with this name, or else those that match (D-3).
 pub(crate) async fn redrive(
     context: &Context,
     message: Message,
-    handler: Option<&str>,
+    to: Recipients<'_>,
 ) -> Result<(), RedriveError> {
     let _delays_shutdown = context.tasks.token();
     let message = Arc::new(message);
 
-    let route = match handler {
-        Some(name) => {
+    let route = match to {
+        Recipients::Handler(name) => {
             Route::One(context.bindings.iter().find(|it| it.name() == name).ok_or(REMOVED)?)
         }
-        None => route(context, &message, false),
+        Recipients::Unfinished | Recipients::Matching => route(context, &message, false),
     };
     let finished = match route {
-        Route::Nobody => return Err(UNMATCHED),
+        Route::Unmatched => return Err(UNMATCHED),
         Route::One(binding) => redrive_to(context, binding, &message).await?,
-        Route::Shared(bindings) => redrive_to_all(context, &bindings, &message).await?,
+        Route::Shared(bindings) => {
+            let key = key_of(context, &message, to);
+            redrive_to_unfinished(context, &bindings, &message, key).await?
+        }
     };
     if finished == Finished::Duplicate { Err(DUPLICATE) } else { Ok(()) }
 }
 
-/// Calls the bindings that aren't done with the message: neither at its source, before the broker
-/// moved it, nor in an earlier redrive. Returns the first error.
-async fn redrive_to_all(
+/// The original's id finds the states that it had at its source. The new id finds only those of
+/// earlier tries of this redrive.
+fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKey {
+    let id = match (to, message.headers.text(names::REDRIVEN_FROM)) {
+        (Recipients::Unfinished, Some(original_id)) => original_id,
+        _ => &message.id,
+    };
+    MessageKey::new(context.subscription.routing.scope.clone(), id, message)
+}
+
+/// Calls the bindings that the store doesn't list as done, and adds those that acknowledge. Returns
+/// the first error.
+async fn redrive_to_unfinished(
     context: &Context,
     bindings: &[&Binding],
     message: &Arc<Message>,
+    key: MessageKey,
 ) -> Result<Finished, RedriveError> {
-    let Routing { states, scope, .. } = &context.subscription.routing;
-    let id_at_source = message.headers.text(names::REDRIVEN_FROM).unwrap_or(&message.id);
-    let key = MessageKey::new(scope.clone(), id_at_source, &message.body);
+    let states = &context.subscription.routing.states;
     let saved = match states {
         Some(states) => states.load(&key).await.or(Err(STORE_FAILED))?,
         None => BTreeMap::new(),

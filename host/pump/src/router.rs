@@ -8,8 +8,8 @@ use crate::context::Context;
 
 /// Who gets a message.
 pub(crate) enum Route<'a> {
-    /// The message is unmatched.
-    Nobody,
+    /// No binding gets it.
+    Unmatched,
     /// The outcome of this binding settles the message. It needs no store.
     One(&'a Binding),
     /// The store remembers which of these bindings are done.
@@ -21,10 +21,10 @@ pub(crate) fn route<'a>(context: &'a Context, message: &Message, is_new: bool) -
     let mut fields = MessageFields::new(message);
     let mut matching =
         context.bindings.iter().filter(|it| it.settings().condition.matches(&mut fields));
-    let may_be_done = !is_new && context.subscription.routing.has_removed_handler;
+    let may_be_done = !is_new && context.subscription.routing.may_have_lost_binding;
 
     match (matching.next(), matching.next()) {
-        (None, _) => Route::Nobody,
+        (None, _) => Route::Unmatched,
         (Some(only), None) if may_be_done => Route::Shared(vec![only]),
         (Some(only), None) => Route::One(only),
         (Some(first), Some(second)) => {

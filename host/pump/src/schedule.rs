@@ -41,7 +41,7 @@ impl<'a> Schedule<'a> {
         slot: &mut Slot,
     ) -> Result<Self, MustRelease> {
         let routing = &context.subscription.routing;
-        let key = MessageKey::new(routing.scope.clone(), message.id(), &message.message().body);
+        let key = MessageKey::new(routing.scope.clone(), message.id(), message.message());
 
         let mut saved = BTreeMap::new();
         if let Some(states) = routing.states.as_deref().filter(|_| !message.is_new()) {
@@ -59,7 +59,7 @@ impl<'a> Schedule<'a> {
     }
 
     pub(crate) fn state(&self, binding: &Binding) -> BindingState {
-        self.due.get(binding.name()).map_or(BindingState::Done, due_at)
+        self.due.get(binding.name()).map_or(BindingState::Done, state_if_due_at)
     }
 
     pub(crate) fn set(&mut self, binding: &'a Binding, state: BindingState) {
@@ -71,10 +71,10 @@ impl<'a> Schedule<'a> {
 
     /// How to settle the message now.
     pub(crate) fn action(&self) -> Action {
-        combine(self.due.values().map(due_at))
+        combine(self.due.values().map(state_if_due_at))
     }
 
-    /// Saves a binding's state, however long the store fails.
+    /// Saves a binding's state. Retries until the message must be released.
     pub(crate) async fn save(
         &mut self,
         binding: &Binding,
@@ -100,7 +100,7 @@ impl<'a> Schedule<'a> {
     }
 }
 
-fn due_at(time: &Instant) -> BindingState {
+fn state_if_due_at(time: &Instant) -> BindingState {
     BindingState::DueIn(time.saturating_duration_since(Instant::now()))
 }
 
@@ -113,7 +113,7 @@ pub(crate) async fn wait_until_store_works(context: &Context) {
         sleep(OUTAGE_RETRY_DELAY).await;
 
         // In a separate scope, so that the probe never looks like the state of a removed handler.
-        let probe = MessageKey::new("".into(), &rand::random::<u64>().to_string(), &[]);
+        let probe = MessageKey { scope: "".into(), hash: rand::random() };
         retry(context, || states.save(&probe, "", BindingState::Done)).await;
         states.forget(probe);
         context.health.end_outage(context.name(), &Dependency::BindingStates);

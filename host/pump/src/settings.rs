@@ -172,7 +172,7 @@ pub struct Routing {
     pub scope: Arc<str>,
     /// Whether half-done messages may have lost a binding, because the configuration has changed.
     /// Their one remaining binding may be done already, so each redelivery asks the store.
-    pub has_removed_handler: bool,
+    pub may_have_lost_binding: bool,
 }
 
 /// A subscription with everything that its pump needs.

@@ -13,6 +13,7 @@ use common::{
 };
 use pumphouse_contract::ports::{Handler, Version};
 use pumphouse_contract::{Message, Outcome};
+use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::RedriveError;
 use tokio::time::sleep;
 
@@ -28,7 +29,7 @@ async fn a_redrive_works_during_a_pause_and_never_uses_the_source() {
     let pump = setup.start();
     pump.pause();
 
-    pump.redrive(message("m", None), None).await.unwrap();
+    pump.redrive(message("m", None), Unfinished).await.unwrap();
 
     assert_eq!(setup.handler.calls(), [("m".to_owned(), 0)]);
     assert_eq!(pump.status().activity.handled, 1);
@@ -41,7 +42,7 @@ async fn d_4_a_redrive_fails_unless_the_handler_acknowledges() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Defer(None)));
     let pump = setup.start();
 
-    let result = pump.redrive(message("m", None), None).await;
+    let result = pump.redrive(message("m", None), Unfinished).await;
 
     assert!(matches!(result, Err(RedriveError::Handler(_))), "{result:?}");
     assert_eq!((setup.handler.calls().len(), pump.status().activity.handled), (1, 0));
@@ -55,7 +56,7 @@ async fn a_redrive_waits_for_the_message_with_its_ordering_key() {
     let pump = setup.start();
     eventually("called", || setup.handler.calls().len() == 1).await;
 
-    pump.redrive(message("redriven", Some("key")), None).await.unwrap();
+    pump.redrive(message("redriven", Some("key")), Unfinished).await.unwrap();
 
     assert_eq!((setup.handler.calls().len(), max_concurrent.load(Ordering::SeqCst)), (2, 1));
 }
@@ -65,8 +66,8 @@ async fn a_repeated_redrive_is_deduplicated() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
     let pump = setup.start();
 
-    pump.redrive(message("m", None), None).await.unwrap();
-    pump.redrive(message("m", None), None).await.unwrap();
+    pump.redrive(message("m", None), Unfinished).await.unwrap();
+    pump.redrive(message("m", None), Unfinished).await.unwrap();
 
     assert_eq!(setup.handler.calls().len(), 1);
 }
@@ -82,7 +83,7 @@ async fn a_redriven_call_survives_a_drain_but_not_an_abort() {
             sleep(Duration::from_secs(1)).await;
             if is_aborted { pump.abort() } else { pump.drain() }
         };
-        let (result, ()) = tokio::join!(pump.redrive(message("m", None), None), shut_down);
+        let (result, ()) = tokio::join!(pump.redrive(message("m", None), Unfinished), shut_down);
 
         match result {
             Ok(()) => assert!(!is_aborted),

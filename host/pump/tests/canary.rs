@@ -14,6 +14,7 @@ use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Handler, Version}
 use pumphouse_contract::settings::{CircuitBreaker, Rate};
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
 use pumphouse_pump::RateLimiter;
+use pumphouse_pump::Recipients::Unfinished;
 use tokio::time::{Instant, sleep};
 
 const CANARY_DIGEST: &str = "cccccccccccccccc";
@@ -274,7 +275,7 @@ async fn retries_suspects_and_redrives_skip_the_canary() {
 
         let pump = setup.start();
         sleep(Duration::from_secs(20)).await;
-        pump.redrive(message("redriven"), None).await.unwrap_err();
+        pump.redrive(message("redriven"), Unfinished).await.unwrap_err();
 
         assert_eq!(new.calls(), [("retried".to_owned(), 0)]);
         for id in ["suspect", "redriven"] {

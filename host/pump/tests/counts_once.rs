@@ -13,6 +13,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use pumphouse_contract::Budget;
 use pumphouse_contract::ports::Action;
+use pumphouse_pump::Recipients::Unfinished;
 use tokio::time::sleep;
 
 const TRANSFERS: [&str; 4] = ["a", "b", "c", "d"];
@@ -200,7 +201,7 @@ proptest! {
             ledger.records().endings.clear();
             ledger.records().publishes.clear();
             for transfer in &case.transfers {
-                pump.redrive(redriven(transfer), None).await.unwrap();
+                pump.redrive(redriven(transfer), Unfinished).await.unwrap();
             }
         });
         prop_assert!(case.transfers.iter().all(|transfer| world.is_complete(transfer)));

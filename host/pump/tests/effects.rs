@@ -14,6 +14,7 @@ use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
 use pumphouse_contract::settings::CircuitBreaker;
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
+use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{CallOutbox, Pump, RedriveError, SharedLimit};
 use tokio::time::{Instant, sleep};
 
@@ -519,10 +520,10 @@ async fn t_7_a_redrive_publishes_the_stored_messages_and_does_not_outwait_an_out
     assert_rejected(&setup, "the transaction is committed");
 
     ledger.records().is_database_away = true;
-    let error = pump.redrive(redriven("a"), None).await.unwrap_err();
+    let error = pump.redrive(redriven("a"), Unfinished).await.unwrap_err();
     assert!(matches!(error, RedriveError::Host(text) if text.contains("waits for")), "{error:?}");
 
     ledger.records().is_database_away = false;
-    pump.redrive(redriven("a"), None).await.unwrap();
+    pump.redrive(redriven("a"), Unfinished).await.unwrap();
     assert_eq!(ledger.records().bodies(), ["0 0", "0 1", "0 2"]);
 }

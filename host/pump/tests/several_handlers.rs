@@ -15,10 +15,11 @@ use common::{
     counting_concurrency, eventually, setup,
 };
 use pumphouse_contract::ports::{Action, Capabilities, Condition};
-use pumphouse_contract::routing::{Field, MessageCondition};
-use pumphouse_contract::settings::CircuitBreaker;
+use pumphouse_contract::routing::{Field, MessageCondition, Unmatched};
+use pumphouse_contract::settings::{CircuitBreaker, Rate};
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome};
-use pumphouse_pump::{BindingSettings, SharedLimit};
+use pumphouse_pump::Recipients::Unfinished;
+use pumphouse_pump::{BindingSettings, RateLimiter, SharedLimit};
 use tokio::time::{Instant, sleep};
 
 const S: fn(u64) -> Duration = Duration::from_secs;
@@ -149,7 +150,7 @@ async fn the_last_remaining_handler_is_not_called_again_after_another_was_remove
     pump.stop(GRACE).await;
 
     setup.subscription.bindings.pop();
-    setup.subscription.routing.has_removed_handler = true;
+    setup.subscription.routing.may_have_lost_binding = true;
     let _pump = setup.start();
     wait_until_empty(&setup).await;
     assert_eq!(counts(&a), [0]);
@@ -174,12 +175,35 @@ async fn a_busy_handler_keeps_its_limit_and_leaves_the_tenants_slots_to_others()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_cannot_be_extended_covers_all_calls() {
+async fn a_rate_counts_calls_and_not_unmatched_messages() {
+    let (a, b) = (always(Outcome::Ack), always(Outcome::Ack));
+    let (mut setup, _) = setup_with(CAPABILITIES, CONCURRENT, &[&a, &b]);
+    setup.subscription.bindings.iter_mut().for_each(|it| it.condition = only_type("wanted"));
+    setup.subscription.routing.unmatched = Unmatched::Ack;
+    setup.subscription.rate_limiters = vec![Arc::new(RateLimiter::new(Rate::PerSecond(1)))];
+    for n in 0..100 {
+        let kind = if n % 20 == 0 { "wanted" } else { "other" };
+        setup.source.publish(&format!("{kind} no. {n}"), None);
+    }
+
+    let (started, _pump) = (Instant::now(), setup.start());
+    eventually("the source is empty", || setup.source.left() == 0).await;
+    assert_eq!([&a, &b].map(counts), [[0; 5]; 2]);
+    assert!((S(9)..S(13)).contains(&started.elapsed()), "{:?}", started.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_that_cannot_be_extended_covers_all_calls_and_a_slow_store() {
     let handlers = [(); 3].map(|()| counting_concurrency(S(29)).0);
     let fixed = Capabilities { extends_lease: false, ..CAPABILITIES };
-    let (setup, _) = setup_with(fixed, 1, &handlers.each_ref());
+    let (setup, states) = setup_with(fixed, 1, &handlers.each_ref());
     setup.source.publish("m", None);
     let _pump = setup.start();
+
+    eventually("the last but one call", || !handlers[1].calls().is_empty()).await;
+    states.is_failing.store(true, Ordering::Relaxed);
+    sleep(S(33)).await;
+    states.is_failing.store(false, Ordering::Relaxed);
 
     wait_until_empty(&setup).await;
     assert_eq!(handlers.each_ref().map(counts), [[0]; 3]);
@@ -248,11 +272,11 @@ async fn a_redrive_without_a_name_calls_only_the_handlers_that_are_not_done() {
     let added = Arc::new(FakeHandler { name: NAMES[2], ..c.clone() });
     setup.subscription.bindings.push(BindingSettings::new(added, S(30), setup.events.clone()));
     let pump = setup.start();
-    let headers = [("redrivenFrom", "m")].into_iter().collect();
+    let headers = [("empty", ""), ("redrivenFrom", "m")].into_iter().collect();
     let moved = Message { id: "new".into(), headers, body: "body".into(), ..Message::default() };
 
     for _ in 0..2 {
-        let error = pump.redrive(moved.clone(), None).await.unwrap_err();
+        let error = pump.redrive(moved.clone(), Unfinished).await.unwrap_err();
         assert_eq!(format!("{error:?}"), r#"Handler("test/b: handler deferred it")"#);
     }
     assert_eq!([&a, &b, &c].map(|it| it.calls().len()), [1, 3, 1]);

@@ -199,13 +199,13 @@ impl Starter {
         let scope: Arc<str> = format!("{tenant}/{name}").into();
 
         // The pump from before a reload may still save states, so the store can't tell yet.
-        let has_removed_handler =
+        let may_have_lost_binding =
             self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
         Routing {
             unmatched: *unmatched,
             states: Some(self.services.store.binding_states.clone()),
             scope,
-            has_removed_handler,
+            may_have_lost_binding,
         }
     }
 

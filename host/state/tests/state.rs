@@ -7,6 +7,7 @@ mod common;
 use std::path::Path;
 use std::time::Duration;
 
+use pumphouse_contract::Message;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{Change, Key, KeyKind, State};
 use pumphouse_state::{DATABASE_FILE, SqliteState, StateOpenError};
@@ -19,7 +20,7 @@ fn suspect() -> Key {
 }
 
 fn message() -> MessageKey {
-    MessageKey::new("acme/orders".into(), "m-1", b"")
+    MessageKey::new("acme/orders".into(), "m-1", &Message::default())
 }
 
 fn connect_directly(directory: &Path) -> Connection {

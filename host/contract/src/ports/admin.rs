@@ -67,7 +67,8 @@ pub struct SubscriptionStatus {
     /// The handler's full name, if one handler gets all messages. Otherwise
     /// [`all_handlers`](crate::routing::all_handlers).
     pub handler: String,
-    /// What it has done so far: the total of its bindings and its unmatched messages.
+    /// What it has done so far: the total of its bindings, also those that a reload has
+    /// removed, and of its unmatched messages.
     pub activity: Activity,
     /// Its bindings, in the order in which they are called.
     pub bindings: Vec<BindingStatus>,

@@ -19,7 +19,7 @@ pub enum Field {
     Body(Vec<String>),
 }
 
-/// Holds if each field has one of its values. Without fields, it holds for every message.
+/// Matches if each field has one of its values. Without fields, it matches every message.
 ///
 /// Values are compared as text, so `2` equals `"2"` but not `2.0`. A field that is missing has no
 /// value, and neither has a field of a body that isn't JSON.
@@ -27,13 +27,13 @@ pub enum Field {
 pub struct MessageCondition(pub BTreeMap<Field, Vec<String>>);
 
 impl MessageCondition {
-    /// Whether it holds for every message.
+    /// Whether it matches every message.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether it holds for this message.
+    /// Whether it matches this message.
     pub fn matches<'a>(&'a self, message: &mut MessageFields<'a>) -> bool {
         self.0.iter().all(|(field, allowed)| {
             message.get(field).is_some_and(|value| allowed.iter().any(|it| it == value))

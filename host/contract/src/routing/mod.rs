@@ -13,6 +13,8 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 
 pub use self::condition::{Field, MessageCondition, MessageFields};
+use crate::Message;
+use crate::copy::names;
 use crate::ports::Action;
 use crate::store::StoreResult;
 
@@ -43,7 +45,7 @@ pub fn is_all_handlers(name: &str) -> bool {
     name.ends_with("/*")
 }
 
-/// How far one binding has come with one message.
+/// A binding's progress with one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BindingState {
     /// It has acknowledged the message, or its rejection is complete.
@@ -78,19 +80,37 @@ pub fn combine(states: impl IntoIterator<Item = BindingState>) -> Action {
 pub struct MessageKey {
     /// `tenant/subscription`.
     pub scope: Arc<str>,
-    /// A hash of the message's id and body. It is part of the store's schema.
+    /// A hash of the message's id and contents. It is part of the store's schema.
     pub hash: [u8; 16],
 }
 
 impl MessageKey {
-    /// Includes the body, because an id alone may belong to several messages: a sender can choose
-    /// it on RocketMQ.
+    /// `id` is the message's id at its source. An id alone may belong to several messages, because
+    /// a sender can choose it on RocketMQ. So the key also covers what the sender wrote.
     #[must_use]
-    pub fn new(scope: Arc<str>, id: &str, body: &[u8]) -> Self {
-        let digest = Sha256::new().chain_update((id.len() as u64).to_le_bytes());
-        let digest = digest.chain_update(id).chain_update(body).finalize();
-        Self { scope, hash: digest.first_chunk().copied().unwrap_or_default() }
+    pub fn new(scope: Arc<str>, id: &str, message: &Message) -> Self {
+        // Brokers may change the order of the headers.
+        let mut headers = Vec::from_iter(message.headers.iter().filter(|it| is_from_sender(it.0)));
+        headers.sort_by_key(|(name, _)| *name);
+
+        let ordering_key = message.ordering_key.as_deref().unwrap_or_default();
+        let headers = headers.iter().flat_map(|(name, value)| [name.as_bytes(), value.as_bytes()]);
+        let mut digest = Sha256::new();
+        for part in
+            [id.as_bytes(), ordering_key.as_bytes(), &message.body].into_iter().chain(headers)
+        {
+            digest.update((part.len() as u64).to_le_bytes());
+            digest.update(part);
+        }
+        Self { scope, hash: digest.finalize().first_chunk().copied().unwrap_or_default() }
     }
+}
+
+/// False for the headers that a redrive adds or removes.
+fn is_from_sender(header: &str) -> bool {
+    let added = [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT];
+    let changed = [&added[..], &names::HISTORY, &names::RESERVED, &names::COUNTERS];
+    !changed.iter().any(|names| names.contains(&header)) && !header.starts_with(names::MOVED_PREFIX)
 }
 
 /// Remembers the states of a message's bindings between its deliveries.
@@ -132,10 +152,17 @@ mod tests {
     }
 
     #[test]
-    fn messages_with_the_same_id_but_different_bodies_have_different_keys() {
-        let key = |id, body: &str| MessageKey::new("acme/orders".into(), id, body.as_bytes());
-        assert_eq!(key("m-1", "a"), key("m-1", "a"));
-        assert_ne!(key("m-1", "a"), key("m-1", "b"));
-        assert_ne!(key("m-1", "a"), key("m-", "1a"));
+    fn a_key_depends_on_all_that_the_sender_wrote_and_on_nothing_else() {
+        let key = |id, body: &'static str, headers: &[(&str, &str)]| {
+            let headers = headers.iter().copied().collect();
+            let message = Message { body: body.into(), headers, ..Message::default() };
+            MessageKey::new("acme/orders".into(), id, &message)
+        };
+        let original = key("m-1", "a", &[("x", "1"), ("y", "2")]);
+
+        assert_eq!(original, key("m-1", "a", &[("y", "2"), ("x", "1"), ("redriveCount", "1")]));
+        assert_ne!(original, key("m-1", "b", &[("x", "1"), ("y", "2")]));
+        assert_ne!(original, key("m-1", "a", &[("x", "1"), ("y", "3")]));
+        assert_ne!(original, key("m-2", "a", &[("x", "1"), ("y", "2")]));
     }
 }

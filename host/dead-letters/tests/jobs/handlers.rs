@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use pumphouse_contract::Message;
 use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, Handled, Published};
 use pumphouse_contract::dead_letters::{Filter, JobRequest, Operation, Redrive, Via};
 use pumphouse_contract::ports::{Event, Observer};
@@ -127,7 +128,8 @@ async fn d_3_a_copy_without_room_for_its_handler_reaches_the_one_that_rejected_i
     let two = TwoHandlers::start().await;
     two.host.reject_with_less_metadata(FOR_ALL).await;
     // The original still waits for the other handler.
-    let original = MessageKey::new("acme/work".into(), FOR_ALL, FOR_ALL.as_bytes());
+    let original = Message { body: FOR_ALL.into(), ..Message::default() };
+    let original = MessageKey::new("acme/work".into(), FOR_ALL, &original);
     two.host.binding_states.save(&original, "acme/work", BindingState::Done).await.unwrap();
 
     let to_work = Operation::Redrive(Redrive { to: Some("work".into()), ..Redrive::default() });

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use pumphouse_contract::Message;
 use pumphouse_contract::routing::BindingState::{self, Done, DueIn};
 use pumphouse_contract::routing::MessageKey;
 use pumphouse_contract::store::Store;
@@ -23,7 +24,7 @@ on_every_store!(
 );
 
 pub(crate) fn message(number: u32) -> MessageKey {
-    MessageKey::new(ORDERS.into(), &number.to_string(), b"")
+    MessageKey::new(ORDERS.into(), &number.to_string(), &Message::default())
 }
 
 pub(crate) async fn save(store: &Store, key: &MessageKey, handler: &str, state: BindingState) {
