@@ -18,7 +18,7 @@ pub enum Event<'a> {
     ReceiveFailed { kind: &'static str, took: Duration },
     /// A receive didn't return in time and was abandoned.
     ReceiveTimedOut,
-    /// A handler's call started.
+    /// A handler's call started. No event follows if the call is aborted.
     CallStarted,
     /// A handler's call ended.
     CallEnded {
@@ -32,6 +32,9 @@ pub enum Event<'a> {
         /// The resources that the call used.
         usage: CallUsage,
     },
+    /// A handler's call ended without a decision, because a conflict or an outage ended its
+    /// transaction. The delivery goes on (T-3, T-4).
+    CallInterrupted { took: Duration, usage: CallUsage },
     /// A message was rejected without calling the handler.
     RejectedWithoutCall { reason: Reason },
     /// A message was released without calling the handler (C-18).

@@ -308,9 +308,12 @@ async fn t_3_a_deadlock_costs_no_delivery_unless_it_keeps_happening() {
     for (deadlocks, rows) in [(10, 1), (11, 0)] {
         let (ledger, setup) = strict(Has::Database, &vec![Ending::Deadlock; deadlocks]);
 
+        setup.subscription.tail.read(None, None);
         handle(&setup, "a").await;
 
         assert_eq!((ledger.records().rows.len(), rejections(&setup).len()), (rows, 1 - rows));
+        assert_eq!(["CallInterrupted", "CallEnded"].map(|it| setup.events.count(it)), [10, 1]);
+        assert_eq!(setup.subscription.tail.read(None, Some(0)).deliveries.len(), 11);
         assert_eq!(setup.events.count(r#"TransactionEnded { result: "conflict""#), deadlocks);
     }
 }

@@ -59,6 +59,13 @@ impl DatabasePools {
         pools.push((key, Arc::downgrade(&pool)));
         Ok(Some(pool))
     }
+
+    /// Waits briefly until the statements of aborted calls have ended.
+    pub(crate) async fn close(&self) {
+        if let Some(databases) = &self.databases {
+            databases.close().await;
+        }
+    }
 }
 
 /// Says for each handler why the URL of its database can't be read, if it can't.

@@ -144,7 +144,14 @@ impl Host {
         self.registry.closing.cancel();
         let _changing = self.changing.lock().await;
         let is_settled = self.drain().await;
+        join(self.close(), self.services.databases.close()).await;
 
+        tracing::info!(clean = is_settled, "pumphouse stopped");
+        Stopped { clean: is_settled && self.lock.is_held() }
+    }
+
+    /// Flushes the store, ends the background tasks, and closes the connections to the brokers.
+    async fn close(&self) {
         let store = &self.services.store;
         join(store.state.flush(), store.dead_letters.flush()).await;
         self.stopped.cancel();
@@ -155,9 +162,6 @@ impl Host {
         for handler in active.handlers.values() {
             handler.unload();
         }
-
-        tracing::info!(clean = is_settled, "pumphouse stopped");
-        Stopped { clean: is_settled && self.lock.is_held() }
     }
 
     /// Aborts the running calls, so that [`stop`](Self::stop) needn't wait for them. Their messages

@@ -131,7 +131,7 @@ impl Starter {
             let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
             match self.state.stopping.run_until_cancelled(check).await? {
                 Ok(Ok(())) => return Some(()),
-                Ok(Err(error)) => self.report_database(handler, &error.0),
+                Ok(Err(error)) => self.report_database(handler, &error.to_string()),
                 Err(_) => self.report_database(handler, "it did not answer in time"),
             }
             self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;

@@ -32,17 +32,23 @@ impl Databases for Pools {
         self.0.lock().push(Arc::downgrade(&pool));
         pool
     }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 struct Pool(DatabaseGrant);
 
 impl Database for Pool {
     fn begin(&self, _: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
-        Box::pin(async { Err(DatabaseUnavailable("these tests send no messages".to_owned())) })
+        Box::pin(async {
+            Err(DatabaseUnavailable::Other("these tests send no messages".to_owned()))
+        })
     }
 
     fn check(&self, _: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
-        Box::pin(async { (self.0.read_url)().map(drop).map_err(DatabaseUnavailable) })
+        Box::pin(async { (self.0.read_url)().map(drop).map_err(DatabaseUnavailable::Other) })
     }
 }
 

@@ -49,9 +49,12 @@ fn lower_limits(
     // A handler with a condition doesn't limit the calls for the messages of the others.
     let is_alone = subscription.bindings.len() == 1;
     let limiting = effective.bindings().filter(|(it, _)| is_alone || it.condition.is_empty());
-    let mut limits: Vec<_> = limiting
-        .map(|(_, handler)| (handler.key_path("limits.concurrency"), handler.limits.concurrency))
-        .collect();
+    let mut limits = Vec::new();
+    for (_, handler) in limiting {
+        let max_connections = handler.grants.database.as_ref().map(|it| it.max_connections);
+        limits.push((handler.key_path("limits.concurrency"), handler.limits.concurrency));
+        limits.push((handler.key_path("grants.database.max_connections"), max_connections));
+    }
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
 

@@ -42,6 +42,26 @@ fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
 }
 
 #[test]
+fn a_handlers_connections_limit_its_calls() {
+    const GRANT: &str = "[tenants.acme.handlers.orders.grants.database]\nurl.env = 'URL'\n";
+    const CONNECTIONS: &str = "tenants.acme.handlers.orders.grants.database.max_connections";
+
+    for (subscription, grant, max_calls, limited_by, warned) in [
+        ("", "", 10, Some(CONNECTIONS), None),
+        ("", "max_connections = 16", 16, None, None),
+        ("concurrency = 32", "", 10, Some(CONNECTIONS), Some(SUBSCRIPTION)),
+        ("concurrency = 32", "max_connections = 20", 20, Some(CONNECTIONS), Some(CONNECTIONS)),
+    ] {
+        let text = with_subscription(&format!("{subscription}\n{GRANT}{grant}\n"));
+        let effective = &parse_valid(&text).effective_concurrency()["orders"];
+        assert_eq!((effective.max_calls, effective.limited_by.as_deref()), (max_calls, limited_by));
+
+        let expected = warned.map(|key| (key.to_owned(), Code::Concurrency));
+        assert_eq!(warnings(&text), Vec::from_iter(expected), "{text}");
+    }
+}
+
+#[test]
 fn the_warning_names_a_key_that_the_file_does_not_have() {
     let report = diagnostics(&with(&[(SUBSCRIPTION, 400)]));
     let expected = format!("`{TENANT}` is 128 by default; set it to 400");

@@ -31,13 +31,23 @@ pub struct DatabaseGrant {
 pub trait Databases: Send + Sync {
     /// Creates a pool of connections. Doesn't connect yet.
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database>;
+
+    /// Waits a few seconds at most, until the transactions of all pools have ended on their servers.
+    /// Call it after the last call, or a statement that ignores cancellation may keep running.
+    fn close(&self) -> BoxFuture<'_, ()>;
 }
 
 /// Why no transaction can begin: the server is away, it refuses the connection, or the host refuses
 /// the role. The text says what to do, and never contains the password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct DatabaseUnavailable(pub String);
+pub enum DatabaseUnavailable {
+    /// The host refuses the role, because it is a superuser.
+    #[error("{0}")]
+    Superuser(String),
+    /// Any other reason.
+    #[error("{0}")]
+    Other(String),
+}
 
 /// The row that records that a message was handled (S-5).
 #[derive(Debug, Clone, PartialEq, Eq)]

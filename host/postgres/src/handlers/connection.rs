@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{DatabaseGrant, Statement};
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, Statement};
 use tokio::time::{Instant, timeout};
 use tokio_postgres::Config;
 use tokio_postgres::config::TargetSessionAttrs;
@@ -80,15 +80,26 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects to the first suitable server of the URL, and checks the role.
-    pub(super) async fn open(grant: &DatabaseGrant, roles: &Roles) -> Result<Self, String> {
-        let (mut url, tls) = read_settings(grant.read_url.clone()).await?;
+    pub(super) async fn open(
+        grant: &DatabaseGrant,
+        roles: &Roles,
+    ) -> Result<Self, DatabaseUnavailable> {
+        let (mut url, tls) =
+            read_settings(grant.read_url.clone()).await.map_err(DatabaseUnavailable::Other)?;
         let location = url.location();
-        let at_location = |error: String| format!("{location}: {error}");
+        let at_location = |text: String| format!("{location}: {text}");
 
         let max_idle_time = grant.deadline.min(MAX_IDLE_TIME / 2) * 2 + ANSWER_TIMEOUT;
         set_options(&mut url.config, max_idle_time);
-        let mut backend = Server::try_each(&url.config, &tls, start).await.map_err(at_location)?;
-        let role = roles.admit(&grant.handler, &mut backend).await.map_err(at_location)?;
+        let backend = Server::try_each(&url.config, &tls, start).await;
+        let mut backend = backend.map_err(|text| DatabaseUnavailable::Other(at_location(text)))?;
+        let role =
+            roles.admit(&grant.handler, &mut backend).await.map_err(|error| match error {
+                DatabaseUnavailable::Superuser(text) => {
+                    DatabaseUnavailable::Superuser(at_location(text))
+                }
+                DatabaseUnavailable::Other(text) => DatabaseUnavailable::Other(at_location(text)),
+            })?;
 
         Ok(Self {
             backend,

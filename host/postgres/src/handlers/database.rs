@@ -69,14 +69,14 @@ impl PostgresDatabase {
                 }
                 WireError::Unresponsive => {
                     self.0.expire_connections();
-                    return Err(self.0.report_outage(text));
+                    return Err(self.0.report_outage(DatabaseUnavailable::Other(text)));
                 }
                 // The server may have restarted while the connection was idle, or the marks table
                 // may be gone.
                 _ if has_time && !pooled.is_new => pooled.discard(),
                 _ => {
                     pooled.discard();
-                    return Err(DatabaseUnavailable(text));
+                    return Err(DatabaseUnavailable::Other(text));
                 }
             }
         }

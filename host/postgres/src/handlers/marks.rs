@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
 use super::connection::{Connection, HostStatement};
-use super::pool::Pool;
+use super::pool::{Pool, PooledConnection};
 use super::reply::Reply;
 use super::wire::{MAX_REPLY_BYTES, WireError};
 
@@ -26,6 +26,9 @@ const MAX_PURGE_DELAY: Duration = Duration::from_mins(5);
 const MIN_PURGE_DELAY: Duration = Duration::from_secs(1);
 /// Keeps each statement short.
 const MAX_PURGED_ROWS: u64 = 1_000;
+/// How long after their expiry another subscription may remove marks. Their own may only be paused,
+/// so this is the longest that SQS or Pub/Sub keeps a message.
+const ABANDONED_AFTER: Duration = Duration::from_hours(31 * 24);
 
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 const DUPLICATE_TABLE: &str = "42P07";
@@ -209,6 +212,9 @@ async fn find(connection: &mut Connection, path: &[u8]) -> Result<Option<String>
 /// A subscription commits nothing while it is paused or waits for an outage, so its marks stay.
 /// Afterwards, the delay lets the broker deliver the messages whose marks still have something to
 /// publish.
+///
+/// A subscription that was renamed or removed never commits again, so this also removes the marks of
+/// one other subscription that expired long ago.
 pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
     if !pool.scheduled_purges.lock().insert(mark.scope.clone()) {
         return;
@@ -218,26 +224,69 @@ pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
     let delay = mark.ttl.clamp(MIN_PURGE_DELAY, MAX_PURGE_DELAY);
     tokio::spawn(async move {
         sleep(delay).await;
-        while purge(&pool, &scope, committed_at).await == Some(MAX_PURGED_ROWS) {}
+        purge(&pool, &scope, || committed_at.elapsed()).await;
+        if let Some(abandoned) = find_abandoned(&pool, &scope).await {
+            purge(&pool, &abandoned, || ABANDONED_AFTER).await;
+        }
+
         if let Some(pool) = pool.upgrade() {
             pool.scheduled_purges.lock().remove(&scope);
         }
     });
 }
 
-/// Removes some marks, and returns their number. Each step queues for a connection like a call.
-async fn purge(pool: &Weak<Pool>, scope: &str, expired_before: Instant) -> Option<u64> {
-    let mut pooled = pool.upgrade()?.acquire().await.ok()?;
-    let deleted = delete(&mut pooled, scope, expired_before).await;
+/// Removes the marks that expired more than `min_age` ago. Each step queues for a connection like a
+/// call.
+async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
+    while let Some(mut pooled) = acquire(pool).await {
+        let deleted = delete(&mut pooled, scope, &min_age).await;
+        if log_failure(&pooled.pool, deleted) != Some(MAX_PURGED_ROWS) {
+            return;
+        }
+    }
+}
 
-    let handler = &pooled.pool.grant.handler;
-    deleted.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
+/// Returns a scope of the same tenant that has abandoned marks.
+async fn find_abandoned(pool: &Weak<Pool>, scope: &str) -> Option<String> {
+    let mut pooled = acquire(pool).await?;
+    let found = select_abandoned(&mut pooled, scope).await;
+    let reply = log_failure(&pooled.pool, found)?;
+    (!reply.rows.is_empty()).then(|| reply.text(0))
+}
+
+async fn acquire(pool: &Weak<Pool>) -> Option<PooledConnection> {
+    pool.upgrade()?.acquire().await.ok()
+}
+
+fn log_failure<T>(pool: &Pool, result: Result<T, WireError>) -> Option<T> {
+    let handler = &pool.grant.handler;
+    result.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
+}
+
+/// The recursion jumps from scope to scope in the index, instead of reading all marks.
+async fn select_abandoned(connection: &mut Connection, scope: &str) -> Result<Reply, WireError> {
+    let statements = prepare(connection).await?;
+    let text = format!(
+        "WITH RECURSIVE scopes (name) AS (
+            SELECT min(scope) FROM {table}
+            UNION ALL
+            SELECT (SELECT min(scope) FROM {table} WHERE scope > name) FROM scopes
+            WHERE name IS NOT NULL
+        )
+        SELECT name FROM scopes WHERE split_part(name, '/', 1) = split_part($2::text, '/', 1)
+            AND (SELECT min(expires_at) FROM {table} WHERE scope = name) < now() - $1::interval
+        LIMIT 1",
+        table = statements.table
+    );
+
+    connection.wire().execute_in_catalog(&text, &[&to_interval(ABANDONED_AFTER), scope.as_bytes()]);
+    connection.run(MAX_REPLY_BYTES).await
 }
 
 async fn delete(
     connection: &mut Connection,
     scope: &str,
-    expired_before: Instant,
+    min_age: impl Fn() -> Duration,
 ) -> Result<u64, WireError> {
     let statements = prepare(connection).await?;
     let text = format!(
@@ -251,7 +300,7 @@ async fn delete(
     );
 
     connection.wire().execute_once("BEGIN ISOLATION LEVEL READ COMMITTED", &[]);
-    let age = to_interval(expired_before.elapsed());
+    let age = to_interval(min_age());
     connection.wire().execute_once(&text, &[&age, scope.as_bytes()]);
     let deleted = connection.run(MAX_REPLY_BYTES).await?.row_count();
     connection.commit(None).await?;

@@ -21,12 +21,19 @@ mod transaction;
 mod wire;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use pumphouse_contract::ports::{Database, DatabaseGrant, Databases, ReadUrl};
+use pumphouse_contract::ports::{BoxFuture, Database, DatabaseGrant, Databases, ReadUrl};
+use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
 
 use self::database::PostgresDatabase;
 use self::pool::Pool;
 use self::roles::Roles;
+
+/// Terminating a backend takes just over a second. A supervisor kills the host ten seconds after
+/// its shutdown timeout.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens the databases of one host's handlers, on PostgreSQL 14 or later.
 ///
@@ -34,13 +41,31 @@ use self::roles::Roles;
 /// reach the store are refused.
 #[must_use]
 pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
-    Arc::new(PostgresDatabases(Arc::new(Roles::new(store_url))))
+    Arc::new(PostgresDatabases {
+        roles: Arc::new(Roles::new(store_url)),
+        in_use: TaskTracker::new(),
+    })
 }
 
-struct PostgresDatabases(Arc<Roles>);
+struct PostgresDatabases {
+    roles: Arc<Roles>,
+    /// Counts the connections that aren't idle, also those of pools that a reload has replaced.
+    in_use: TaskTracker,
+}
 
 impl Databases for PostgresDatabases {
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database> {
-        Arc::new(PostgresDatabase(Arc::new(Pool::new(grant, self.0.clone()))))
+        let pool = Pool::new(grant, self.roles.clone(), self.in_use.clone());
+        Arc::new(PostgresDatabase(Arc::new(pool)))
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.in_use.close();
+            if timeout(CLOSE_TIMEOUT, self.in_use.wait()).await.is_err() {
+                let connections = self.in_use.len();
+                tracing::warn!(connections, "statements of handlers may still be running");
+            }
+        })
     }
 }

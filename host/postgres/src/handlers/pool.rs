@@ -13,6 +13,8 @@ use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::connection::Connection;
 use super::roles::{RoleGuard, Roles};
@@ -28,27 +30,30 @@ pub(super) struct Pool {
     /// Reserves the role for this handler, even while no connection is open.
     role: Mutex<Option<Arc<RoleGuard>>>,
     permits: Arc<Semaphore>,
+    /// Lets a stopping host wait until each connection is idle or its backend has exited.
+    in_use: TaskTracker,
     idle: Mutex<Vec<Connection>>,
     /// Connections from before this time aren't used again.
     last_outage: Mutex<Option<Instant>>,
     /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
     /// timeout.
-    failures: watch::Sender<String>,
+    failures: watch::Sender<DatabaseUnavailable>,
     terminating: tokio::sync::Mutex<()>,
 }
 
 impl Pool {
-    pub(super) fn new(grant: DatabaseGrant, roles: Arc<Roles>) -> Self {
+    pub(super) fn new(grant: DatabaseGrant, roles: Arc<Roles>, in_use: TaskTracker) -> Self {
         Self {
             permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
             grant,
             cache_generation: AtomicU64::new(0),
             scheduled_purges: Mutex::default(),
             roles,
+            in_use,
             role: Mutex::default(),
             idle: Mutex::default(),
             last_outage: Mutex::default(),
-            failures: watch::Sender::new(String::new()),
+            failures: watch::Sender::new(DatabaseUnavailable::Other(String::new())),
             terminating: tokio::sync::Mutex::default(),
         }
     }
@@ -56,7 +61,7 @@ impl Pool {
     /// Waits for a connection.
     pub(super) async fn acquire(self: &Arc<Self>) -> Result<PooledConnection, DatabaseUnavailable> {
         loop {
-            let permit = self.wait_for_permit().await.map_err(DatabaseUnavailable)?;
+            let permit = self.wait_for_permit().await?;
             let idle = self.idle.lock().pop();
             let is_new = idle.is_none();
             let connection = match idle {
@@ -65,7 +70,7 @@ impl Pool {
             };
 
             let is_expired = !is_new && self.is_expired(&connection);
-            let parts = Some((Box::new(connection), permit));
+            let parts = Some((Box::new(connection), permit, self.in_use.token()));
             let (pool, runtime) = (self.clone(), Handle::current());
             let pooled =
                 PooledConnection { parts, pool, runtime, is_new, is_discarded: is_expired };
@@ -81,23 +86,25 @@ impl Pool {
     }
 
     /// Fails the calls that wait for a connection.
-    pub(super) fn report_outage(&self, text: String) -> DatabaseUnavailable {
-        self.failures.send_replace(text.clone());
-        DatabaseUnavailable(text)
+    pub(super) fn report_outage(&self, error: DatabaseUnavailable) -> DatabaseUnavailable {
+        self.failures.send_replace(error.clone());
+        error
     }
 
-    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, String> {
+    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, DatabaseUnavailable> {
         let mut failures = self.failures.subscribe();
         tokio::select! {
             biased;
-            permit = self.permits.clone().acquire_owned() => permit.map_err(|it| it.to_string()),
+            permit = self.permits.clone().acquire_owned() => {
+                permit.map_err(|it| DatabaseUnavailable::Other(it.to_string()))
+            }
             _ = failures.changed() => Err(self.failures.borrow().clone()),
         }
     }
 
     async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
         let connection = Connection::open(&self.grant, &self.roles).await;
-        let connection = connection.map_err(|text| self.report_outage(text))?;
+        let connection = connection.map_err(|error| self.report_outage(error))?;
         *self.role.lock() = Some(connection.role.clone());
         Ok(connection)
     }
@@ -111,7 +118,7 @@ impl Pool {
 
 /// A connection in use. Dropping it rolls back, and returns it to the pool in the background.
 pub(super) struct PooledConnection {
-    parts: Option<(Box<Connection>, OwnedSemaphorePermit)>,
+    parts: Option<(Box<Connection>, OwnedSemaphorePermit, TaskTrackerToken)>,
     pub(super) pool: Arc<Pool>,
     /// The sandbox may drop it on a thread outside the runtime.
     runtime: Handle,
@@ -129,7 +136,7 @@ impl PooledConnection {
 
 impl Drop for PooledConnection {
     fn drop(&mut self) {
-        let Some((mut connection, permit)) = self.parts.take() else { return };
+        let Some((mut connection, permit, in_use)) = self.parts.take() else { return };
         let (pool, is_discarded) = (self.pool.clone(), self.is_discarded);
 
         self.runtime.spawn(async move {
@@ -138,7 +145,7 @@ impl Drop for PooledConnection {
             } else {
                 Box::pin(connection.backend.stop(&pool.terminating)).await;
             }
-            drop(permit);
+            drop((permit, in_use));
         });
     }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::ReadUrl;
+use pumphouse_contract::ports::{DatabaseUnavailable, ReadUrl};
 use tokio::time::{Instant, timeout};
 
 use super::address::ANSWER_TIMEOUT;
@@ -46,14 +46,16 @@ impl Roles {
         &self,
         handler: &str,
         backend: &mut Backend,
-    ) -> Result<Arc<RoleGuard>, String> {
-        let store = self.store().await?.filter(|store| store.system == backend.identity.system);
+    ) -> Result<Arc<RoleGuard>, DatabaseUnavailable> {
+        let store = self.store().await.map_err(DatabaseUnavailable::Other)?;
+        let store = store.filter(|store| store.system == backend.identity.system);
         let (role, database) = store.map(|it| (it.role, it.database)).unwrap_or_default();
 
         backend.wire.execute_in_catalog(FIND_DANGER, &[role.as_bytes(), database.as_bytes()]);
         let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
-        let reply =
-            reply.unwrap_or(Err(WireError::Unresponsive)).map_err(|error| error.to_string())?;
+        let reply = reply.unwrap_or(Err(WireError::Unresponsive));
+        let reply = reply.map_err(|error| DatabaseUnavailable::Other(error.to_string()))?;
+        let is_superuser = reply.value(1) == [1];
 
         let admitted = if reply.rows.is_empty() {
             self.reserve(handler, &backend.identity)
@@ -61,11 +63,16 @@ impl Roles {
             Err(reply.text(0))
         };
         admitted.map_err(|reason| {
-            format!(
+            let text = format!(
                 "refused the role \"{}\", because it {reason}; give the handler its own role with \
                  only the privileges that it needs, as docs/sql.md shows",
                 backend.identity.role
-            )
+            );
+            if is_superuser {
+                DatabaseUnavailable::Superuser(text)
+            } else {
+                DatabaseUnavailable::Other(text)
+            }
         })
     }
 

@@ -1,4 +1,4 @@
--- Returns why a handler must not use the session's role, or no row.
+-- Returns why a handler must not use the session's role and whether that is being a superuser, or no row.
 -- $1 and $2 are the role and the database of the host's store. They are empty if it isn't on this server.
 WITH roles AS (
     -- With SET ROLE, a handler gets even the privileges that it doesn't inherit.
@@ -43,5 +43,6 @@ WITH roles AS (
     SELECT 10, session_user, 'connects to the database of a host''s store, which no handler may share'
     WHERE current_database() = $2::text OR EXISTS (SELECT FROM pg_namespace WHERE nspname = 'pumphouse')
 )
-SELECT CASE WHEN rolname = session_user THEN danger ELSE format('is a member of %I, which %s', rolname, danger) END
+SELECT CASE WHEN rolname = session_user THEN danger ELSE format('is a member of %I, which %s', rolname, danger) END,
+    rank = 1
 FROM dangers ORDER BY rank, rolname <> session_user LIMIT 1

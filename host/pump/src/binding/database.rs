@@ -102,7 +102,7 @@ impl HandlerDatabase {
     pub(super) async fn find_outage(&self) -> Option<Interruption> {
         let error = self.database.check(false).await.err()?;
         self.report(Some(&error));
-        Some(Interruption::Outage(error.0))
+        Some(Interruption::Outage(error.to_string()))
     }
 
     /// Shows in the status why a transaction failed, until the returned text is dropped or

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::ports::{
     BoxFuture, CommitError, Effects, Event, Interruption, Operation, Outbox, ProcessSpan,
     RetryCause,
@@ -23,7 +24,8 @@ use tokio::time::{sleep, timeout};
 use super::database::OpenTransaction;
 use super::publisher::{PendingMessages, PublishFailure};
 use super::{
-    Attempt, Binding, Detour, Input, MustRelease, deduplicate, random_jitter, wait_for_others,
+    Attempt, Binding, Detour, Input, MustRelease, TimedReport, deduplicate, random_jitter,
+    wait_for_others,
 };
 use crate::health::OUTAGE_RETRY_DELAY;
 use crate::outbox::{self, CallOutbox};
@@ -79,8 +81,8 @@ pub(super) enum DatabaseDetour {
     Marked(Bytes),
     /// No transaction could begin.
     Unavailable,
-    /// The transaction failed, and another call may succeed.
-    Interrupted(Interruption),
+    /// The transaction of this call failed, and another call may succeed.
+    Interrupted(Interruption, Box<TimedReport>),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublishable(String),
 }
@@ -128,17 +130,21 @@ impl Binding {
     pub(super) async fn end_effects(
         &self,
         CallEffects { transaction, outbox }: CallEffects,
-        mut report: CallReport,
+        (mut report, took): TimedReport,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<CallReport, Detour> {
+        let interrupted = |interruption, report| {
+            Detour::from(DatabaseDetour::Interrupted(interruption, Box::new((report, took))))
+        };
+
         if !matches!(report.result, Ok(Outcome::Ack)) {
             let interruption = match transaction.and_then(OpenTransaction::roll_back) {
                 Some(interruption) => Some(interruption),
                 None => self.outage_behind_deadline(&report, input).await?,
             };
             return match interruption {
-                Some(interruption) => Err(DatabaseDetour::Interrupted(interruption).into()),
+                Some(interruption) => Err(interrupted(interruption, report)),
                 None => Ok(report),
             };
         }
@@ -151,7 +157,7 @@ impl Binding {
             match wait_with_grace(input, transaction.commit(stored, span)).await? {
                 Ok(()) => database.record_commit(),
                 Err(CommitError::Interrupted(interruption)) => {
-                    return Err(DatabaseDetour::Interrupted(interruption).into());
+                    return Err(interrupted(interruption, report));
                 }
                 Err(CommitError::Refused(why)) => {
                     let detail = format!("the transaction can't be committed: {why}");
@@ -216,26 +222,23 @@ impl Binding {
                 return Ok(Some(self.give_up_publishing(&why, input, attempt)));
             }
             DatabaseDetour::Unavailable => OUTAGE_RETRY_DELAY,
-            DatabaseDetour::Interrupted(interruption) => {
+            DatabaseDetour::Interrupted(interruption, call) => {
                 if let (Some(database), Interruption::Outage(why)) = (&self.database, &interruption)
                 {
                     attempt.transaction_problem = Some(database.record_interruption(why));
                 }
 
-                let cause = match interruption {
-                    Interruption::Conflict(_) => RetryCause::Conflict,
-                    Interruption::Outage(_) => RetryCause::Outage,
-                };
-                match count_interruption(interruption, attempt) {
+                match count_interruption(&interruption, attempt) {
                     Ok(delay) => {
-                        self.record_retry(cause, input, attempt);
+                        self.record_interrupted(interruption, *call, delay, input, attempt);
                         self.limits.add_received(1);
                         delay
                     }
                     Err(fault) => {
-                        let report = CallReport::fault(fault);
+                        let (report, took) = *call;
+                        let report = CallReport { result: Err(fault), hold: None, ..report };
                         let decision = self.decide(&report, input, attempt);
-                        self.record_call(report, Duration::ZERO, &decision, input, attempt);
+                        self.record_call(report, took, &decision, input, attempt);
                         return Ok(Some(decision));
                     }
                 }
@@ -245,6 +248,28 @@ impl Binding {
         attempt.slot.lend();
         input.wait_before_call(sleep(delay)).await?;
         Ok(None)
+    }
+
+    /// Shows a call that will be repeated in the trace, the metrics and the tail.
+    fn record_interrupted(
+        &self,
+        interruption: Interruption,
+        (CallReport { usage, output, .. }, took): TimedReport,
+        delay: Duration,
+        input: &impl Input,
+        attempt: &mut Attempt,
+    ) {
+        let (cause, why) = match interruption {
+            Interruption::Conflict(why) => (RetryCause::Conflict, why),
+            Interruption::Outage(why) => (RetryCause::Outage, why),
+        };
+        self.record_retry(cause, input, attempt);
+        self.settings.observer.record(Event::CallInterrupted { took, usage });
+
+        let fault = Some((FaultKind::Host, format!("the transaction was interrupted: {why}")));
+        attempt.call = Some(CallRecord { took, fault, output });
+        self.show_in_tail(input, attempt, Outcome::Defer(Some(delay)));
+        attempt.call = None;
     }
 
     /// Finishes the work of an earlier call, without calling the handler (T-2).
@@ -338,7 +363,7 @@ impl Binding {
 
 /// Returns the delay before the next call, or the fault if there have been too many (T-3, T-4).
 fn count_interruption(
-    interruption: Interruption,
+    interruption: &Interruption,
     attempt: &mut Attempt,
 ) -> Result<Duration, Fault> {
     match interruption {

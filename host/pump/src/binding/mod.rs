@@ -289,7 +289,7 @@ impl Binding {
         let took = clock.mono().since(started);
 
         let Some(effects) = instance.effects else { return Ok((report, took)) };
-        Ok((Box::pin(self.end_effects(*effects, report, input, attempt)).await?, took))
+        Ok((Box::pin(self.end_effects(*effects, (report, took), input, attempt)).await?, took))
     }
 
     fn invocation(&self, input: &impl Input, effects: Option<&CallEffects>) -> Invocation {

@@ -278,7 +278,7 @@ impl Database for Ledger {
         Box::pin(async move {
             sleep(STEP).await;
             match self.records().is_database_away {
-                true => Err(DatabaseUnavailable("connection refused".into())),
+                true => Err(DatabaseUnavailable::Other("connection refused".into())),
                 false => Ok(()),
             }
         })

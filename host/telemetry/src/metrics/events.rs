@@ -273,6 +273,10 @@ impl Observer for Recorder {
                     self.faults.inc([kind.label()]);
                 }
             }
+            Event::CallInterrupted { took, usage } => {
+                self.record_usage(usage);
+                self.call_duration.observe(took, Some(FaultKind::Host.label()));
+            }
             Event::RejectedWithoutCall { reason } => {
                 self.deliveries.inc(["reject", reason.label(), ""]);
             }

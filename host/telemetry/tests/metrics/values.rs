@@ -110,6 +110,10 @@ fn each_event_increments_its_metrics() {
             ],
         ),
         (
+            Event::CallInterrupted { took: SECOND, usage: CallUsage::default() },
+            &[(CALLS, r#"error_type="host""#)],
+        ),
+        (
             call_ended(&reject, 9, None),
             &[(DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#)],
         ),

@@ -172,7 +172,7 @@ fn a_handler_publishes_without_a_grant_and_gets_hints() {
     dev.type_line("later");
     dev.expect("#2 later\n  → 1 message dropped");
     dev.type_line("sql");
-    dev.expect("start it with --database URL");
+    dev.expect("hint: to give the handler a database here, add `--database URL`");
 }
 
 /// A project in the folder `orders`, whose configuration is also that of the test's host.

@@ -1,9 +1,9 @@
-//! `invoke`, `test` and `dev` with a database.
+//! `invoke`, `test`, `dev` and a stopping host with a database.
 
 use std::fs;
 
 use pumphouse_e2e::script::{publish, sql};
-use pumphouse_e2e::{TestEnv, guest, run, run_within};
+use pumphouse_e2e::{TIMEOUT, TestEnv, guest, publish_to, run, run_within};
 use pumphouse_test_brokers::Postgres;
 use serde_json::json;
 
@@ -13,6 +13,7 @@ use crate::effects::{invoke, publishing};
 pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
     dev_commits_and_shows_why_a_commit_fails,
+    a_stopping_host_ends_a_statement_that_ignores_cancellation,
 }
 
 const SCHEMA: &str =
@@ -31,7 +32,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     env.set_var("URL", &url.replace("postgres@", "handler:secret@"));
     let ack = json!({ "do": "ack" });
     let insert = sql("INSERT INTO notes (note) VALUES ('a')", &[], &publish("next", &ack, &ack));
-    assert!(invoke(&env, &insert, &[]).stderr.contains("--database URL"));
+    let missing = format!("{:?}", invoke(&env, &insert, &[]));
+    assert!(missing.contains("--database URL") && !missing.contains("grants."), "{missing}");
 
     // The error's statements make a role that works.
     let refused = invoke(&env, &insert, &["--database", &url]).stderr;
@@ -61,6 +63,10 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let test = ["test", "--component", component.to_str().unwrap(), "--database", "env:URL"];
     let _ = run(&mut env.pumphouse(&test), "").ok();
     assert_eq!(rows(), 0);
+
+    // The configuration has `grants.database`, so advising it would be wrong.
+    let missing = format!("{:?}", run(&mut env.pumphouse(&test[..3]), ""));
+    assert!(missing.contains("--database URL") && !missing.contains("grants."), "{missing}");
 
     let text = invoke(&env, &insert, &["--database", "env:URL", "--commit"]).ok().stdout;
     assert!(text.ends_with("transaction committed\n"), "{text}");
@@ -93,4 +99,34 @@ fn dev_commits_and_shows_why_a_commit_fails() {
 
     assert!(text.contains("#1 sql\n  ✓ ack"), "{text}");
     assert!(text.contains("the transaction can't be committed: duplicate key"), "{text}");
+}
+
+fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {
+    const STUBBORN: &str = "DO $$BEGIN LOOP
+        BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
+    END LOOP; END$$";
+    const SLEEPING: &str =
+        "SELECT FROM pg_stat_activity WHERE usename = 'stubborn' AND wait_event = 'PgSleep'";
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    runtime.block_on(database.batch_execute("CREATE ROLE stubborn LOGIN PASSWORD 'a'")).unwrap();
+    let sleeping = || runtime.block_on(database.query(SLEEPING, &[])).unwrap().len();
+
+    let grant = "grants.database.url = { env = 'URL' }\ngrants.publish";
+    let config = publishing().replace("grants.publish", grant);
+    let mut env = TestEnv::with_host("shutdown_timeout = '1s'", &config);
+    env.set_var("URL", &url.replace("postgres@", "stubborn:a@"));
+    let host = env.start();
+
+    // Otherwise, the server would notice that the host is gone.
+    let unchecked = "SET client_connection_check_interval = 0";
+    let script = sql(unchecked, &[], &sql(STUBBORN, &[], &json!({ "do": "ack" })));
+    publish_to(&env.admin(), "work", &script);
+    host.wait_until(TIMEOUT, "the statement runs", || sleeping() == 1);
+
+    host.stop();
+    assert_eq!(sleeping(), 0);
 }

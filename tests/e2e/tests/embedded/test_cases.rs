@@ -253,7 +253,7 @@ fn published_messages_are_compared() {
             ("key", expect("ordering_key = 'x'"), "expected: \"x\"\n      actual:   \"k\""),
             ("delay", expect("delay = '0s'"), "actual:   \"5s\""),
             ("grant", case("other", ""), "`other` isn't granted"),
-            ("sql", format!("{sql}\nexpect.outcome = 'ack'"), "add --database URL"),
+            ("sql", format!("{sql}\nexpect.outcome = 'ack'"), "add `--database URL`"),
         ],
     );
 }

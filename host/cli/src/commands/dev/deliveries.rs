@@ -80,6 +80,7 @@ impl Deliveries {
         let report = match self.effects.call(self.version.as_ref(), invocation).await {
             Ok(call) => {
                 screen::published(&call, self.granted.as_deref());
+                screen::missing_database(&call);
                 call.report
             }
             Err(error) => CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))),

@@ -12,7 +12,7 @@ use pumphouse_telemetry::Escaped;
 use tracing::Level;
 
 use crate::commands::effects::show::address;
-use crate::commands::effects::{LocalCall, is_missing_database};
+use crate::commands::effects::{DATABASE_HINT, LocalCall};
 use crate::commands::render::{before_value_advice, count, first_messages};
 use crate::commands::ui::Link;
 use crate::exit::print;
@@ -147,8 +147,12 @@ pub(super) fn outcome(decision: &Decision, is_fault: bool, text: &str, took: Dur
         print(
             "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
         );
-    } else if is_missing_database(text) {
-        print("    hint: `dev` never uses `grants.database`; start it with --database URL");
+    }
+}
+
+pub(super) fn missing_database(call: &LocalCall) {
+    if call.needs_database {
+        print(format!("    hint: {DATABASE_HINT}"));
     }
 }
 

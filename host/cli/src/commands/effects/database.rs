@@ -1,19 +1,24 @@
 //! The database of `--database` or `grants.database`, and its transactions.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Begun, CommitError, Database, DatabaseGrant, DatabaseUnavailable, ReadUrl, Statement,
-    Transaction,
+    Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, Interruption,
+    QueryResult, ReadUrl, SqlError, Statement, Transaction,
 };
 
 use crate::commands::invoke::HANDLER;
 use crate::store;
 
 const IN_FAILED_TRANSACTION: &str = "25P02";
+const NO_CONNECTION: &str = "08003";
+
+/// What to do if a handler uses SQL, and the command has no database.
+pub(crate) const DATABASE_HINT: &str = "to give the handler a database here, add `--database URL`";
 
 /// A developer's database usually has only a superuser.
 const CREATE_ROLE: &str = "
@@ -36,14 +41,43 @@ pub(crate) async fn open_database(
     Ok(database)
 }
 
-/// Whether a handler's error says that it has no database.
-pub(crate) fn is_missing_database(error: &str) -> bool {
-    error.contains("add `grants.database`")
+fn explain(error: DatabaseUnavailable) -> anyhow::Error {
+    let (why, advice) = match error {
+        DatabaseUnavailable::Superuser(why) => (why, CREATE_ROLE),
+        DatabaseUnavailable::Other(why) => (why, ""),
+    };
+    anyhow!("can't use the database: {why}{advice}")
 }
 
-fn explain(DatabaseUnavailable(why): DatabaseUnavailable) -> anyhow::Error {
-    let advice = if why.contains("is a superuser") { CREATE_ROLE } else { "" };
-    anyhow!("can't use the database: {why}{advice}")
+/// Refuses all statements, and remembers that there was one. Without a transaction, the sandbox
+/// would advise `grants.database`, which `test` and `dev` never use.
+#[derive(Default)]
+pub(super) struct MissingDatabase {
+    was_used: AtomicBool,
+}
+
+impl MissingDatabase {
+    pub(super) fn was_used(&self) -> bool {
+        self.was_used.load(Ordering::Relaxed)
+    }
+}
+
+impl Transaction for MissingDatabase {
+    fn query(&self, _: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        self.was_used.store(true, Ordering::Relaxed);
+        let error = SqlError::new(NO_CONNECTION, "the handler has no database");
+        Box::pin(async { Err(Box::new(error)) })
+    }
+
+    fn interruption(&self) -> Option<Interruption> {
+        None
+    }
+
+    fn commit(&self, _: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn roll_back(&self) {}
 }
 
 /// Dropping it rolls back, even if the sandbox still has its reference.

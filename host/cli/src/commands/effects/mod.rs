@@ -17,8 +17,8 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{CallReport, Fault, FaultKind, Message, Outcome};
 use pumphouse_pump::{AddressedMessage, CallOutbox, NamedSinks};
 
-use self::database::OpenTransaction;
-pub(super) use self::database::{is_missing_database, open_database};
+pub(super) use self::database::{DATABASE_HINT, open_database};
+use self::database::{MissingDatabase, OpenTransaction};
 pub(super) use self::destinations::{connect, publish, unconnected};
 
 /// What the calls of a local command may change.
@@ -41,6 +41,8 @@ pub(super) struct LocalCall {
     pub(super) dropped: Vec<AddressedMessage>,
     /// `None` without a database.
     pub(super) transaction: Option<TransactionEnd>,
+    /// The handler tried to run a statement, but has no database.
+    pub(super) needs_database: bool,
 }
 
 impl LocalCall {
@@ -72,9 +74,13 @@ impl LocalEffects {
             None => None,
         };
 
+        let missing = Arc::new(MissingDatabase::default());
         let effects = Effects {
             outbox: outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
-            transaction: transaction.as_ref().map(OpenTransaction::lend),
+            transaction: Some(match &transaction {
+                Some(transaction) => transaction.lend(),
+                None => missing.clone(),
+            }),
             span: invocation.effects.span.clone(),
         };
         let mut report = version.call(Invocation { effects, ..invocation }).await;
@@ -86,7 +92,13 @@ impl LocalEffects {
         let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
         let (published, dropped) =
             if is_ack(&report) { (messages, Vec::new()) } else { (Vec::new(), messages) };
-        Ok(LocalCall { report, published, dropped, transaction })
+        Ok(LocalCall {
+            report,
+            published,
+            dropped,
+            transaction,
+            needs_database: missing.was_used(),
+        })
     }
 
     /// `None` if no destination is granted, so that the handler gets the same error as on a host.

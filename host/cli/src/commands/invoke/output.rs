@@ -6,13 +6,12 @@ use serde_json::{Value, json};
 
 use crate::args::Invoke;
 use crate::commands::effects::show::{as_json, in_full};
-use crate::commands::effects::{LocalCall, TransactionEnd, is_missing_database};
+use crate::commands::effects::{DATABASE_HINT, LocalCall, TransactionEnd};
 use crate::commands::render::{count, indented, result};
 use crate::exit::print;
 
 const GRANTS_HINT: &str =
     "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
-const DATABASE_HINT: &str = "to give the handler a database here, add `--database URL`";
 
 /// `is_sent` says whether all messages were published. It's `None` if that wasn't tried.
 pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: Option<bool>) {
@@ -32,12 +31,13 @@ pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: 
         describe_transaction(call).into_iter().for_each(print);
     }
 
-    if let Err(fault) = &call.report.result {
-        if is_missing_database(&fault.detail) {
-            tracing::warn!("{DATABASE_HINT}");
-        } else if arguments.grants.is_none() && fault.detail.contains("grants.") {
-            tracing::warn!("{GRANTS_HINT}");
-        }
+    if call.needs_database {
+        tracing::warn!("{DATABASE_HINT}");
+    } else if let Err(fault) = &call.report.result
+        && arguments.grants.is_none()
+        && fault.detail.contains("grants.")
+    {
+        tracing::warn!("{GRANTS_HINT}");
     }
 }
 

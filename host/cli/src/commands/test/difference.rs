@@ -10,13 +10,12 @@ use serde_json::Value;
 use similar::TextDiff;
 
 use super::case::{Exchange, Expected, ExpectedMessage};
-use crate::commands::{effects, invoke, render};
+use crate::commands::{invoke, render};
 
 /// Maximum number of lines that show the difference between two bodies.
 const MAX_DIFF_LINES: usize = 60;
 
 const VALUES_HINT: &str = "\nhint: tests read no variables or files; add the value to [secrets] or [settings] in the case";
-const DATABASE_HINT: &str = "\nhint: tests never use `grants.database`; add --database URL";
 
 pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<String> {
     let (outcome, reason, error) = match &call.result {
@@ -41,7 +40,6 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     // The sandbox's advice is for a real host.
     let (actual, hint) = match render::before_value_advice(&actual) {
         Some(problem) => (problem, VALUES_HINT),
-        None if effects::is_missing_database(&actual) => (actual.as_str(), DATABASE_HINT),
         None => (actual.as_str(), ""),
     };
     Some(format!(

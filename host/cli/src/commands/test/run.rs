@@ -102,6 +102,11 @@ impl Runner {
             Some(difference) => problems.push(difference),
             None => problems.extend(difference::of_published(&case.expected, &call.published)),
         }
+        if call.needs_database
+            && let Some(last) = problems.last_mut()
+        {
+            *last = format!("{last}\nhint: {}", effects::DATABASE_HINT);
+        }
         Ok((problems, call.report))
     }
 }

@@ -92,6 +92,29 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
 }
 
 #[tokio::test]
+async fn marks_of_the_tenants_other_subscriptions_are_removed_a_month_after_they_expired() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    pool.check(true).await.unwrap();
+    role.admin(
+        "INSERT INTO @role.pumphouse_marks (scope, key, expires_at) VALUES
+            ('abc/renamed/ledger', 'other tenant', now() - interval '32 days'),
+            ('acme/paused/ledger', 'paused', now() - interval '30 days'),
+            ('acme/renamed/ledger', 'abandoned', now() - interval '32 days'),
+            ('acme/renamed/ledger', 'expired', now() - interval '30 days'),
+            ('acme/renamed/ledger', 'valid', now() + interval '1 day')",
+    )
+    .await;
+
+    let short = Mark { ttl: Duration::ZERO, ..mark("short") };
+    Call::with_mark(&pool, short).await.commit().await.unwrap();
+    let abandoned = "@role.pumphouse_marks WHERE key = 'abandoned'";
+    eventually("removal", async || (role.count(abandoned).await == 0).then_some(())).await;
+
+    assert_eq!(role.count("@role.pumphouse_marks WHERE key <> 'short'").await, 4);
+}
+
+#[tokio::test]
 async fn hosts_race_to_create_the_table_and_create_it_again_if_it_is_lost() {
     let role = Role::new().await;
     let pools: Vec<_> = (0..4).map(|_| role.pool(1)).collect();
@@ -121,7 +144,7 @@ async fn the_error_has_the_sql_that_an_administrator_must_run() {
     ] {
         role.admin(damage).await;
         let pool = role.pool(1);
-        let error = pool.check(true).await.unwrap_err().0;
+        let error = pool.check(true).await.unwrap_err().to_string();
         let sql = error.split('`').nth(3).unwrap_or_else(|| panic!("{error}"));
         assert!(sql.starts_with(advice), "{error}");
 

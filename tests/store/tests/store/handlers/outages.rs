@@ -37,7 +37,7 @@ async fn a_server_that_is_away_or_silent_is_an_outage() {
         pool.check(false)
     );
     assert!(is_outage(&committed) && begun.is_err() && queued.is_err());
-    assert!(checked.unwrap_err().0.contains("doesn't answer"));
+    assert!(checked.unwrap_err().to_string().contains("doesn't answer"));
 
     server.thaw();
     eventually("the database works", async || idle_pool.check(true).await.ok()).await;
@@ -47,7 +47,7 @@ async fn a_server_that_is_away_or_silent_is_an_outage() {
 async fn a_read_only_database_is_an_outage_unless_the_url_asks_for_one() {
     let role = Role::new().await;
     role.admin("ALTER ROLE @role SET default_transaction_read_only = on").await;
-    let error = role.pool(1).check(false).await.unwrap_err().0;
+    let error = role.pool(1).check(false).await.unwrap_err().to_string();
     assert!(error.contains("is read-only"), "{error}");
 
     let url = format!("{}?target_session_attrs=read-only", role.url);

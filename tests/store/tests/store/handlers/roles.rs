@@ -62,9 +62,9 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
     }
 
     check(&role.url).await.unwrap();
-    let error = check(&in_database_of(&store, &role)).await.unwrap_err().0;
+    let error = check(&in_database_of(&store, &role)).await.unwrap_err().to_string();
     assert!(error.contains("it is the role of the host's store"), "{error}");
-    let error = check(&in_database_of(&role, &store)).await.unwrap_err().0;
+    let error = check(&in_database_of(&role, &store)).await.unwrap_err().to_string();
     assert!(error.contains("the database of a host's store"), "{error}");
 }
 
@@ -73,7 +73,8 @@ async fn a_role_is_not_accepted_before_the_store_has_answered() {
     let role = Role::new().await;
     let host = databases(Some(read_url(&role.url.replace(PASSWORD, "wrong"))));
 
-    let error = open(&*host, "acme/ledger", &role.url, 1).check(false).await.unwrap_err().0;
+    let error =
+        open(&*host, "acme/ledger", &role.url, 1).check(false).await.unwrap_err().to_string();
     assert!(error.contains("`host.store` is unavailable"), "{error}");
 }
 
@@ -85,7 +86,7 @@ async fn two_handlers_cannot_share_a_role() {
     first.check(false).await.unwrap();
 
     let second = open(&*host, "globex/orders", &role.url.replace("127.0.0.1", "localhost"), 1);
-    let error = second.check(false).await.unwrap_err().0;
+    let error = second.check(false).await.unwrap_err().to_string();
     assert!(error.contains("used by another handler") && !error.contains("acme"), "{error}");
 
     let reloaded = open(&*host, "acme/ledger", &role.url, 1);
@@ -100,7 +101,8 @@ async fn tls_verifies_the_server_and_binds_the_password_to_it() {
     let role = Role::in_database(&admin_url).await;
     let pool = |url: &str| open(&*databases(None), "acme/ledger", url, 1);
 
-    let error = pool(&format!("{}?sslmode=require", role.url)).check(false).await.unwrap_err().0;
+    let error =
+        pool(&format!("{}?sslmode=require", role.url)).check(false).await.unwrap_err().to_string();
     assert!(error.contains("add `sslrootcert=PATH`"), "{error}");
 
     let ca_file = server.ca_file();
@@ -109,6 +111,6 @@ async fn tls_verifies_the_server_and_binds_the_password_to_it() {
     assert_eq!(call.value("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()").await, "t");
 
     role.admin("ALTER ROLE @role PASSWORD 'other'").await;
-    let error = pool(&url).check(false).await.unwrap_err().0;
+    let error = pool(&url).check(false).await.unwrap_err().to_string();
     assert!(error.contains("password authentication") && !error.contains(PASSWORD), "{error}");
 }
