@@ -124,7 +124,7 @@ fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {
     // Otherwise, the server would notice that the host is gone.
     let unchecked = "SET client_connection_check_interval = 0";
     let script = sql(unchecked, &[], &sql(STUBBORN, &[], &json!({ "do": "ack" })));
-    publish_to(&env.admin(), "work", &script);
+    let _ = publish_to(&env.admin(), "work", &script);
     host.wait_until(TIMEOUT, "the statement runs", || sleeping() == 1);
 
     host.stop();

@@ -56,7 +56,7 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
 
     for ((give, take), reason) in dangers {
         admin(&give).await;
-        let error = check(&role.url).await.expect_err(&give).0;
+        let error = check(&role.url).await.expect_err(&give).to_string();
         assert!(error.contains(reason) && !error.contains(PASSWORD), "{give}: {error}");
         admin(&take).await;
     }
