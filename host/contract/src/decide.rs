@@ -107,6 +107,8 @@ pub enum RejectionCause {
     Undecodable(String),
     /// No binding wants the message (S-4).
     Unmatched,
+    /// No binding matches, and some can't tell, because the body isn't a JSON object.
+    UnreadableBody,
 }
 
 /// Starts the description of an undecodable message. It is part of the format of dead letters, and
@@ -160,6 +162,9 @@ impl fmt::Display for RejectionCause {
             ),
             Self::Undecodable(text) => write!(f, "{UNDECODABLE_MARKER}{text}"),
             Self::Unmatched => f.write_str("the message matches the `when` of no handler"),
+            Self::UnreadableBody => {
+                f.write_str("a `when` needs a field of the body, but the body isn't a JSON object")
+            }
         }
     }
 }

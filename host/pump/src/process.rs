@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{Action, Event};
 use pumphouse_contract::routing::{BindingState, Unmatched};
-use pumphouse_contract::{
-    Admission, BrokerCount, Decision, Delivery, Reason, RejectionCause, admit,
-};
+use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -66,8 +64,9 @@ impl Processor {
             Route::Shared(bindings) => {
                 return Box::pin(self.process_shared(&bindings, message, slot, undecided)).await;
             }
-            Route::Unmatched => {
-                return Box::pin(self.process_unmatched(message, slot, undecided)).await;
+            Route::Unmatched { has_unreadable_body } => {
+                let decision = self.decide_unmatched(message, has_unreadable_body);
+                return Box::pin(self.process_unmatched(decision, message, slot, undecided)).await;
             }
         };
 
@@ -163,23 +162,28 @@ impl Processor {
         None
     }
 
-    /// Rejects or acknowledges a message that no handler gets (S-4).
+    /// Decides about a message that no handler gets (S-4). One that can't be read is always
+    /// rejected, because a handler might have wanted it.
+    fn decide_unmatched(&self, message: &Received<'_>, has_unreadable_body: bool) -> Decision {
+        let cause =
+            match (&message.delivery().undecodable, self.context.subscription.routing.unmatched) {
+                (Some(error), _) => RejectionCause::Undecodable(error.to_string()),
+                (None, _) if has_unreadable_body => RejectionCause::UnreadableBody,
+                (None, Unmatched::Reject) => RejectionCause::Unmatched,
+                (None, Unmatched::Ack) => return Decision::Ack,
+            };
+        Decision::Reject(Reason::Unacceptable, cause)
+    }
+
     async fn process_unmatched(
         &self,
+        decision: Decision,
         message: &mut Received<'_>,
         slot: Slot,
         undecided: Undecided,
     ) -> Disposition {
         let Context { subscription, all_handlers, unmatched, .. } = &*self.context;
         self.context.limits.remove_received(); // the rates count calls
-
-        let decision = match (admit(&message.info()), subscription.routing.unmatched) {
-            (Admission::Reject(reason, cause), _) => Decision::Reject(reason, cause),
-            (Admission::Call, Unmatched::Ack) => Decision::Ack,
-            (Admission::Call, Unmatched::Reject) => {
-                Decision::Reject(Reason::Unacceptable, RejectionCause::Unmatched)
-            }
-        };
 
         let mut action = Action::Ack;
         if let Decision::Reject(reason, cause) = &decision {
@@ -200,7 +204,7 @@ impl Processor {
     fn route(&self, message: &Received<'_>) -> Route<'_> {
         // No condition can be tested. Only a single handler's name can go on the dead letter.
         if !message.is_decodable() && !self.context.subscription.has_single_handler() {
-            return Route::Unmatched;
+            return Route::Unmatched { has_unreadable_body: true };
         }
         route(&self.context, message.message(), message.is_new())
     }

@@ -95,7 +95,7 @@ pub(crate) async fn redrive(
         Recipients::Unfinished | Recipients::Matching => route(context, &message, false),
     };
     let finished = match route {
-        Route::Unmatched => return Err(UNMATCHED),
+        Route::Unmatched { .. } => return Err(UNMATCHED),
         Route::One(binding) => redrive_to(context, binding, &message).await?,
         Route::Shared(bindings) => {
             let key = key_of(context, &message, to);

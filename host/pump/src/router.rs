@@ -9,7 +9,7 @@ use crate::context::Context;
 /// Who gets a message.
 pub(crate) enum Route<'a> {
     /// No binding gets it.
-    Unmatched,
+    Unmatched { has_unreadable_body: bool },
     /// The outcome of this binding settles the message. It needs no store.
     One(&'a Binding),
     /// The store remembers which of these bindings are done.
@@ -24,7 +24,7 @@ pub(crate) fn route<'a>(context: &'a Context, message: &Message, is_new: bool) -
     let may_be_done = !is_new && context.subscription.routing.may_have_lost_binding;
 
     match (matching.next(), matching.next()) {
-        (None, _) => Route::Unmatched,
+        (None, _) => Route::Unmatched { has_unreadable_body: fields.has_unreadable_body() },
         (Some(only), None) if may_be_done => Route::Shared(vec![only]),
         (Some(only), None) => Route::One(only),
         (Some(first), Some(second)) => {

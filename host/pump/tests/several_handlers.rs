@@ -175,6 +175,22 @@ async fn a_busy_handler_keeps_its_limit_and_leaves_the_tenants_slots_to_others()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_body_that_a_condition_cannot_read_is_never_dropped() {
+    let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&always(Outcome::Ack)]);
+    setup.binding().condition = only_type("order");
+    setup.binding().condition.0.insert(Field::Body(vec!["state".into()]), vec!["paid".into()]);
+    setup.subscription.routing.unmatched = Unmatched::Ack;
+    setup.source.publish("order no. 1", None);
+    setup.source.publish("other no. 2", None);
+    let _pump = setup.start();
+    wait_until_empty(&setup).await;
+
+    let copies = setup.dead_letter.copies.lock().unwrap();
+    let rejected = copies.iter().map(|copy| &*copy.rejection.as_ref().unwrap().original_message_id);
+    assert_eq!(rejected.collect::<Vec<_>>(), ["order no. 1"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rate_counts_calls_and_not_unmatched_messages() {
     let (a, b) = (always(Outcome::Ack), always(Outcome::Ack));
     let (mut setup, _) = setup_with(CAPABILITIES, CONCURRENT, &[&a, &b]);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_config::Binding;
-use pumphouse_contract::ports::{Activity, BindingStatus, Condition, Source, SubscriptionStatus};
+use pumphouse_contract::ports::{BindingStatus, Condition, Source, SubscriptionStatus};
 use pumphouse_contract::timeline::Counts;
 use pumphouse_pump::{Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
@@ -24,7 +24,7 @@ pub(crate) struct SubscriptionState {
     name: String,
     handler: String,
     bindings: Vec<Binding>,
-    /// Whether a reload has removed or changed one of several bindings.
+    /// Whether this reload or an earlier one has removed or changed one of several bindings.
     has_lost_binding: bool,
     phase: Mutex<Phase>,
     /// The pump from before a reload, until this subscription has its own.
@@ -45,7 +45,8 @@ impl SubscriptionState {
     pub(crate) fn new(config: &pumphouse_config::Subscription, replaces: Option<&Self>) -> Self {
         let predecessor = replaces.and_then(|old| old.pump().or_else(|| old.take_predecessor()));
         let has_lost_binding = replaces.is_some_and(|old| {
-            old.bindings.len() > 1 && old.bindings.iter().any(|it| !config.bindings.contains(it))
+            let is_lost = |binding| !config.bindings.contains(binding);
+            old.has_lost_binding || (old.bindings.len() > 1 && old.bindings.iter().any(is_lost))
         });
 
         Self {
@@ -241,9 +242,12 @@ impl SubscriptionState {
             Phase::Stopped => (Condition::Stopped, None),
         };
 
-        let idle = |binding: &Binding| BindingStatus {
-            handler: binding.handler.clone(),
-            activity: Activity::default(),
+        // The counts from before a reload continue when the new pump starts.
+        let earlier = self.predecessor.lock().as_ref().map(|pump| pump.status());
+        let binding_status = |Binding { handler, .. }: &Binding| {
+            let mut bindings = earlier.iter().flat_map(|status| &status.bindings);
+            let activity = bindings.find(|it| it.handler == *handler).map(|it| it.activity.clone());
+            BindingStatus { handler: handler.clone(), activity: activity.unwrap_or_default() }
         };
         SubscriptionStatus {
             name: self.name.clone(),
@@ -252,9 +256,9 @@ impl SubscriptionState {
             in_flight: 0,
             oldest_in_progress: None,
             handler: self.handler.clone(),
-            activity: Activity::default(),
-            bindings: self.bindings.iter().map(idle).collect(),
-            unmatched: 0,
+            bindings: self.bindings.iter().map(binding_status).collect(),
+            unmatched: earlier.as_ref().map_or(0, |status| status.unmatched),
+            activity: earlier.map(|status| status.activity).unwrap_or_default(),
         }
     }
 }

@@ -57,7 +57,7 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         ttl: WAIT_TIMEOUT,
     };
     let subscription = TestSubscription::start_with(handler, |subscription, granted| {
-        let binding = &mut subscription.bindings[0];
+        let Some(binding) = subscription.bindings.first_mut() else { return };
         binding.grants.destinations.insert(GRANTED.into(), granted);
         binding.grants.database = database;
         binding.deduplicate = Some(deduplicate);

@@ -46,12 +46,17 @@ fn lower_limits(
     let subscription = effective.subscription;
     let tenant_key = format!("{}.limits.concurrency", join("tenants", &subscription.tenant));
 
-    // A handler with a condition doesn't limit the calls for the messages of the others.
-    let is_alone = subscription.bindings.len() == 1;
-    let limiting = effective.bindings().filter(|(it, _)| is_alone || it.condition.is_empty());
-    let mut limits: Vec<_> = limiting
-        .map(|(_, handler)| (handler.key_path("limits.concurrency"), handler.limits.concurrency))
-        .collect();
+    // A handler with a condition doesn't limit the calls for the messages of the others, unless
+    // its own messages can't wait because their leases can't be extended.
+    let all_apply =
+        subscription.bindings.len() == 1 || !subscription.source.capabilities.extends_lease;
+    let limiting = effective.bindings().filter(|(it, _)| all_apply || it.condition.is_empty());
+    let mut limits = Vec::new();
+    for (_, handler) in limiting {
+        let max_connections = handler.grants.database.as_ref().map(|it| it.max_connections);
+        limits.push((handler.key_path("limits.concurrency"), handler.limits.concurrency));
+        limits.push((handler.key_path("grants.database.max_connections"), max_connections));
+    }
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
 

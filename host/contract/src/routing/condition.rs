@@ -45,8 +45,11 @@ impl MessageCondition {
 pub struct MessageFields<'a> {
     message: &'a Message,
     /// Conditions usually look at the same field, and each search reads the whole body.
-    found_in_body: BTreeMap<&'a [String], Option<Cow<'a, str>>>,
+    found_in_body: BTreeMap<&'a [String], Result<Option<Cow<'a, str>>, NotJson>>,
 }
+
+/// The body isn't a JSON object.
+struct NotJson;
 
 impl<'a> MessageFields<'a> {
     /// Reads nothing yet.
@@ -55,12 +58,19 @@ impl<'a> MessageFields<'a> {
         Self { message, found_in_body: BTreeMap::new() }
     }
 
+    /// Whether a condition needed a field of the body, and the body isn't a JSON object.
+    #[must_use]
+    pub fn has_unreadable_body(&self) -> bool {
+        self.found_in_body.values().any(Result::is_err)
+    }
+
     fn get(&mut self, field: &'a Field) -> Option<&str> {
         let Message { headers, body, .. } = self.message;
         match field {
             Field::Header(name) => headers.text(name),
             Field::Body(path) => {
-                self.found_in_body.entry(path).or_insert_with(|| find(body, path)).as_deref()
+                let found = self.found_in_body.entry(path).or_insert_with(|| find(body, path));
+                found.as_ref().ok()?.as_deref()
             }
         }
     }
@@ -68,14 +78,27 @@ impl<'a> MessageFields<'a> {
 
 /// The text of a field of a JSON document. Builds no tree, because a sender could make that a
 /// hundred times as large as the body.
-fn find<'a>(body: &'a [u8], path: &[String]) -> Option<Cow<'a, str>> {
-    let mut json = str::from_utf8(body).ok()?;
-    for name in path {
-        let mut parser = serde_json::Deserializer::from_str(json);
-        json = parser.deserialize_map(FindMember(name)).ok()??.get();
-        parser.end().ok()?;
-    }
+fn find<'a>(body: &'a [u8], path: &[String]) -> Result<Option<Cow<'a, str>>, NotJson> {
+    let Some((first, rest)) = path.split_first() else { return Ok(None) };
+    // Some writers on Windows begin with a byte order mark.
+    let json = str::from_utf8(body).or(Err(NotJson))?.trim_start_matches('\u{feff}');
 
+    let mut value = member(json, first)?;
+    for name in rest {
+        value = value.and_then(|object| member(object, name).ok()?);
+    }
+    Ok(value.and_then(to_text))
+}
+
+/// The JSON of an object's member.
+fn member<'a>(object: &'a str, name: &str) -> Result<Option<&'a str>, NotJson> {
+    let mut parser = serde_json::Deserializer::from_str(object);
+    let value = parser.deserialize_map(FindMember(name)).or(Err(NotJson))?;
+    parser.end().or(Err(NotJson))?;
+    Ok(value.map(RawValue::get))
+}
+
+fn to_text(json: &str) -> Option<Cow<'_, str>> {
     match json.bytes().next()? {
         b'"' => serde_json::from_str::<String>(json).ok().map(Cow::Owned),
         b'{' | b'[' | b'n' => None, // an object, an array or null
@@ -127,6 +150,7 @@ mod tests {
             (r#"{"\u0061": "\u00e9"}"#, "a", Some("é")),
             (r#"{"a": 1, "a": 2}"#, "a", Some("2")),
             (&deep, "a", Some("1")),
+            ("\u{feff}{\"a\": 1}", "a", Some("1")),
             (r#"{"a": null}"#, "a", None),
             (r#"{"a": ["x"]}"#, "a", None),
             (r#"{"a": "x"}"#, "a.b", None),

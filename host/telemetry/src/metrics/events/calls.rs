@@ -92,6 +92,10 @@ impl CallMetrics {
                     self.faults.inc([kind.label()]);
                 }
             }
+            Event::CallInterrupted { took, usage } => {
+                self.record_usage(usage);
+                self.call_duration.observe(took, Some(FaultKind::Host.label()));
+            }
             Event::Duplicate => _ = self.dedup_hits.inc(),
             Event::Published { .. } => _ = self.published.inc(),
             Event::PublishFailed { .. } => _ = self.publish_failures.inc(),
