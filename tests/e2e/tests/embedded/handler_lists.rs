@@ -9,6 +9,8 @@ pumphouse_e2e::tests! {
 }
 
 const WITH_BROKEN: &str = r#"handlers = ["acme/billing", "acme/broken"]"#;
+const NARROWED: &str =
+    r#"handlers = ["acme/billing", { handler = "acme/broken", when.headers.type = "none" }]"#;
 const BILLING_ALONE: &str = r#"handler = "acme/billing""#;
 
 /// `acme/broken` misses its deadline for the messages of [`publish_half_done`].
@@ -77,6 +79,13 @@ fn c_20_a_changed_list_repeats_no_handler_that_is_done() {
     reload(&env, &host, BILLING_ALONE);
     assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
 
+    // A second reload doesn't forget the change of the first one.
+    reload(&env, &host, WITH_BROKEN);
+    let id = publish_half_done(&env, &host);
+    reload(&env, &host, &format!("{NARROWED}\npaused = true"));
+    reload(&env, &host, NARROWED);
+    assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
+
     // After a restart, only the store shows that there was another handler.
     reload(&env, &host, WITH_BROKEN);
     let id = publish_half_done(&env, &host);
@@ -91,11 +100,16 @@ fn a_handler_without_a_deployment_is_a_problem_for_the_others() {
     let env = TestEnv::new(&configuration(BILLING_ALONE));
     let host = env.start();
 
+    let handled = || host.status_of("subscriptions", "orders")["handled"].clone();
+    env.publish("orders", &done());
+    host.wait_until(TIMEOUT, "the first message", || handled() == 1);
+
     reload(&env, &host, r#"handlers = ["acme/billing", "acme/uploaded"]"#);
     host.wait_until(TIMEOUT, "the problem", || {
         let problem = &host.status_of("subscriptions", "orders")["problem"];
         problem.as_str().is_some_and(|text| text.contains("deploy acme/uploaded,"))
     });
+    assert_eq!(handled(), 1);
 
     let id = env.publish("orders", &done());
     let component = guests().join("conformance.wasm").display().to_string();
