@@ -404,7 +404,7 @@ mod tests {
         assert_eq!(copy.headers.get("raw"), Some(&raw));
         assert_eq!(copy.body, Bytes::from_static(b"\x00\xff body"));
         assert_eq!(copy.ordering_key.as_deref(), Some("k"));
-        assert_eq!(copy.deduplication_id.as_deref(), Some("orders/orders/m-1/None"));
+        assert_eq!(copy.deduplication_id.as_deref(), Some("orders/acme/orders/orders/m-1/None"));
         let pairs = copy.rejection.expect("metadata").pairs();
         let expected = [
             ("rejectionReason", "None"),

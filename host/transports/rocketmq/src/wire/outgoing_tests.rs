@@ -327,7 +327,8 @@ proptest! {
         prop_assert_eq!(sorted_headers(&read.headers), sorted_headers(&sent.headers));
         prop_assert_eq!(read.ordering_key, sent.ordering_key);
         prop_assert_eq!(read.body, sent.body);
-        for (name, _) in sample_metadata().pairs() {
+        // An empty description is omitted.
+        for (name, _) in sent.rejection.iter().flat_map(RejectionMetadata::pairs) {
             prop_assert!(read.headers.get(name).is_some(), "{}", name);
         }
     }
