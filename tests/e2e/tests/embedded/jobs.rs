@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::process::{Child, Stdio};
 
 use pumphouse_e2e::script::{done, done_after, reject_until_redriven};
-use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get, get_with_token, request};
+use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get, get_with_token, request, wait_until};
 use rustix::process::{Pid, kill_process};
 use serde_json::{Value, json};
 
@@ -63,8 +63,8 @@ fn send(command: &Child, signal: Signal) {
 }
 
 /// Returns the exit code and the standard error.
-fn finish(host: &Host, mut command: Child) -> (Option<i32>, String) {
-    host.wait_for(TIMEOUT, "the command's end", || command.try_wait().unwrap());
+fn finish(mut command: Child) -> (Option<i32>, String) {
+    wait_until(TIMEOUT, "the command's end", || command.try_wait().unwrap().is_some());
     let output = command.wait_with_output().unwrap();
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }
@@ -80,7 +80,7 @@ fn d_6_a_job_outlives_its_command_and_another_command_cancels_it() {
     let (command, job) = spawn_slow_redrive(&env, &host, &token);
 
     send(&command, Signal::KILL);
-    finish(&host, command);
+    finish(command);
     let before = env.done_ids().len();
     host.wait_until(TIMEOUT, "two more calls", || env.done_ids().len() >= before + 2);
 
@@ -104,7 +104,7 @@ fn a_termination_or_a_closed_pipe_cancels_the_job() {
         let (mut command, job) = spawn_slow_redrive(&env, &host, &env.token());
         interrupt(&mut command);
 
-        let (code, stderr) = finish(&host, command);
+        let (code, stderr) = finish(command);
         assert!(code == Some(1) && stderr.contains("it was cancelled"), "{code:?} {stderr}");
         assert_eq!(wait_for_end(&env, &host, &job)["cancelled"], true);
     }
@@ -127,7 +127,7 @@ fn a_second_ctrl_c_does_not_wait_for_the_call_in_progress() {
     host.wait_for_line("dead-letter job cancelled");
     send(&command, Signal::INT);
 
-    let (code, stderr) = finish(&host, command);
+    let (code, stderr) = finish(command);
     assert!(code == Some(130) && stderr.contains("may continue"), "{code:?} {stderr}");
     host.kill();
 }
@@ -141,7 +141,7 @@ fn a_signal_during_its_scan_ends_an_export() {
 
     send(&export, Signal::TERM);
 
-    let (code, stderr) = finish(&host, export);
+    let (code, stderr) = finish(export);
     assert!(code == Some(1) && stderr.contains("interrupted"), "{code:?} {stderr}");
     assert_eq!(fs::read_to_string(env.path("export.json")).unwrap(), "");
     host.kill();
@@ -165,9 +165,9 @@ fn a_command_that_loses_contact_says_how_to_stop_its_job() {
     // After its first result, the command knows the job's id.
     std::io::Read::read_exact(command.stdout.as_mut().unwrap(), &mut [0]).unwrap();
 
-    revoke(&env, "acme/laptop");
+    host.kill();
 
-    let (code, stderr) = finish(&host, command);
+    let (code, stderr) = finish(command);
     assert!(code == Some(1) && stderr.contains(&format!("--cancel {job}")), "{code:?} {stderr}");
 }
 
