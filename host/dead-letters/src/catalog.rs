@@ -73,7 +73,7 @@ impl Target {
         self.handlers.first().map_or("", |handler| tenant_of(handler))
     }
 
-    /// Whether its dead letters can name this handler: one of its own, or its tenant's `TENANT/*`.
+    /// Whether its dead letters can name this handler: one that it lists, or `TENANT/*`.
     pub(crate) fn has_handler(&self, name: &str) -> bool {
         self.handlers.iter().any(|handler| handler == name) || name == all_handlers(self.tenant())
     }
