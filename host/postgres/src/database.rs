@@ -8,7 +8,7 @@ use deadpool::managed::{Manager, Object, Pool, PoolError};
 use pumphouse_contract::store::StateError;
 use tokio::time::timeout;
 use tokio_postgres::Row;
-use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
+use tokio_postgres::types::{FromSql, ToSql, Type};
 
 use crate::connect::{Connector, PoolManager, describe};
 use crate::prepared::PreparedManager;
@@ -72,7 +72,7 @@ impl Database {
     }
 
     /// Reads a column. Fails if somebody has changed its type.
-    pub(crate) fn get<T: FromSqlOwned>(&self, row: &Row, column: &str) -> Result<T> {
+    pub(crate) fn get<'a, T: FromSql<'a>>(&self, row: &'a Row, column: &str) -> Result<T> {
         row.try_get(column).map_err(|error| self.failure(describe(&error)))
     }
 

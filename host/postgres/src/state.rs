@@ -1,10 +1,11 @@
 //! Leases, marks and unfinished calls.
 //!
 //! A message that is deduplicated needs two statements, which it shares with the other messages in
-//! progress. The first leases its key, and the second turns the lease into a mark. Both lock their
-//! rows in the order of the keys, so hosts can't deadlock.
+//! progress. The first leases its key, and the second turns the lease into a mark. Hosts can't
+//! deadlock: a lease inserts all new keys before it takes over expired ones, and each step locks its
+//! rows in the order of the keys. `= ANY` reads the index in that order.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use pumphouse_contract::store::{
 };
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
+use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use crate::batch::Batcher;
@@ -29,39 +31,50 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Returns the tokens of the granted leases, and of the requests whose keys are marked.
-/// `is_marked` is null for a free key, and false for a leased one.
+/// Returns the keys that are granted, and those that are marked. The keys must be sorted and
+/// distinct.
+///
+/// Inserts first, and looks up only the keys that conflict. `is_marked` is null for an expired row,
+/// and false for a leased one. `ON CONFLICT DO UPDATE` would also lock leased rows, and so wait for a
+/// job that holds one `FOR SHARE`.
+///
+/// `width_bucket` finds a value's position in a sorted array, which costs less than a join.
 const LEASE: &str = "
-    WITH request AS (
-        SELECT key, token, (
-            SELECT keys.token IS NULL FROM pumphouse.keys
+    WITH inserted AS (
+        INSERT INTO pumphouse.keys
+        SELECT unnest($1), unnest($2), (SELECT now() + make_interval(secs => $3))
+        ON CONFLICT DO NOTHING
+        RETURNING key
+    ), existing AS (
+        SELECT key, (
+            SELECT token IS NULL FROM pumphouse.keys
             WHERE keys.key = request.key AND expires_at > clock_timestamp()
         ) AS is_marked
-        FROM unnest($1, $2) AS request (key, token)
-    ), granted AS (
-        INSERT INTO pumphouse.keys
-        SELECT DISTINCT ON (key) key, token, clock_timestamp() + make_interval(secs => $3)
-        FROM request WHERE is_marked IS NULL ORDER BY key
-        ON CONFLICT (key) DO UPDATE SET token = excluded.token, expires_at = excluded.expires_at
-        WHERE keys.expires_at <= clock_timestamp()
-        RETURNING token
+        FROM unnest($1) AS request (key)
+        WHERE key NOT IN (TABLE inserted)
+    ), taken_over AS (
+        UPDATE pumphouse.keys
+        SET token = $2[width_bucket(key, $1)], expires_at = now() + make_interval(secs => $3)
+        WHERE key = ANY (ARRAY(SELECT key FROM existing WHERE is_marked IS NULL))
+            AND expires_at <= clock_timestamp()
+        RETURNING key
     )
-    SELECT token, true AS is_granted FROM granted
-    UNION ALL
-    SELECT token, false FROM request WHERE is_marked";
+    SELECT ARRAY(TABLE inserted UNION ALL TABLE taken_over) AS granted,
+        ARRAY(SELECT key FROM existing WHERE is_marked) AS marked";
 
-/// Changes the leases that are still valid, and returns their tokens. The keys must be sorted.
-///
-/// `= ANY` leaves only one plan, which looks up the keys in their order. With `=`, PostgreSQL could
-/// read the whole index instead.
+/// Changes the leases that are still valid, and returns their keys. The arrays are the keys, the
+/// tokens, whether to mark, and the seconds until the row expires. They must be sorted by token, and
+/// the keys must be distinct.
 const UPDATE: &str = "
-    UPDATE pumphouse.keys
-    SET token = CASE WHEN is_mark THEN NULL ELSE change.token END,
-        expires_at = clock_timestamp() + make_interval(secs => seconds)
-    FROM unnest($1, $2, $3, $4) AS change (key, token, is_mark, seconds)
-    WHERE keys.key = ANY (ARRAY[change.key]) AND keys.token = change.token
-        AND expires_at > clock_timestamp()
-    RETURNING change.token";
+    WITH changed AS (
+        UPDATE pumphouse.keys
+        SET token = CASE WHEN $3[width_bucket(token, $2)] THEN NULL ELSE token END,
+            expires_at = now() + make_interval(secs => $4[width_bucket(token, $2)])
+        WHERE key = ANY ($1) AND token = $2[width_bucket(token, $2)]
+            AND expires_at > clock_timestamp()
+        RETURNING key
+    )
+    SELECT ARRAY(TABLE changed) AS changed";
 
 const SELECT_CALLS: &str =
     "SELECT calls FROM pumphouse.unfinished_calls WHERE key = $1 AND expires_at > now()";
@@ -76,6 +89,8 @@ const SET_CALLS: &str = "
 /// A key as the database stores it.
 pub(crate) type KeyHash = [u8; 16];
 
+type KeySet = HashSet<KeyHash>;
+
 /// The leases that this host has to renew, by token.
 type HeldLeases = Mutex<HashMap<i64, HeldLease>>;
 
@@ -84,22 +99,29 @@ struct HeldLease {
     since: Instant,
 }
 
-/// Renews, releases or marks a leased key.
+/// A change to a leased key.
 struct Update {
     key: KeyHash,
     token: i64,
-    is_mark: bool,
-    /// Zero releases the key.
-    ttl: Duration,
+    kind: UpdateKind,
 }
 
-impl Update {
-    fn renewal(key: KeyHash, token: i64) -> Self {
-        Self { key, token, is_mark: false, ttl: LEASE_TTL }
-    }
+#[derive(Clone, Copy)]
+enum UpdateKind {
+    Renew,
+    Release,
+    /// The mark expires after this time.
+    Mark(Duration),
+}
 
-    fn ends_lease(&self) -> bool {
-        self.is_mark || self.ttl.is_zero()
+impl UpdateKind {
+    /// The time until the row expires.
+    fn ttl(self) -> Duration {
+        match self {
+            Self::Renew => LEASE_TTL,
+            Self::Release => Duration::ZERO,
+            Self::Mark(ttl) => ttl.min(MAX_TTL),
+        }
     }
 }
 
@@ -132,16 +154,14 @@ impl PostgresState {
     }
 
     async fn mark(&self, lease: &KeyLease, ttl: Duration) -> Result<CommitResult> {
-        let mark = Update { key: hash(lease.key()), token: lease.token(), is_mark: true, ttl };
-        let result = self.updates.request(mark).await.ok_or_else(|| self.database.stopping())??;
-
+        let result = self.update(lease, UpdateKind::Mark(ttl)).await?;
         self.held.lock().remove(&lease.token());
         Ok(result)
     }
 
-    async fn renew(&self, lease: &KeyLease) -> Result<CommitResult> {
-        let renewal = Update::renewal(hash(lease.key()), lease.token());
-        self.updates.request(renewal).await.ok_or_else(|| self.database.stopping())?
+    async fn update(&self, lease: &KeyLease, kind: UpdateKind) -> Result<CommitResult> {
+        let update = Update { key: hash(lease.key()), token: lease.token(), kind };
+        self.updates.request(update).await.ok_or_else(|| self.database.stopping())?
     }
 
     async fn set_calls(&self, lease: &KeyLease, calls: u32) -> Result<CommitResult> {
@@ -168,7 +188,7 @@ impl State for PostgresState {
         match change {
             Change::Mark(ttl) => Box::pin(self.mark(lease, ttl)),
             Change::UnfinishedCalls(calls) => Box::pin(self.set_calls(lease, calls)),
-            Change::Renew => Box::pin(self.renew(lease)),
+            Change::Renew => Box::pin(self.update(lease, UpdateKind::Renew)),
         }
     }
 
@@ -200,10 +220,9 @@ impl State for PostgresState {
         self.database.has_failed()
     }
 
-    /// Updates are applied in order, so this waits for one that matches no lease.
+    /// Batches run in order, so this waits for an update that matches no lease.
     fn flush(&self) -> BoxFuture<'_, ()> {
-        let last =
-            Update { key: KeyHash::default(), token: 0, is_mark: false, ttl: Duration::ZERO };
+        let last = Update { key: KeyHash::default(), token: 0, kind: UpdateKind::Release };
         let both = async { tokio::join!(self.updates.request(last), self.binding_states.flush()) };
         Box::pin(async { _ = timeout(FLUSH_TIMEOUT, both).await })
     }
@@ -220,28 +239,33 @@ struct Granter {
 impl Granter {
     async fn lease(self, keys: Vec<Key>) -> Result<Vec<LeaseResult>> {
         let hashes: Vec<KeyHash> = keys.iter().map(hash).collect();
-        let tokens: Vec<i64> = keys.iter().map(|_| rand::random()).collect();
-        let (slices, seconds) =
-            (Vec::from_iter(hashes.iter().map(|it| &it[..])), LEASE_TTL.as_secs_f64());
+        let tokens: BTreeMap<_, i64> = hashes.iter().map(|it| (*it, rand::random())).collect();
+        let (mut granted, marked) = self.run_lease(&tokens).await?;
+
+        // If a batch has a key twice, only its first request gets the lease.
+        let results = keys.into_iter().zip(hashes).map(|(key, hash)| match tokens.get(&hash) {
+            Some(token) if granted.remove(&hash) => {
+                LeaseResult::Granted(self.grant(key, hash, *token))
+            }
+            _ if marked.contains(&hash) => LeaseResult::Handled,
+            _ => LeaseResult::Busy,
+        });
+        Ok(results.collect())
+    }
+
+    /// Returns the keys that are granted, and those that are marked.
+    async fn run_lease(&self, tokens: &BTreeMap<KeyHash, i64>) -> Result<(KeySet, KeySet)> {
+        let keys = Vec::from_iter(tokens.keys().map(|key| &key[..]));
+        let (tokens, seconds) = (Vec::from_iter(tokens.values()), LEASE_TTL.as_secs_f64());
         let parameters = [
-            (&slices as _, Type::BYTEA_ARRAY),
+            (&keys as _, Type::BYTEA_ARRAY),
             (&tokens as _, Type::INT8_ARRAY),
             (&seconds as _, Type::FLOAT8),
         ];
 
-        let mut is_granted = HashMap::<i64, bool>::with_capacity(keys.len());
-        for row in self.database.query_prepared(LEASE, &parameters).await? {
-            let token = self.database.get(&row, "token")?;
-            is_granted.insert(token, self.database.get(&row, "is_granted")?);
-        }
-
-        let requests = keys.into_iter().zip(&hashes).zip(&tokens);
-        let results = requests.map(|((key, hash), token)| match is_granted.get(token) {
-            Some(true) => LeaseResult::Granted(self.grant(key, *hash, *token)),
-            Some(false) => LeaseResult::Handled,
-            None => LeaseResult::Busy,
-        });
-        Ok(results.collect())
+        let rows = self.database.query_prepared(LEASE, &parameters).await?;
+        let read = |column| read_keys(&self.database, &rows, column);
+        Ok((read("granted")?, read("marked")?))
     }
 
     fn grant(&self, key: Key, hash: KeyHash, token: i64) -> KeyLease {
@@ -251,42 +275,53 @@ impl Granter {
         KeyLease::new(key, token, move || {
             // If the release fails, the lease expires.
             if held.lock().remove(&token).is_some() {
-                updates.try_send(Update { key: hash, token, is_mark: false, ttl: Duration::ZERO });
+                updates.try_send(Update { key: hash, token, kind: UpdateKind::Release });
             }
         })
     }
 }
 
+/// Usually runs one statement. A second update of a key goes into a later one.
 async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<CommitResult>> {
-    // A statement can change each row only once. It gets the first update that ends a lease, or
-    // else a renewal.
-    let (endings, renewals): (Vec<_>, Vec<_>) = updates.iter().partition(|it| it.ends_lease());
-    let mut seen = HashSet::with_capacity(updates.len());
-    let mut first: Vec<_> =
-        endings.into_iter().chain(renewals).filter(|update| seen.insert(update.token)).collect();
-    first.sort_unstable_by_key(|update| update.key);
+    let mut results = vec![CommitResult::LeaseLost; updates.len()];
+    let mut waiting = Vec::from_iter(updates.iter().zip(&mut results));
 
-    let keys = Vec::from_iter(first.iter().map(|update| &update.key[..]));
-    let tokens = Vec::from_iter(first.iter().map(|update| update.token));
-    let are_marks = Vec::from_iter(first.iter().map(|update| update.is_mark));
-    let seconds = Vec::from_iter(first.iter().map(|update| update.ttl.min(MAX_TTL).as_secs_f64()));
+    while !waiting.is_empty() {
+        let mut seen = KeySet::with_capacity(waiting.len());
+        let next = Vec::from_iter(waiting.extract_if(.., |(update, _)| seen.insert(update.key)));
+
+        let changed = run_update(&database, next.iter().map(|(it, _)| *it).collect()).await?;
+        for (update, result) in next {
+            if changed.contains(&update.key) {
+                *result = CommitResult::Stored;
+            }
+        }
+    }
+    Ok(results)
+}
+
+/// Returns the keys whose leases were still valid.
+async fn run_update(database: &Database, mut updates: Vec<&Update>) -> Result<KeySet> {
+    updates.sort_unstable_by_key(|update| update.token);
+    let keys = Vec::from_iter(updates.iter().map(|it| &it.key[..]));
+    let tokens = Vec::from_iter(updates.iter().map(|it| it.token));
+    let is_mark = Vec::from_iter(updates.iter().map(|it| matches!(it.kind, UpdateKind::Mark(_))));
+    let seconds = Vec::from_iter(updates.iter().map(|it| it.kind.ttl().as_secs_f64()));
     let parameters = [
         (&keys as _, Type::BYTEA_ARRAY),
         (&tokens as _, Type::INT8_ARRAY),
-        (&are_marks as _, Type::BOOL_ARRAY),
+        (&is_mark as _, Type::BOOL_ARRAY),
         (&seconds as _, Type::FLOAT8_ARRAY),
     ];
 
     let rows = database.query_prepared(UPDATE, &parameters).await?;
-    let changed = rows.iter().map(|row| database.get(row, "token"));
-    let mut changed = changed.collect::<Result<HashSet<i64>>>()?;
-    let to_result = |update: &Update| {
-        let token = &update.token;
-        let was_held =
-            if update.ends_lease() { changed.remove(token) } else { changed.contains(token) };
-        if was_held { CommitResult::Stored } else { CommitResult::LeaseLost }
-    };
-    Ok(updates.iter().map(to_result).collect())
+    read_keys(database, &rows, "changed")
+}
+
+/// Reads an array of keys from a statement's only row. That costs less than a row for each key.
+fn read_keys(database: &Database, rows: &[Row], column: &str) -> Result<KeySet> {
+    let keys = rows.first().map(|row| database.get::<Vec<&[u8]>>(row, column)).transpose()?;
+    Ok(keys.into_iter().flatten().filter_map(|key| key.try_into().ok()).collect())
 }
 
 /// Renews the leases of long calls, until the store is dropped. A failure needs no handling: the
@@ -299,7 +334,7 @@ async fn renew(database: Arc<Database>, held: Weak<HeldLeases>) {
         let mut renewals = Vec::new();
         for (&token, lease) in held.lock().iter() {
             if lease.since.elapsed() > RENEW_INTERVAL {
-                renewals.push(Update::renewal(lease.key, token));
+                renewals.push(Update { key: lease.key, token, kind: UpdateKind::Renew });
             }
         }
         if !renewals.is_empty() {

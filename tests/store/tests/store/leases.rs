@@ -13,6 +13,7 @@ on_every_store![
     a_key_has_one_lease_at_a_time,
     an_ended_lease_commits_nothing,
     renewals_succeed_until_the_lease_ends,
+    concurrent_commits_each_have_their_own_effect,
     s_5_a_message_is_a_duplicate_until_its_mark_expires,
     s_5_of_many_duplicates_on_two_hosts_one_is_handled,
     keys_differ_in_kind_scope_and_every_byte,
@@ -56,6 +57,28 @@ async fn renewals_succeed_until_the_lease_ends(hosts: Hosts) {
     assert_eq!(results, [CommitResult::Stored; 2]);
     assert_eq!(commit(Change::Renew).await, CommitResult::LeaseLost);
     assert!(is_handled(&hosts.b, &key("m")).await);
+}
+
+async fn concurrent_commits_each_have_their_own_effect(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let (long, short, renewed) = (key("long"), key("short"), key("renewed"));
+    let ended = KeyLease::new(long.clone(), lease(a, &long).await.token(), || {});
+    let (for_long, for_short) = (lease(a, &long).await, lease(a, &short).await);
+    let for_renewed = lease(a, &renewed).await;
+
+    let commits = [
+        (&ended, Change::Mark(HOUR)),
+        (&for_long, Change::Mark(HOUR)),
+        (&for_short, Change::Mark(Duration::from_millis(100))),
+        (&for_renewed, Change::Renew),
+    ];
+    let results = join_all(commits.map(|(lease, change)| a.state.commit(lease, change))).await;
+
+    let stored = CommitResult::Stored;
+    assert_eq!(results, [CommitResult::LeaseLost, stored, stored, stored].map(Ok));
+    eventually("the short mark expires", async || wait_for(b, &short).await).await;
+    assert!(is_handled(b, &long).await);
+    assert!(is_busy(b, &renewed).await);
 }
 
 async fn s_5_a_message_is_a_duplicate_until_its_mark_expires(hosts: Hosts) {

@@ -94,6 +94,36 @@ async fn an_expired_lease_commits_nothing_and_is_never_renewed() {
     assert!(is_busy(&frozen, &suspect("m")).await, "the old holder can't release it");
 }
 
+/// Each mark that is moved from SQLite has another lifetime. The rows show which transaction wrote
+/// them.
+#[tokio::test]
+async fn marks_with_different_lifetimes_share_a_statement() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    let keys = Vec::from_iter((0..20).map(|number| key(number.to_string())));
+    let leases = join_all(keys.iter().map(|key| lease(&store, key))).await;
+
+    let marks = (1..).map(|hours| Change::Mark(HOUR * hours));
+    join_all(leases.iter().zip(marks).map(|(lease, mark)| store.state.commit(lease, mark))).await;
+
+    let count = "SELECT count(DISTINCT xmin::text), count(DISTINCT expires_at)
+        FROM pumphouse.keys WHERE expires_at > now()";
+    let row = Postgres::connect(&url).await.unwrap().query_one(count, &[]).await.unwrap();
+    assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1, 20));
+}
+
+/// A job locks the row of its lease while it writes. Waiting for it would delay the whole batch.
+#[tokio::test]
+async fn a_request_does_not_wait_for_a_lease_that_is_in_use() {
+    let (url, _server) = database().await;
+    let (holder, other) = (open(&url).await, open(&url).await);
+    let _held = lease(&holder, &key("m")).await;
+
+    let job = Postgres::connect(&url).await.unwrap();
+    job.batch_execute("BEGIN; SELECT FROM pumphouse.keys FOR SHARE").await.unwrap();
+    assert!(is_busy(&other, &key("m")).await);
+}
+
 #[tokio::test]
 async fn expired_rows_are_deleted() {
     let (url, _server) = database().await;
