@@ -21,17 +21,13 @@ const MIN_RETRY_TIME: Duration = Duration::from_secs(1);
 
 /// What the decisions need to know about a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DeliveryInfo<'a> {
+pub struct DeliveryInfo {
     /// The number of earlier deliveries.
     pub count: Count,
     /// Whether the count increases with each delivery (C-8).
     pub count_advances: bool,
     /// Whether the message is a dead letter, read from its rejection destination (C-7).
     pub is_dead_letter: bool,
-    /// Why the transport couldn't decode the message, if it couldn't.
-    pub undecodable: Option<&'a str>,
-    /// The number of calls for this message that never ended, because the host was killed (C-17).
-    pub unfinished_calls: u32,
     /// The time since the first delivery. If the broker doesn't report that, see [`estimate_age`].
     /// If the count doesn't advance either, the time since publication.
     pub age: Option<Duration>,
@@ -170,17 +166,20 @@ impl fmt::Display for RejectionCause {
 }
 
 /// Decides whether the handler gets a message.
+///
+/// `decode_error` says why the transport couldn't decode the message. `unfinished_calls` counts
+/// the calls for it that never ended, because the host was killed (C-17).
 #[must_use]
-pub fn admit(delivery: &DeliveryInfo<'_>) -> Admission {
-    if let Some(error) = delivery.undecodable {
+pub fn admit(decode_error: Option<&str>, unfinished_calls: u32) -> Admission {
+    if let Some(error) = decode_error {
         return Admission::Reject(
             Reason::Unacceptable,
             RejectionCause::Undecodable(error.to_owned()),
         );
     }
 
-    if delivery.unfinished_calls >= MAX_UNFINISHED_CALLS {
-        let cause = RejectionCause::KillsHost { calls: delivery.unfinished_calls };
+    if unfinished_calls >= MAX_UNFINISHED_CALLS {
+        let cause = RejectionCause::KillsHost { calls: unfinished_calls };
         return Admission::Reject(Reason::DeliveryError, cause);
     }
     Admission::Call
@@ -190,7 +189,7 @@ pub fn admit(delivery: &DeliveryInfo<'_>) -> Admission {
 #[must_use]
 pub fn decide(
     result: &Result<Outcome, Fault>,
-    delivery: &DeliveryInfo<'_>,
+    delivery: &DeliveryInfo,
     policy: &Policy,
     jitter: JitterSample,
 ) -> Decision {
@@ -216,7 +215,7 @@ pub fn decide(
 fn defer(
     delay: Option<Duration>,
     fault: Option<&Fault>,
-    delivery: &DeliveryInfo<'_>,
+    delivery: &DeliveryInfo,
     policy: &Policy,
     jitter: JitterSample,
 ) -> Decision {
@@ -260,7 +259,7 @@ pub fn estimate_age(
     since_publication.map_or(estimate, |age| age.min(estimate))
 }
 
-fn backoff(delivery: &DeliveryInfo<'_>, policy: &Policy, jitter: JitterSample) -> Duration {
+fn backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Duration {
     if delivery.count_advances {
         policy.backoff.after(delivery.count, jitter)
     } else {
@@ -271,21 +270,13 @@ fn backoff(delivery: &DeliveryInfo<'_>, policy: &Policy, jitter: JitterSample) -
 /// The delay of a message that returns through no fault of its handler, for example after a failed
 /// publish (C-13).
 #[must_use]
-pub fn short_backoff(
-    delivery: &DeliveryInfo<'_>,
-    policy: &Policy,
-    jitter: JitterSample,
-) -> Duration {
+pub fn short_backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Duration {
     full_backoff(delivery, policy, jitter).min(MAX_DELAY_AFTER_FAILED_COPY)
 }
 
 /// The delay of a message whose dead letter its destination refuses (C-13).
 #[must_use]
-pub fn full_backoff(
-    delivery: &DeliveryInfo<'_>,
-    policy: &Policy,
-    jitter: JitterSample,
-) -> Duration {
+pub fn full_backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Duration {
     backoff(delivery, policy, jitter).min(delivery.max_delay)
 }
 
@@ -294,13 +285,11 @@ mod tests {
     use super::*;
     use crate::{Jitter, OnFault};
 
-    fn delivery(count: u32) -> DeliveryInfo<'static> {
+    fn delivery(count: u32) -> DeliveryInfo {
         DeliveryInfo {
             count: Count(count),
             count_advances: true,
             is_dead_letter: false,
-            undecodable: None,
-            unfinished_calls: 0,
             age: Some(Duration::from_secs(5)),
             max_delay: Duration::from_secs(43_200),
         }
@@ -391,18 +380,16 @@ mod tests {
         }
     }
 
-    /// The delivery count doesn't matter. Undecodable messages stay unacceptable.
+    /// Undecodable messages stay unacceptable.
     #[test]
     fn c_17_a_handler_does_not_get_a_message_that_killed_the_host_three_times() {
-        let killed = |calls| admit(&DeliveryInfo { unfinished_calls: calls, ..delivery(60) });
+        let killed = |calls| admit(None, calls);
         assert_eq!((killed(0), killed(2)), (Admission::Call, Admission::Call));
         let Admission::Reject(Reason::DeliveryError, cause) = killed(3) else {
             unreachable!("not rejected")
         };
         assert!(cause.to_string().contains("killed during 3 earlier calls"), "{cause}");
-        let undecodable =
-            DeliveryInfo { undecodable: Some("no JSON"), unfinished_calls: 3, ..delivery(60) };
-        assert!(matches!(admit(&undecodable), Admission::Reject(Reason::Unacceptable, _)));
+        assert!(matches!(admit(Some("no JSON"), 3), Admission::Reject(Reason::Unacceptable, _)));
     }
 
     /// Neither the budget nor the window nor `on_fault` applies.
@@ -447,7 +434,6 @@ mod tests {
             Some(Reason::DeliveryError)
         );
         assert_eq!(decide(&Ok(Outcome::Ack), &at(600), &windowed, JITTER), Decision::Ack);
-        assert_eq!(admit(&at(600)), Admission::Call);
         let unknown = DeliveryInfo { age: None, ..delivery(0) };
         assert_eq!(decide(&DEFER, &unknown, &windowed, JITTER), release(1));
     }

@@ -22,7 +22,7 @@ pub const MAX_FREE_RETRY_AGE: Duration = Duration::from_hours(1);
 pub fn retries_after_hold(
     result: &Result<Outcome, Fault>,
     hold: Duration,
-    delivery: &DeliveryInfo<'_>,
+    delivery: &DeliveryInfo,
     policy: &Policy,
 ) -> bool {
     let Ok(Outcome::Defer(delay)) = result else { return false };

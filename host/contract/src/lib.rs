@@ -23,8 +23,6 @@
 //!     count: Count(0),
 //!     count_advances: true,
 //!     is_dead_letter: false,
-//!     undecodable: None,
-//!     unfinished_calls: 0,
 //!     age: None,
 //!     max_delay: Duration::from_hours(12),
 //! };

@@ -58,30 +58,18 @@ fn policy() -> impl Strategy<Value = Policy> {
         })
 }
 
-fn delivery() -> impl Strategy<Value = DeliveryInfo<'static>> {
+fn delivery() -> impl Strategy<Value = DeliveryInfo> {
     let count = prop_oneof![0u32..20, any::<u32>()];
-    (
-        count,
-        any::<bool>(),
-        any::<bool>(),
-        any::<bool>(),
-        0u32..6,
-        proptest::option::of(duration()),
-        duration(),
+    let age = proptest::option::of(duration());
+    (count, any::<bool>(), any::<bool>(), age, duration()).prop_map(
+        |(count, count_advances, is_dead_letter, age, max_delay)| DeliveryInfo {
+            count: Count(count),
+            count_advances,
+            is_dead_letter,
+            age,
+            max_delay,
+        },
     )
-        .prop_map(
-            |(count, count_advances, is_dead_letter, undecodable, calls, age, max_delay)| {
-                DeliveryInfo {
-                    count: Count(count),
-                    count_advances,
-                    is_dead_letter,
-                    undecodable: undecodable.then_some("garbled"),
-                    unfinished_calls: calls,
-                    age,
-                    max_delay,
-                }
-            },
-        )
 }
 
 proptest! {
@@ -125,16 +113,16 @@ proptest! {
         }
     }
 
-    /// The delivery count doesn't matter.
     #[test]
-    fn c_17_a_handler_gets_all_messages_except_undecodable_and_deadly_ones(delivery in delivery()) {
-        match admit(&delivery) {
-            Admission::Reject(Reason::Unacceptable, _) => prop_assert!(delivery.undecodable.is_some()),
-            Admission::Reject(Reason::DeliveryError, _) => prop_assert!(delivery.unfinished_calls >= 3),
+    fn c_17_a_handler_gets_all_messages_except_undecodable_and_deadly_ones(
+        is_undecodable: bool,
+        unfinished_calls in 0u32..6,
+    ) {
+        match admit(is_undecodable.then_some("garbled"), unfinished_calls) {
+            Admission::Reject(Reason::Unacceptable, _) => prop_assert!(is_undecodable),
+            Admission::Reject(Reason::DeliveryError, _) => prop_assert!(unfinished_calls >= 3),
             Admission::Reject(Reason::None, _) => prop_assert!(false, "not a reason of the host"),
-            Admission::Call => {
-                prop_assert!(delivery.undecodable.is_none() && delivery.unfinished_calls < 3);
-            }
+            Admission::Call => prop_assert!(!is_undecodable && unfinished_calls < 3),
         }
     }
 }

@@ -139,11 +139,13 @@ impl Capacity {
         self.add_free(slots, max);
 
         let until = Instant::now() + self.linger;
-        while !self.linger.is_zero() && slots.len() < max {
+        while slots.len() < max {
             // Yield, so that finished calls are collected together.
             yield_now().await;
             self.add_free(slots, max);
-            if slots.len() >= max || self.context.progress.undecided() == 0 {
+
+            let may_wait = !self.linger.is_zero() && self.context.progress.undecided() > 0;
+            if slots.len() >= max || !may_wait {
                 break;
             }
 

@@ -407,12 +407,13 @@ impl Processor {
     fn spawn(self: &Arc<Self>, mut delivery: Delivery, slot: Slot, undecided: Undecided) {
         let this = self.clone();
 
-        self.context.tasks.spawn(async move {
+        // Boxed, because spawning would copy the large future several times.
+        self.context.tasks.spawn(Box::pin(async move {
             let context = &*this.context;
             let _in_progress = context.progress.begin(&delivery.message, context.now());
             let mut message = Received::new(context, &mut delivery);
             this.process(&mut message, slot, undecided).await;
-        });
+        }));
     }
 
     fn spawn_in_lane(
@@ -426,13 +427,13 @@ impl Processor {
         // Enter before the task starts, because tasks start in any order.
         let turn = self.context.lanes.enter(&key);
 
-        self.context.tasks.spawn(async move {
+        self.context.tasks.spawn(Box::pin(async move {
             let context = &*this.context;
             let _in_progress = context.progress.begin(&delivery.message, context.now());
             let mut message = Received::new(context, &mut delivery);
             let requeued = this.process_in_order(turn, &mut message, slot, undecided).await;
             context.lanes.leave(&key, &requeued);
-        });
+        }));
     }
 
     pub(crate) fn new(context: Arc<Context>, settle_queue: SettleQueue) -> Self {

@@ -64,18 +64,16 @@ impl Input for Received<'_> {
         self.receipt_handle.clone()
     }
 
-    fn is_decodable(&self) -> bool {
-        self.delivery.undecodable.is_none()
+    fn decode_error(&self) -> Option<&str> {
+        self.delivery.undecodable.as_deref()
     }
 
-    fn info(&self) -> DeliveryInfo<'_> {
+    fn info(&self) -> DeliveryInfo {
         let count_advances = self.context.capabilities().count_advances && !self.is_dead_letter;
         DeliveryInfo {
             count: self.count,
             count_advances,
             is_dead_letter: self.is_dead_letter,
-            undecodable: self.delivery.undecodable.as_deref(),
-            unfinished_calls: 0,
             age: Some(self.age(count_advances)),
             max_delay: self.max_delay(),
         }

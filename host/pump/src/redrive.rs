@@ -280,20 +280,18 @@ impl Input for Redriven<'_> {
         self.context.subscription.source.receipt_handle(None).map(Arc::new)
     }
 
-    fn is_decodable(&self) -> bool {
-        true
+    fn decode_error(&self) -> Option<&str> {
+        None
     }
 
     /// The policy treats the message like a first delivery from the source.
-    fn info(&self) -> DeliveryInfo<'_> {
+    fn info(&self) -> DeliveryInfo {
         let capabilities = self.context.capabilities();
         let is_dead_letter = self.context.subscription.reads_as_dead_letter(&self.message);
         DeliveryInfo {
             count: self.count(),
             count_advances: capabilities.count_advances && !is_dead_letter,
             is_dead_letter,
-            undecodable: None,
-            unfinished_calls: 0,
             age: Some(self.context.now().since(self.started)),
             max_delay: capabilities.max_delay,
         }

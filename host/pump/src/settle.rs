@@ -131,6 +131,8 @@ impl Settler {
         let until = Instant::now() + capabilities.settle_linger;
         let mut batch = Vec::with_capacity(capabilities.settle_batch.min(64));
         batch.push(first);
+        // Yield, so that finished calls are collected together.
+        yield_now().await;
 
         while batch.len() < capabilities.settle_batch {
             if let Ok(next) = self.queue.try_recv() {
@@ -142,7 +144,6 @@ impl Settler {
                     Ok(Some(next)) => batch.push(next),
                     Ok(None) | Err(_) => break,
                 }
-                // Yield, so that finished calls are collected together.
                 yield_now().await;
             }
         }

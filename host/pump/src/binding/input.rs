@@ -31,11 +31,15 @@ pub(crate) trait Input {
     /// The receipt handle and queue ARN, on SQS.
     fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>>;
 
-    /// Whether the transport could decode the message.
-    fn is_decodable(&self) -> bool;
+    /// Why the transport couldn't decode the message, if it couldn't.
+    fn decode_error(&self) -> Option<&str>;
+
+    fn is_decodable(&self) -> bool {
+        self.decode_error().is_none()
+    }
 
     /// What the decisions need to know, as of now.
-    fn info(&self) -> DeliveryInfo<'_>;
+    fn info(&self) -> DeliveryInfo;
 
     /// The span of log lines about the message.
     fn span(&self) -> Span;

@@ -29,7 +29,7 @@ use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::hold::retries_after_hold;
 use pumphouse_contract::ports::{Call, Event, Invocation, Version};
 use pumphouse_contract::{
-    Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
+    Admission, CallReport, Decision, Fault, JitterSample, Outcome, admit, decide,
 };
 use tokio::time::Instant;
 
@@ -195,7 +195,7 @@ impl Binding {
 
     /// Returns a rejection if the message must not reach the handler.
     fn check_admission(&self, input: &impl Input, unfinished_calls: u32) -> Option<Decision> {
-        match admit(&DeliveryInfo { unfinished_calls, ..input.info() }) {
+        match admit(input.decode_error(), unfinished_calls) {
             Admission::Call => None,
             Admission::Reject(reason, cause) => {
                 self.settings.observer.record(Event::RejectedWithoutCall { reason });
@@ -319,6 +319,10 @@ impl Binding {
 
     /// Applies the policy to the result of a call, and starts the hold that the handler asks for.
     fn decide(&self, report: &CallReport, input: &impl Input, attempt: &mut Attempt) -> Decision {
+        if report.hold.is_none() && matches!(report.result, Ok(Outcome::Ack)) {
+            return Decision::Ack; // `info()` would read the clocks, which an ack doesn't need
+        }
+
         let Subscription { settings, on_hold, clock, .. } = &*self.subscription;
         // Read after the call, because its duration changes the message's age and maximum delay.
         let info = input.info();
