@@ -25,7 +25,7 @@ fn messages_are_timed_with_and_without_deployments() {
 fn handlers_with_effects_and_the_plain_consumer_do_the_same_work() {
     let report = run("effects");
     let lines = report["lines"].as_array().unwrap();
-    assert_eq!(lines.iter().filter(|line| line["target"].is_string()).count(), 4, "{report:#}");
+    assert_eq!(lines.iter().filter(|line| line["target"].is_string()).count(), 7, "{report:#}");
     assert!(lines.iter().all(|line| line["ratio"].as_f64().unwrap() > 0.0), "{report:#}");
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
@@ -19,12 +20,14 @@ use crate::turns::turns;
 const ROUNDS: usize = 6;
 /// The messages of a turn with `--quick`, which CI runs without optimization.
 const QUICK_MESSAGES: usize = 50;
-const MIN_RATE_RATIO: f64 = 0.9;
+const RATE_TARGET: Target = Target::RatioAtLeast(0.9);
 /// Number of batches that are sent concurrently to fill a queue.
 const SENDERS: usize = 8;
 
 pub(super) struct Comparison<Q, H> {
     pub(super) name: &'static str,
+    /// The delay that a proxy adds to each of the server's replies.
+    pub(super) delay: Duration,
     /// `None` if no other process takes part.
     pub(super) server: Option<&'static str>,
     pub(super) host: RunningHost<Q>,
@@ -91,12 +94,14 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
 
     fn lines(&self, ours: &Costs, plain: &Costs) -> Vec<Line> {
         let (name, pair) = (self.name, (&ours.consumer, &plain.consumer));
-        let mut lines = vec![
-            Line::versus(format!("{name}: messages"), "/s", pair, RATE)
-                .target(Target::RatioAtLeast(MIN_RATE_RATIO)),
-            Line::versus(format!("{name}: CPU"), "µs", pair, CPU),
-        ];
+        let rate = |name| Line::versus(name, "/s", pair, RATE).target(RATE_TARGET);
+        if !self.delay.is_zero() {
+            // The processor time would include the proxy's.
+            return vec![rate(format!("{name}, with network delay: messages"))];
+        }
 
+        let cpu = Line::versus(format!("{name}: CPU"), "µs", pair, CPU);
+        let mut lines = vec![rate(format!("{name}: messages")), cpu];
         if let Some(server) = self.server {
             let pair = (&ours.server, &plain.server);
             lines.push(Line::versus(format!("{name}: {server} CPU"), "µs", pair, CPU));

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Result;
 use pumphouse_broker::Broker;
@@ -10,6 +11,7 @@ use pumphouse_sqs::SqsTransport;
 
 use super::comparison::{Comparison, turn_size};
 use super::host::HostSpec;
+use super::network::add_delay;
 use super::plain::{Concurrency, PlainConsumer, PlainHandler};
 use super::queue::{EmbeddedQueue, Keyed, Received};
 use super::sqs_queue::SqsQueue;
@@ -26,8 +28,9 @@ const EMBEDDED_MESSAGES: usize = 8_000;
 /// As much as a tenant may use by default.
 const EMBEDDED_CONCURRENCY: Concurrency = Concurrency { loops: 2, batch_size: 64 };
 
-pub(super) async fn on_sqs(folder: &Path, options: &Options) -> Result<Vec<Line>> {
-    let server = Server::start().await?;
+pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) -> Result<Vec<Line>> {
+    let mut server = Server::start().await?;
+    server.address = add_delay(&server.address, delay).await?;
     let settings = server.settings();
     let (region, endpoint) =
         (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
@@ -45,6 +48,7 @@ pub(super) async fn on_sqs(folder: &Path, options: &Options) -> Result<Vec<Line>
 
     let comparison = Comparison {
         name: "forwarding, SQS",
+        delay,
         server: Some("broker"),
         host: host.start().await?,
         plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency: SQS_CONCURRENCY }),
@@ -70,6 +74,7 @@ pub(super) async fn on_embedded(
 
     let comparison = Comparison {
         name: "forwarding, embedded broker",
+        delay: Duration::ZERO,
         server: None,
         host: host.start().await?,
         plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency }),

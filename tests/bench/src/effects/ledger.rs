@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_broker::Broker;
@@ -12,6 +13,7 @@ use rand::seq::IndexedRandom;
 
 use super::comparison::{Comparison, turn_size};
 use super::host::HostSpec;
+use super::network::add_delay;
 use super::plain::{Concurrency, PlainConsumer};
 use super::plain_ledger::{PlainLedger, Transfer};
 use super::queue::{EmbeddedQueue, Keyed};
@@ -59,14 +61,18 @@ pub(super) async fn compare(
     broker: &Broker,
     postgres: &Postgres,
     accounts: Accounts,
+    delay: Duration,
     options: &Options,
 ) -> Result<Vec<Line>> {
-    let (name, host_name, plain_name) = match accounts {
-        Accounts::Even => ("ledger", "host_even", "plain_even"),
-        Accounts::Hot => ("ledger, hot accounts", "host_hot", "plain_hot"),
+    let (name, kind) = match accounts {
+        Accounts::Even => ("ledger", "even"),
+        Accounts::Hot => ("ledger, hot accounts", "hot"),
     };
-    let host_url = create_ledger(postgres, host_name).await?;
-    let plain_url = create_ledger(postgres, plain_name).await?;
+    let [host_name, plain_name] =
+        &["host", "plain"].map(|side| format!("{side}_{kind}_{}", delay.as_millis()));
+    let address = add_delay(&postgres.address(), delay).await?;
+    let host_url = create_ledger(&address, host_name).await?;
+    let plain_url = create_ledger(&address, plain_name).await?;
 
     fs::write(folder.join("url"), &host_url)?;
     let settings = r#"
@@ -89,7 +95,7 @@ pub(super) async fn compare(
 
     let mut sender = Sender { accounts, transfers: 0 };
     let comparison =
-        Comparison { name, server: Some("database"), host: host.start().await?, plain };
+        Comparison { name, delay, server: Some("database"), host: host.start().await?, plain };
     let lines =
         comparison.run(options, || sender.new_messages(turn_size(options, TRANSFERS))).await?;
 
@@ -99,8 +105,7 @@ pub(super) async fn compare(
 }
 
 /// Creates a role with its own database, and returns its URL.
-async fn create_ledger(postgres: &Postgres, name: &str) -> Result<String> {
-    let address = postgres.address();
+async fn create_ledger(address: &str, name: &str) -> Result<String> {
     let admin = Postgres::connect(&format!("postgres://postgres@{address}/postgres")).await?;
     admin.batch_execute(&format!("CREATE ROLE {name} LOGIN PASSWORD 'bench'")).await?;
     admin.batch_execute(&format!("CREATE DATABASE {name} OWNER {name}")).await?;

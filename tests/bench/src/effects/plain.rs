@@ -1,10 +1,10 @@
 //! The baseline. Each of its loops receives a batch, handles the messages concurrently, publishes
-//! their events as a batch, and then acknowledges the batch.
+//! their events as a batch, and then acknowledges the batch while it starts the next one.
 
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures_util::future::try_join_all;
+use futures_util::future::{try_join, try_join_all};
 use tokio::sync::Semaphore;
 
 use super::queue::{Keyed, Queue, Received, Route};
@@ -44,22 +44,29 @@ impl<Q: Queue, H: PlainHandler> PlainConsumer<Q, H> {
     }
 
     async fn run(self: Arc<Self>, remaining: Arc<Semaphore>) -> Result<()> {
-        let Route { input, output } = &self.route;
+        let mut handled = Vec::new();
         loop {
             let max = remaining.forget_permits(self.concurrency.batch_size);
             if max == 0 {
-                return Ok(());
+                return self.ack(handled).await;
             }
 
-            let (batch, receipts) = input.receive(max).await?;
-            remaining.add_permits(max - batch.len());
-            if batch.is_empty() {
-                continue;
-            }
-
-            let calls = Vec::from_iter(batch.into_iter().map(|it| self.handler.handle(it)));
-            output.publish(try_join_all(calls).await?).await?;
-            input.ack(receipts).await?;
+            ((), handled) = try_join(self.ack(handled), self.handle_batch(max)).await?;
+            remaining.add_permits(max - handled.len());
         }
+    }
+
+    /// Returns the receipts of the messages, once their events are confirmed.
+    async fn handle_batch(&self, max: usize) -> Result<Vec<Q::Receipt>> {
+        let (batch, receipts) = self.route.input.receive(max).await?;
+        if !batch.is_empty() {
+            let calls = Vec::from_iter(batch.into_iter().map(|it| self.handler.handle(it)));
+            self.route.output.publish(try_join_all(calls).await?).await?;
+        }
+        Ok(receipts)
+    }
+
+    async fn ack(&self, receipts: Vec<Q::Receipt>) -> Result<()> {
+        if receipts.is_empty() { Ok(()) } else { self.route.input.ack(receipts).await }
     }
 }

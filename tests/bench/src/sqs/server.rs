@@ -17,22 +17,25 @@ const KEY: &str = "test";
 const SENDERS: usize = 8;
 
 pub(crate) struct Server {
-    fauxqs: Fauxqs,
+    _fauxqs: Fauxqs,
     client: Client,
+    /// The `HOST:PORT` that the consumers connect to.
+    pub(crate) address: String,
 }
 
 impl Server {
     pub(crate) async fn start() -> Result<Self> {
         let fauxqs = Fauxqs::start().await?;
         let client = client(&fauxqs.endpoint());
-        Ok(Self { fauxqs, client })
+        let address = fauxqs.endpoint().replace("http://", "");
+        Ok(Self { _fauxqs: fauxqs, client, address })
     }
 
     /// The settings for the product's client.
     pub(crate) fn settings(&self) -> SqsSettings {
         SqsSettings {
             region: Some(REGION.to_owned()),
-            endpoint: Some(self.fauxqs.endpoint()),
+            endpoint: Some(self.endpoint()),
             credentials: Some(StaticCredentials {
                 access_key_id: KEY.to_owned(),
                 secret_access_key: KEY.to_owned(),
@@ -44,7 +47,11 @@ impl Server {
 
     /// A separate client for the plain consumer.
     pub(crate) fn client(&self) -> Client {
-        client(&self.fauxqs.endpoint())
+        client(&self.endpoint())
+    }
+
+    fn endpoint(&self) -> String {
+        format!("http://{}", self.address)
     }
 
     /// Creates a queue with this number of messages, and returns its URL.

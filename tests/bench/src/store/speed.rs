@@ -14,11 +14,11 @@ use crate::measure::{CPU, RATE, Sample, Series};
 use crate::options::Options;
 use crate::report::{Line, Target};
 
-const ROUNDS: usize = 10;
-/// How long the handler waits, and the messages of a round. Without a wait, the processors are the
-/// limit.
-const CALLS: [(Duration, usize); 2] =
-    [(Duration::ZERO, 20_000), (Duration::from_millis(20), 5_000)];
+const ROUNDS: usize = 20;
+/// Messages per round if the handler returns immediately. The processors are then the limit.
+const MESSAGES: usize = 20_000;
+const HANDLER_WAIT: Duration = Duration::from_millis(20);
+const MESSAGES_WITH_WAIT: usize = 5_000;
 /// Number of marks in both tables before the first round.
 const OLD_MARKS: usize = 100_000;
 const MIN_RATIO_TO_LOOP: f64 = 0.9;
@@ -32,26 +32,47 @@ const MIN_RATIO_TO_ONE_HOST: f64 = 2.7;
 /// on the machine, so the baseline is the fastest of these.
 const LOOP_COUNTS: [usize; 3] = [1, 2, 4];
 
-pub(super) async fn compare_with_loop(server: &Server, options: &Options) -> Result<Vec<Line>> {
-    let store = server.open_store().await?;
-    add_marks(server, options.scaled(OLD_MARKS)).await?;
-    plain::create_table(server).await?;
+pub(super) async fn compare_on_separate_cores(
+    server: &Server,
+    options: &Options,
+) -> Result<Vec<Line>> {
+    let store = prepare_tables(server, options).await?;
 
     let mut lines = Vec::new();
-    for (wait, messages) in CALLS {
-        let messages = options.scaled(messages);
-        lines.extend(compare_rounds(server, &store, options, wait, messages).await?);
+    for (wait, messages) in [(Duration::ZERO, MESSAGES), (HANDLER_WAIT, MESSAGES_WITH_WAIT)] {
+        let (pumped, plain) = run_rounds(server, &store, options, wait, messages).await?;
+        let name = format!("deduplication vs plain loop, calls of {} ms", wait.as_millis());
+        lines.extend(to_lines(&name, (&pumped, &plain)));
     }
     Ok(lines)
 }
 
-async fn compare_rounds(
+/// The host and the database compete for the same cores.
+pub(super) async fn compare_on_shared_cores(
+    server: &Server,
+    options: &Options,
+) -> Result<[Line; 2]> {
+    let store = prepare_tables(server, options).await?;
+    let (pumped, plain) = run_rounds(server, &store, options, Duration::ZERO, MESSAGES).await?;
+    Ok(to_lines("deduplication vs plain loop, shared cores", (&pumped, &plain)))
+}
+
+async fn prepare_tables(server: &Server, options: &Options) -> Result<Store> {
+    let store = server.open_store().await?;
+    add_marks(server, options.scaled(OLD_MARKS)).await?;
+    plain::create_table(server).await?;
+    Ok(store)
+}
+
+/// Returns the samples of the pump, and those of the fastest baseline.
+async fn run_rounds(
     server: &Server,
     store: &Store,
     options: &Options,
     wait: Duration,
     messages: usize,
-) -> Result<Vec<Line>> {
+) -> Result<(Series, Series)> {
+    let messages = options.scaled(messages);
     let mut baselines = Vec::new();
     for count in LOOP_COUNTS {
         baselines.push((Loops::connect(server, count, HIGH_CONCURRENCY).await?, Series::default()));
@@ -74,13 +95,15 @@ async fn compare_rounds(
 
     let plain = baselines.into_iter().map(|(_, series)| series);
     let fastest = plain.max_by(|a, b| a.median(RATE).total_cmp(&b.median(RATE)));
-    let pair = (&pumped, &fastest.unwrap_or_default());
-    let name = format!("deduplication vs plain loop, calls of {} ms", wait.as_millis());
-    Ok(vec![
+    Ok((pumped, fastest.unwrap_or_default()))
+}
+
+fn to_lines(name: &str, pair: (&Series, &Series)) -> [Line; 2] {
+    [
         Line::versus(format!("{name}: messages"), "/s", pair, RATE)
             .target(Target::RatioAtLeast(MIN_RATIO_TO_LOOP)),
         Line::versus(format!("{name}: database CPU"), "µs", pair, CPU),
-    ])
+    ]
 }
 
 pub(super) async fn compare_hosts(server: &Server, options: &Options) -> Result<Vec<Line>> {
