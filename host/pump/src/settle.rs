@@ -131,8 +131,12 @@ impl Settler {
         let until = Instant::now() + capabilities.settle_linger;
         let mut batch = Vec::with_capacity(capabilities.settle_batch.min(64));
         batch.push(first);
-        // Yield, so that finished calls are collected together.
-        yield_now().await;
+
+        // Yield, so that finished calls are collected together. With a linger, the wait below does
+        // that, and yielding here too would cost about a tenth of the rate on SQS.
+        if capabilities.settle_linger.is_zero() {
+            yield_now().await;
+        }
 
         while batch.len() < capabilities.settle_batch {
             if let Ok(next) = self.queue.try_recv() {
