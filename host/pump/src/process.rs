@@ -165,13 +165,12 @@ impl Processor {
     /// Decides about a message that no handler gets (S-4). One that can't be read is always
     /// rejected, because a handler might have wanted it.
     fn decide_unmatched(&self, message: &Received<'_>, has_unreadable_body: bool) -> Decision {
-        let cause =
-            match (&message.delivery().undecodable, self.context.subscription.routing.unmatched) {
-                (Some(error), _) => RejectionCause::Undecodable(error.to_string()),
-                (None, _) if has_unreadable_body => RejectionCause::UnreadableBody,
-                (None, Unmatched::Reject) => RejectionCause::Unmatched,
-                (None, Unmatched::Ack) => return Decision::Ack,
-            };
+        let cause = match (message.decode_error(), self.context.subscription.routing.unmatched) {
+            (Some(error), _) => RejectionCause::Undecodable(error.to_owned()),
+            (None, _) if has_unreadable_body => RejectionCause::UnreadableBody,
+            (None, Unmatched::Reject) => RejectionCause::Unmatched,
+            (None, Unmatched::Ack) => return Decision::Ack,
+        };
         Decision::Reject(Reason::Unacceptable, cause)
     }
 

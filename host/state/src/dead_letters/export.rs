@@ -5,7 +5,8 @@ use std::path::Path;
 use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
 use rusqlite::{Connection, Result};
 
-use super::{read_entry, read_letter, schema};
+use super::rows::{read_entry, read_letter};
+use super::schema;
 
 /// A page ends after this many letters, or when it has this many bytes.
 const MAX_LETTERS: usize = 500;

@@ -7,7 +7,7 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
 use serde_json::json;
 
-use super::{from_sql, read_entry, read_position};
+use super::rows::{from_sql, read_entry, read_position};
 use crate::store::to_sql;
 
 const SELECT_COUNTS: &str = "

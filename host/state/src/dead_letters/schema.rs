@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rusqlite::{Connection, Error, Result, ffi, params};
 
-use super::read_entry;
+use super::rows::read_entry;
 
 /// A commit survives a crash of the process. A power failure may undo it; an entry may then be
 /// redriven twice. Deleted messages are overwritten, and the file shrinks.

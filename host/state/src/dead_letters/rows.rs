@@ -1,0 +1,159 @@
+//! Reads and writes the rows of single dead letters.
+
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Stored, stored_size};
+use pumphouse_contract::{Message, Timestamp};
+use rusqlite::types::Type;
+use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
+
+use crate::store::to_sql;
+
+// The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
+
+const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
+
+const SELECT_HAS_MESSAGE: &str =
+    "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
+
+/// The state of a known entry goes only from missing to waiting, and from both to resolved or
+/// removed.
+const INSERT_ENTRY: &str = "
+    INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
+        rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT (id) DO UPDATE SET
+        seen_at = unixepoch(),
+        state = iif(state IN (0, 3) AND excluded.state != 3, excluded.state, state),
+        redrives = max(redrives, excluded.redrives),
+        redrive_error = coalesce(redrive_error, excluded.redrive_error)
+    RETURNING *";
+
+const INSERT_MESSAGE: &str = "
+    INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?
+    FROM entries WHERE id = ? AND state IN (0, 3) ON CONFLICT DO NOTHING";
+
+const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
+
+/// An error may quote the message.
+const CLEAR_ERRORS: &str = "
+    UPDATE entries SET error = '', cause_hash = 0, first_error = NULL, redrive_error = NULL
+    WHERE id = ?";
+
+const DELETE_MESSAGE: &str =
+    "DELETE FROM messages WHERE sequence = (SELECT sequence FROM entries WHERE id = ?)";
+
+/// Erases what an entry doesn't need in this state.
+pub(super) fn erase_unneeded(sql: &Connection, id: &str, state: EntryState) -> Result<()> {
+    if matches!(state, EntryState::Resolved | EntryState::Removed) {
+        sql.prepare_cached(DELETE_MESSAGE)?.execute([id])?;
+    }
+    if state == EntryState::Removed {
+        sql.prepare_cached(CLEAR_ERRORS)?.execute([id])?;
+    }
+    Ok(())
+}
+
+pub(super) fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
+    let fields = params![
+        entry.id,
+        entry.destination,
+        entry.message_id,
+        entry.subscription,
+        entry.handler,
+        entry.version,
+        entry.reason,
+        entry.error,
+        entry.attempts,
+        to_sql(entry.rejected_at),
+        entry.ordering_key,
+        entry.redrives,
+        entry.first_error,
+        entry.redrive_error,
+        entry.moved_from,
+        entry.state as u8,
+        entry.group_id(),
+        entry.cause_hash(),
+    ];
+    sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
+}
+
+/// Returns false if the entry has its message already, or needs none.
+pub(super) fn insert_message(
+    sql: &Connection,
+    letter: &DeadLetter,
+    tenant: Option<&str>,
+) -> Result<bool> {
+    let DeadLetter { entry, message, .. } = letter;
+    let Message { id, headers, content_type, published_at, body, .. } = message;
+    let headers = serde_json::to_string(headers)
+        .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
+    let (size, published_at) = (stored_size(message), published_at.map(to_sql));
+    let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
+    Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
+}
+
+/// What [`insert_entry`] would return, without writing.
+pub(super) fn read_known(sql: &Connection, entry: &Entry) -> Result<Entry> {
+    let known = sql.prepare_cached(SELECT_ENTRY)?.query_row([&entry.id], read_entry).optional()?;
+    let mut entry = known.unwrap_or_else(|| entry.clone());
+    if entry.state == EntryState::Missing {
+        entry.state = EntryState::Waiting;
+    }
+    Ok(entry)
+}
+
+/// The time and the sequence number of an entry, or else values that come before all entries.
+pub(super) fn read_position(sql: &Connection, id: Option<String>) -> Result<(i64, i64)> {
+    let position = sql.query_row(SELECT_POSITION, [id], |row| row.try_into());
+    Ok(position.optional()?.unwrap_or((-1, 0)))
+}
+
+pub(super) fn read_stored(sql: &Connection, id: &str) -> Result<Stored> {
+    let has_message = sql.prepare_cached(SELECT_HAS_MESSAGE)?.query_row([id], |row| row.get(0));
+    Ok(match has_message.optional()? {
+        None => Stored::Nothing,
+        Some(false) => Stored::Entry,
+        Some(true) => Stored::Message,
+    })
+}
+
+/// Reads columns by position, because names would make long lists slow.
+pub(super) fn read_entry(row: &Row<'_>) -> Result<Entry> {
+    Ok(Entry {
+        id: row.get(1)?,
+        destination: row.get(2)?,
+        message_id: row.get(3)?,
+        subscription: row.get(4)?,
+        handler: row.get(5)?,
+        version: row.get(6)?,
+        reason: row.get(7)?,
+        error: row.get(8)?,
+        attempts: row.get(9)?,
+        rejected_at: from_sql(row.get(10)?),
+        ordering_key: row.get(11)?,
+        redrives: row.get(12)?,
+        first_error: row.get(13)?,
+        redrive_error: row.get(14)?,
+        moved_from: row.get(15)?,
+        state: EntryState::from_number(row.get(16)?),
+    })
+}
+
+pub(super) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
+    let entry = read_entry(row)?;
+    let headers = serde_json::from_str(&row.get::<_, String>("headers")?)
+        .map_err(|error| Error::FromSqlConversionFailure(0, Type::Text, error.into()))?;
+    let message = Message {
+        id: row.get("copy_id")?,
+        headers,
+        content_type: row.get("content_type")?,
+        ordering_key: entry.ordering_key.clone(),
+        published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
+        body: row.get::<_, Vec<u8>>("body")?.into(),
+    };
+    let is_own = row.get::<_, Option<String>>("tenant")?.is_some();
+    Ok(DeadLetter { entry, message, is_own })
+}
+
+pub(super) fn from_sql(millis: i64) -> Timestamp {
+    Timestamp(millis.unsigned_abs())
+}
