@@ -47,6 +47,8 @@ func checkValues() {
 	same([]byte(nil), "bytea", "NULL")
 	same([]byte{}, "bytea", "''")
 	same([]byte{0, '\\', 0xff}, "bytea", `'\x005cff'`)
+	same([]byte(`\x00 é`), "text", `'\x00 é'`)
+	same([]byte(`{"a": "\""}`), "jsonb", `'{"a":"\""}'`)
 	same(json.RawMessage(`{"a": [1, null, "\"é"]}`), "jsonb", `'{"a":[1,null,"\"é"]}'`)
 
 	for _, text := range [][2]string{

@@ -49,6 +49,8 @@ fn other_types() {
     same(None::<i64>, "bigint", "NULL");
     same(Vec::<u8>::new(), "bytea", "''");
     same(vec![0_u8, b'\\', 0xff], "bytea", r"'\x005cff'");
+    let text = sql::query_one("SELECT $1::text", &[&b"\\x00".to_vec()]).unwrap();
+    assert_eq!(text.get::<String>(0).unwrap(), r"\x00");
     same(json!({ "a": [1, null, "\"é"] }), "jsonb", r#"'{"a": [1, null, "\"é"]}'"#);
     same(Json(vec![u64::MAX]), "json", "'[18446744073709551615]'");
     same(Text(IpAddr::from([10, 0, 0, 1])), "inet", "'10.0.0.1'");

@@ -1,13 +1,14 @@
 // Converts parameters to PostgreSQL's text format, as the package pg does.
 import { toBytes } from "../text.js";
-import { builtins } from "./types.js";
 
 const INFERRED = 0;
+/** The host passes such bytes as text, unless the server expects a bytea. */
+const UNTYPED_BYTES = 705;
 
 const isBytes = (value) => ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
 
 export function toParameter(value) {
-  return { typeOid: isBytes(value) ? builtins.BYTEA : INFERRED, value: toText(value)?.toWellFormed() ?? null };
+  return { typeOid: isBytes(value) ? UNTYPED_BYTES : INFERRED, value: toText(value)?.toWellFormed() ?? null };
 }
 
 function toText(value) {

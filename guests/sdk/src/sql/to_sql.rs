@@ -13,7 +13,7 @@ use super::{Error, Text, array};
 /// | `f32`, `f64` | `real`, `double precision` |
 /// | `&str`, `String` | any type, in its text format: `text`, `numeric`, `timestamptz`, `uuid`… |
 /// | [`Text<T>`] | the same, for a type with `Display` and `FromStr` |
-/// | `&[u8]`, `Vec<u8>` | `bytea` |
+/// | `&[u8]`, `Vec<u8>` | `bytea`. Types such as `text` and `jsonb` read a parameter's bytes as text |
 /// | `Json<T>`, `serde_json::Value` (feature `json`) | `json`, `jsonb` |
 /// | `&[T]`, `Vec<T>` | arrays, also nested |
 /// | `Option<T>` | `NULL` |
@@ -35,22 +35,23 @@ pub enum Value {
     Null,
     /// A value in PostgreSQL's text format.
     Text(String),
-    /// A `bytea`.
+    /// A `bytea`, or the text of another type.
     Bytes(Vec<u8>),
     /// An array.
     Array(Vec<Value>),
 }
 
 impl Value {
-    /// Only bytes name their type, so that a comparison with text is an error.
+    /// The server infers all types but arrays of bytes.
     #[cfg(target_family = "wasm")]
     pub(crate) fn type_oid(&self) -> u32 {
         const INFERRED: u32 = 0;
-        const BYTEA: u32 = 17;
+        /// The host passes such bytes as text, unless the server expects a `bytea`.
+        const UNTYPED_BYTES: u32 = 705;
         const BYTEA_ARRAY: u32 = 1001;
 
         match self {
-            Self::Bytes(_) => BYTEA,
+            Self::Bytes(_) => UNTYPED_BYTES,
             Self::Array(items) if items.iter().any(|it| it.type_oid() != INFERRED) => BYTEA_ARRAY,
             _ => INFERRED,
         }

@@ -142,7 +142,8 @@ pub struct Statement {
 /// A parameter of a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parameter {
-    /// The OID of its type. With 0, the server infers the type.
+    /// The OID of its type. With 0, the server infers the type. With 705 (`unknown`) it does so too,
+    /// and a value such as `\x7b7d` stands for its bytes, also if the type is `text` or `jsonb`.
     pub type_oid: u32,
     /// `None` for `NULL`.
     pub value: Option<String>,

@@ -20,9 +20,12 @@ pub(super) struct StatementCache {
     generation: u64,
 }
 
-struct Prepared {
-    name: String,
+pub(super) struct Prepared {
+    pub(super) name: String,
+    /// As the handler gave them.
     types: Vec<u32>,
+    /// Empty if the statement doesn't need them.
+    pub(super) inferred_types: Vec<u32>,
 }
 
 impl StatementCache {
@@ -30,10 +33,9 @@ impl StatementCache {
         self.count
     }
 
-    pub(super) fn find(&self, statement: &Statement) -> Option<&str> {
+    pub(super) fn find(&self, statement: &Statement) -> Option<&Prepared> {
         let mut candidates = self.statements.get(&statement.text)?.iter();
-        let found = candidates.find(|it| it.types.iter().copied().eq(types(statement)))?;
-        Some(&found.name)
+        candidates.find(|it| it.types.iter().copied().eq(types(statement)))
     }
 
     /// A name for a new statement, if it is worth keeping. One without parameters usually has its
@@ -45,8 +47,8 @@ impl StatementCache {
         is_kept.then(|| format!("pumphouse_{}", self.count))
     }
 
-    pub(super) fn insert(&mut self, name: String, statement: &Statement) {
-        let prepared = Prepared { name, types: types(statement).collect() };
+    pub(super) fn insert(&mut self, name: String, statement: &Statement, inferred_types: Vec<u32>) {
+        let prepared = Prepared { name, types: types(statement).collect(), inferred_types };
         self.statements.entry(statement.text.clone()).or_default().push(prepared);
         self.count += 1;
     }

@@ -13,6 +13,7 @@ use super::backend::Backend;
 use super::cache::StatementCache;
 use super::login::Server;
 use super::marks::MarkStatements;
+use super::parameters;
 use super::reply::Reply;
 use super::roles::{RoleGuard, Roles};
 use super::statement::Kind;
@@ -156,26 +157,52 @@ impl Connection {
     ) -> Result<(Reply, bool), WireError> {
         self.is_modified |= kind == Kind::Other;
         let uses_cache = kind == Kind::Data && !self.is_modified;
-        let cached = if uses_cache { self.cache.find(statement) } else { None };
-        let was_cached = cached.is_some();
-        let new_name =
-            if uses_cache && !was_cached { self.cache.new_name(statement) } else { None };
 
-        let wire = &mut self.backend.wire;
-        let name = cached.or(new_name.as_deref()).unwrap_or(ONCE);
-        if !was_cached {
-            wire.deallocate(name);
-            wire.prepare(name, &statement.text, &statement.parameters);
+        if uses_cache && let Some(prepared) = self.cache.find(statement) {
+            let values = parameters::encode(&statement.parameters, &prepared.inferred_types);
+            self.backend.wire.execute_for_handler(&prepared.name, &values);
+            return Ok((self.run_for_handler().await?, true));
         }
-        wire.execute_with_text(name, &statement.parameters);
-        wire.end_batch();
 
+        let cache_name = if uses_cache { self.cache.new_name(statement) } else { None };
+        Ok((self.prepare_and_query(statement, cache_name).await?, false))
+    }
+
+    /// With a name, the statement is added to the cache.
+    async fn prepare_and_query(
+        &mut self,
+        statement: &Statement,
+        cache_name: Option<String>,
+    ) -> Result<Reply, WireError> {
+        let name = cache_name.as_deref().unwrap_or(ONCE);
+        self.wire().deallocate(name);
+        self.wire().prepare(name, &statement.text, &statement.parameters);
+
+        let mut description = Reply::default();
+        if parameters::needs_types(&statement.parameters) {
+            self.wire().describe(name);
+            description = self.run_for_handler().await?;
+            if description.error.is_some() {
+                return Ok(description);
+            }
+        }
+
+        let values = parameters::encode(&statement.parameters, &description.parameter_types);
+        self.wire().execute_for_handler(name, &values);
+        let reply = self.run_for_handler().await?;
+
+        if let Some(name) = cache_name.filter(|_| description.was_parsed || reply.was_parsed) {
+            self.cache.insert(name, statement, description.parameter_types);
+        }
+        Ok(reply)
+    }
+
+    /// Like [`run`](Self::run), but leaves the server's error in the reply.
+    async fn run_for_handler(&mut self) -> Result<Reply, WireError> {
+        self.wire().end_batch();
         let reply = self.exchange(MAX_REPLY_BYTES).await?;
         self.is_modified |= reply.changed_setting;
-        if let Some(name) = new_name.filter(|_| reply.was_parsed) {
-            self.cache.insert(name, statement);
-        }
-        Ok((reply, was_cached))
+        Ok(reply)
     }
 
     /// Runs a last statement, if there is one, and commits. The reset is sent with it, but its reply

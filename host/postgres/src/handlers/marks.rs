@@ -63,9 +63,7 @@ impl MarkRow {
 }
 
 fn hash(key: &str) -> String {
-    let digits = Sha256::digest(key).into_iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-    let digits = digits.filter_map(|digit| char::from_digit(digit.into(), 16));
-    HASH_PREFIX.chars().chain(digits).collect()
+    format!("{HASH_PREFIX}{}", hex::encode(Sha256::digest(key)))
 }
 
 /// The binary form of an `interval`: microseconds, then no days and no months.

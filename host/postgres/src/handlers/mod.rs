@@ -13,6 +13,7 @@ mod connection;
 mod database;
 mod login;
 mod marks;
+mod parameters;
 mod pool;
 mod reply;
 mod roles;

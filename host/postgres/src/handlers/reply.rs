@@ -21,6 +21,8 @@ pub(super) struct Reply {
     /// The tag of the last statement that succeeded, such as `UPDATE 2`.
     pub(super) tag: String,
     pub(super) error: Option<ServerError>,
+    /// The OIDs of the parameters, if the batch has asked for them.
+    pub(super) parameter_types: Vec<u32>,
     pub(super) was_parsed: bool,
     /// The server has planned the statement and accepted its parameters.
     pub(super) was_bound: bool,
@@ -41,6 +43,9 @@ impl Reply {
         match message {
             Message::ParseComplete => self.was_parsed = true,
             Message::BindComplete => self.was_bound = true,
+            Message::ParameterDescription(body) => {
+                self.parameter_types = body.parameters().collect()?;
+            }
             Message::RowDescription(columns) => self.columns = Some(columns),
             Message::DataRow(row) => self.rows.push(row),
             Message::CommandComplete(body) => body.tag()?.clone_into(&mut self.tag),

@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 
 use super::address::Stream;
+use super::parameters::{Encoded, Format};
 use super::reply::{Reply, ServerError};
 
 /// The maximum size of a reply, including its notices and errors.
@@ -24,9 +25,6 @@ const BUFFER_SIZE: usize = 16 << 10;
 /// How long, and for how many bytes, to wait until the server closes the connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED_BYTES: u64 = 4 << 20;
-
-const TEXT: i16 = 0;
-const BINARY: i16 = 1;
 
 /// Why a batch failed. The connection remains usable only after `Refused`.
 #[derive(Debug, thiserror::Error)]
@@ -82,16 +80,23 @@ impl Wire {
         self.is_malformed |= frontend::close(b'S', name, &mut self.output).is_err();
     }
 
-    /// Runs a prepared statement of the handler. Its values are text.
-    pub(super) fn execute_with_text(&mut self, name: &str, parameters: &[Parameter]) {
-        self.bind(name, TEXT, parameters.iter().map(|it| it.value.as_ref().map(String::as_bytes)));
+    /// Asks for the types of a prepared statement's parameters.
+    pub(super) fn describe(&mut self, name: &str) {
+        self.is_malformed |= frontend::describe(b'S', name, &mut self.output).is_err();
+    }
+
+    /// Runs a prepared statement of the handler. Its results are text.
+    pub(super) fn execute_for_handler(&mut self, name: &str, parameters: &[Encoded<'_>]) {
+        let formats = parameters.iter().map(|(format, _)| *format);
+        let values = parameters.iter().map(|(_, value)| value.as_deref());
+        self.bind(name, formats, values, Format::Text);
         self.is_malformed |= frontend::describe(b'P', "", &mut self.output).is_err();
         self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
     }
 
     /// Runs a prepared statement of the host. Its values are binary, so no setting changes them.
     pub(super) fn execute(&mut self, name: &str, values: &[&[u8]]) {
-        self.bind(name, BINARY, values.iter().copied().map(Some));
+        self.bind(name, [Format::Binary], values.iter().copied().map(Some), Format::Binary);
         self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
     }
 
@@ -114,17 +119,21 @@ impl Wire {
         self.execute_once(text, values);
     }
 
+    /// A single format applies to all values.
     fn bind<'a>(
         &mut self,
         name: &str,
-        format: i16,
+        formats: impl IntoIterator<Item = Format>,
         values: impl Iterator<Item = Option<&'a [u8]>>,
+        result_format: Format,
     ) {
         let write = |value: Option<&[u8]>, output: &mut BytesMut| {
             output.put_slice(value.unwrap_or_default());
             Ok(if value.is_some() { IsNull::No } else { IsNull::Yes })
         };
-        let bound = frontend::bind("", name, [format], values, write, [format], &mut self.output);
+        let formats = formats.into_iter().map(|format| format as i16);
+        let results = [result_format as i16];
+        let bound = frontend::bind("", name, formats, values, write, results, &mut self.output);
         self.is_malformed |= bound.is_err();
     }
 

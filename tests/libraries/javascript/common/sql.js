@@ -35,6 +35,7 @@ async function convertValues() {
     ["numeric[]", ["12345678901234567890.123456789"]],
     ["float8[]", [0.1, 1e300, NaN, -Infinity]],
     ["text", "a\ud800", "a\ufffd"],
+    ["text", Buffer.from("\\x00 é"), "\\x00 é"],
     ["text[]", AWKWARD],
     ["text[]", []],
     ["int4[]", [[1, null], [3, 4]]],

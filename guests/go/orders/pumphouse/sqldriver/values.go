@@ -18,6 +18,8 @@ const (
 	oidInferred   = 0
 	oidBytea      = 17
 	oidByteaArray = 1001
+	// The host passes such bytes as text, unless the server expects a bytea.
+	oidUntypedBytes = 705
 )
 
 // types has PostgreSQL's usual types by their OIDs. A value is read as the type of zero.
@@ -77,7 +79,7 @@ func parseBytes(text string) ([]byte, error) {
 	return hex.DecodeString(digits)
 }
 
-// encode converts a parameter to PostgreSQL's text format. The server infers all types but bytea.
+// encode converts a parameter to PostgreSQL's text format. The server infers all types but arrays of bytes.
 func encode(value any) (parameter pumphouse.RawParameter, err error) {
 	if _, isValuer := value.(driver.Valuer); !isValuer {
 		// These are the types that database/sql would refuse or misread.
@@ -106,7 +108,7 @@ func encode(value any) (parameter pumphouse.RawParameter, err error) {
 		if value == nil {
 			return parameter, nil
 		}
-		parameter.TypeOID, text = oidBytea, `\x`+hex.EncodeToString(value)
+		parameter.TypeOID, text = oidUntypedBytes, `\x`+hex.EncodeToString(value)
 	case float64:
 		text = strconv.FormatFloat(value, 'f', -1, 64)
 	case time.Time:

@@ -34,6 +34,49 @@ async fn values_are_text_in_one_format_whatever_the_role_prefers() {
 }
 
 #[tokio::test]
+async fn untyped_bytes_arrive_unchanged_in_the_type_that_the_server_infers() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    let call = Call::begin(&pool).await;
+    call.run("CREATE DOMAIN blob AS bytea").await;
+    call.run("CREATE DOMAIN amount AS int4").await;
+    call.commit().await.unwrap();
+    let call = Call::begin(&pool).await;
+
+    for (sql_type, value, expected) in [
+        ("bytea", "\\x005c5cff", "\\x005c5cff"),
+        ("blob", "\\x5c5c", "\\x5c5c"),
+        ("blob", "\\x00", "\\x00"),
+        ("blob", "\\xff", "\\xff"),
+        ("blob", "\\x61c3a4", "\\x61c3a4"),
+        ("text", "\\x5c5cc3a4", "\\\\ä"),
+        ("text", "\\x", ""),
+        ("text", "no bytes", "no bytes"),
+        ("jsonb", "\\x7b7d", "{}"),
+        ("int4", "\\x31323334", "1234"),
+        ("amount", "\\x31323334", "1234"),
+    ] {
+        let parameter = |type_oid| Parameter { type_oid, value: Some(value.to_owned()) };
+        let text = format!("SELECT $1::text, $2::{sql_type}");
+        let statement = Statement { text, parameters: vec![parameter(0), parameter(705)] };
+
+        // The second time, the statement is prepared already.
+        for _ in 0..2 {
+            let result = call.0.query(statement.clone()).await.unwrap();
+            assert_eq!(result.rows, [[value, expected].map(|it| Some(it.to_owned()))]);
+        }
+    }
+
+    for (sql_type, code) in [("text", "22021"), ("missing", "42704")] {
+        call.run("SAVEPOINT s").await;
+        let parameters = vec![Parameter { type_oid: 705, value: Some("\\x6100".to_owned()) }];
+        let statement = Statement { text: format!("SELECT $1::{sql_type}"), parameters };
+        assert_eq!(call.0.query(statement).await.unwrap_err().code, code);
+        call.run("ROLLBACK TO s").await;
+    }
+}
+
+#[tokio::test]
 async fn only_a_commit_keeps_changes_and_it_never_hides_a_failure() {
     let role = Role::new().await;
     let pool = role.pool(1);
