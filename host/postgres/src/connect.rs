@@ -7,16 +7,25 @@ use std::time::Duration;
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
 use pumphouse_contract::ports::ReadUrl;
 use pumphouse_contract::with_causes;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout_at};
+use tokio_postgres::config::TargetSessionAttrs;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::url::Url;
+use crate::url::{Server, Url};
 use crate::{OpenError, schema};
 
 /// After this time, a connection is replaced. So a changed URL takes effect without a restart.
 pub(crate) const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
+/// Each server of a URL is tried this much later than the one before it.
+const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
+
+/// A lease or a mark must survive a crash of the server. Every value but `off` waits for the disk.
+const WAIT_FOR_DISK: &str = "
+    SELECT set_config('synchronous_commit', replace(setting, 'off', 'on'), false)
+    FROM current_setting('synchronous_commit') AS setting";
 
 /// Knows where the database is. All pools of a store share it.
 #[derive(Clone)]
@@ -54,10 +63,12 @@ impl Connector {
     }
 
     async fn connect(&self, timeout: Duration) -> Result<Connection, String> {
-        let (Url { mut config, .. }, tls) = read_settings(self.read_url.clone()).await?;
-        set_defaults(&mut config, timeout);
-        let (mut client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
-        let io = AbortOnDropHandle::new(tokio::spawn(io));
+        let (url, tls) = read_settings(self.read_url.clone()).await?;
+        let mut connection = match <[Server; 1]>::try_from(url.servers()) {
+            Ok([server]) => log_in(server.config, tls, timeout).await?,
+            Err(servers) => find_primary(servers, &tls, timeout).await?,
+        };
+        let client = &mut connection.client;
 
         // The server gives up first, so that abandoned statements don't pile up behind a lock.
         let limit = (timeout * 4 / 5).as_millis();
@@ -65,13 +76,14 @@ impl Connector {
             "SET statement_timeout = {limit};
              SET idle_in_transaction_session_timeout = {limit};
              SET default_transaction_isolation = 'read committed';
-             SET jit = off"
+             SET jit = off;
+             {WAIT_FOR_DISK}"
         );
         client.batch_execute(&settings).await.map_err(|error| describe(&error))?;
 
-        self.set_schema_version(schema::migrate(&mut client).await.map_err(|it| describe(&it))?);
+        self.set_schema_version(schema::migrate(client).await.map_err(|it| describe(&it))?);
         self.check_schema().map_err(|error| error.to_string())?;
-        Ok(Connection { client, _io: io })
+        Ok(connection)
     }
 }
 
@@ -107,14 +119,53 @@ pub(crate) async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsC
     spawn_blocking(read).await.map_err(|error| error.to_string())?
 }
 
-fn set_defaults(config: &mut Config, timeout: Duration) {
+/// Connects to the first server that allows writes. The attempts overlap, because a frozen server
+/// would use up the whole time limit.
+async fn find_primary(
+    servers: Vec<Server>,
+    tls: &MakeRustlsConnect,
+    timeout: Duration,
+) -> Result<Connection, String> {
+    // Time out before the request does, so that the error lists each server's failure.
+    let deadline = Instant::now() + timeout * 4 / 5;
+    let mut attempts = JoinSet::new();
+    for (index, Server { name, mut config }) in (0..).zip(servers) {
+        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        let attempt = log_in(config, tls.clone(), timeout);
+        attempts.spawn(async move {
+            sleep(NEXT_SERVER_DELAY * index).await;
+            let result = timeout_at(deadline, attempt).await;
+            let result = result.unwrap_or_else(|_| Err("no answer".to_owned()));
+            result.map_err(|error| format!("{name}: {error}"))
+        });
+    }
+
+    let mut errors = Vec::new();
+    while let Some(result) = attempts.join_next().await {
+        match result.map_err(|error| error.to_string())? {
+            Ok(connection) => return Ok(connection),
+            Err(error) => errors.push(error),
+        }
+    }
+    errors.sort_unstable();
+    Err(errors.join("; "))
+}
+
+async fn log_in(
+    mut config: Config,
+    tls: MakeRustlsConnect,
+    timeout: Duration,
+) -> Result<Connection, String> {
     if config.get_application_name().is_none() {
         config.application_name("pumphouse");
     }
-    // Leaves time for the next server, if the URL lists several.
+    // Leaves time for the next address, if the server's name has several.
     if config.get_connect_timeout().is_none() {
         config.connect_timeout(timeout / 2);
     }
+
+    let (client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
+    Ok(Connection { client, _io: AbortOnDropHandle::new(tokio::spawn(io)) })
 }
 
 /// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
@@ -131,6 +182,8 @@ pub(crate) fn with_advice(text: String) -> String {
         "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
     } else if text.contains("server does not support TLS") {
         "; enable TLS on the server, or add `sslmode=disable` to the URL"
+    } else if text.contains("prepared statement \"") {
+        "; if you connect through a pooler, it must be in session mode"
     } else {
         ""
     };

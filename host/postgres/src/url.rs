@@ -15,6 +15,7 @@ const INVALID: &str = "invalid URL; expected postgres://USER:PASSWORD@HOST:PORT/
     special characters percent-encoded and only the parameters that the documentation lists";
 const UNSAFE_SSL_MODE: &str = "unsupported sslmode; use `verify-full` for TLS with a verified \
     certificate, or `disable` for none";
+const DEFAULT_PORT: u16 = 5432;
 
 /// Checks the form of a URL, without connecting or reading a file.
 ///
@@ -27,8 +28,18 @@ pub fn check_url(text: &str) -> Result<(), &'static str> {
 /// Where and how to connect.
 pub(crate) struct Url {
     pub(crate) config: Config,
+    /// `config` without hosts and ports. Parsed separately, because `Config` can't remove them.
+    without_servers: Config,
     /// `sslrootcert`. Without it, the system's certificate authorities are trusted.
     root_certificates: Option<PathBuf>,
+}
+
+/// One server of a URL.
+pub(crate) struct Server {
+    /// `HOST:PORT`
+    pub(crate) name: String,
+    /// Connects only to this server.
+    pub(crate) config: Config,
 }
 
 impl Url {
@@ -62,9 +73,16 @@ impl Url {
         }
 
         let mut config: Config = format!("{base}?{}", others.join("&")).parse().or(Err(INVALID))?;
-        let has_mistyped_parameters =
-            config.get_dbname().is_some_and(|name| name.contains(['=', '\n']));
-        if config.get_hosts().is_empty() || has_mistyped_parameters {
+        let is_mistyped = |name: &str| name.contains(['=', '\n']);
+        let has_mistyped_parameters = config.get_dbname().is_some_and(is_mistyped)
+            || config
+                .get_hosts()
+                .iter()
+                .any(|it| matches!(it, Host::Tcp(name) if is_mistyped(name)));
+        let hosts = config.get_hosts().len();
+        let has_matching_lists = [0, 1, hosts].contains(&config.get_ports().len())
+            && [0, hosts].contains(&config.get_hostaddrs().len());
+        if hosts == 0 || has_mistyped_parameters || !has_matching_lists {
             return Err(INVALID);
         }
 
@@ -76,18 +94,34 @@ impl Url {
         } else {
             SslMode::Require
         }));
-        Ok(Self { config, root_certificates })
+
+        let without_servers = remove_servers(base, &others).parse().or(Err(INVALID))?;
+        Ok(Self { config, without_servers, root_certificates })
     }
 
-    /// The server and the database, without credentials.
+    /// The servers and the database, without credentials.
     pub(crate) fn location(&self) -> String {
-        let host = match self.config.get_hosts().first() {
-            Some(Host::Tcp(name)) => name.clone(),
-            Some(Host::Unix(path)) => path.display().to_string(),
-            None => String::new(),
+        let servers = Vec::from_iter(self.servers().into_iter().map(|server| server.name));
+        format!("postgres://{}/{}", servers.join(","), self.config.get_dbname().unwrap_or_default())
+    }
+
+    /// At least one, in the URL's order.
+    pub(crate) fn servers(&self) -> Vec<Server> {
+        let server = |(index, host): (usize, &Host)| {
+            let host = match host {
+                Host::Tcp(name) => name.clone(),
+                Host::Unix(path) => path.display().to_string(),
+            };
+            let port = port(&self.config, index);
+
+            let mut config = self.without_servers.clone();
+            config.host(&host).port(port).ssl_mode(self.config.get_ssl_mode());
+            if let Some(address) = self.config.get_hostaddrs().get(index) {
+                config.hostaddr(*address);
+            }
+            Server { name: format!("{host}:{port}"), config }
         };
-        let port = self.config.get_ports().first().unwrap_or(&5432);
-        format!("postgres://{host}:{port}/{}", self.config.get_dbname().unwrap_or_default())
+        self.config.get_hosts().iter().enumerate().map(server).collect()
     }
 
     /// Reads the trusted certificates. Blocks.
@@ -106,6 +140,25 @@ impl Url {
             .map_err(|error| error.to_string())?;
         Ok(builder.with_root_certificates(roots).with_no_client_auth())
     }
+}
+
+/// The port of the host with this index.
+pub(crate) fn port(config: &Config, index: usize) -> u16 {
+    let ports = config.get_ports();
+    ports.get(index).or(ports.first()).copied().unwrap_or(DEFAULT_PORT)
+}
+
+/// Returns the URL without its hosts and ports. `base` is the part before the parameters.
+fn remove_servers(base: &str, parameters: &[&str]) -> String {
+    let (_, rest) = base.split_once("://").unwrap_or_default();
+    let (credentials, rest) = rest.split_at(rest.find('@').map_or(0, |at| at + 1));
+    let (_, database) = rest.split_once('/').unwrap_or_default();
+
+    let is_server_parameter =
+        |text: &&str| matches!(text.split_once('='), Some(("host" | "hostaddr" | "port", _)));
+    let parameters =
+        Vec::from_iter(parameters.iter().copied().filter(|it| !is_server_parameter(it)));
+    format!("postgres://{credentials}/{database}?{}", parameters.join("&"))
 }
 
 fn is_local(host: &Host) -> bool {
@@ -149,14 +202,40 @@ mod tests {
     }
 
     #[test]
+    fn each_server_gets_all_other_parts_of_the_url() {
+        let cases = [
+            ("u:a/b@one,two:6432/app?", vec!["u:a/b@one/app?", "u:a/b@two:6432/app?"]),
+            ("/app?host=one&host=two&port=1&", vec!["one:1/app?", "two:1/app?"]),
+            ("one?hostaddr=::1&user=u&", vec!["u@one?hostaddr=::1&"]),
+            ("u@/app?host=/run/postgresql&", vec!["u@/app?host=/run/postgresql&port=5432&"]),
+        ];
+
+        for (url, expected) in cases {
+            let parse = |url| Url::parse(&format!("postgres://{url}connect_timeout=7")).unwrap();
+            let servers = parse(url).servers().into_iter().map(|server| server.config);
+            let expected = expected.into_iter().map(|url| parse(url).config);
+            assert_eq!(Vec::from_iter(servers), Vec::from_iter(expected), "{url}");
+        }
+    }
+
+    #[test]
     fn no_part_of_a_password_is_shown() {
         let passwords = ["secret", "a@secret", "a?secret", "a/secret", "a?secret=1", "a#secret"];
         let urls = passwords.map(|password| format!("postgres://user:{password}@db/app"));
         let mistakes = ["?password=a@secret", "&password=secret", "\nsecret"];
+        let starts = ["postgres://db/app", "postgres://db", "postgres://one,two"];
+        let mistyped = starts.iter().flat_map(|start| mistakes.map(|end| format!("{start}{end}")));
 
-        for url in urls.into_iter().chain(mistakes.map(|end| format!("postgres://db/app{end}"))) {
+        for url in urls.into_iter().chain(mistyped) {
             let shown = Url::parse(&url).map_or_else(str::to_owned, |url| url.location());
             assert!(!shown.contains("secret"), "{url}: {shown}");
+        }
+    }
+
+    #[test]
+    fn mismatched_lists_of_hosts_ports_and_addresses_are_refused() {
+        for url in ["postgres://db:1/app?port=2", "postgres://one,two/app?hostaddr=::1"] {
+            assert!(Url::parse(url).is_err(), "{url}");
         }
     }
 

@@ -12,12 +12,13 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::Config;
 use tokio_postgres::config::Host;
 
+use crate::url::port;
+
 /// The time limit of steps that wait for no lock, such as logging in.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEPALIVE_RETRIES: u32 = 3;
-const DEFAULT_PORT: u16 = 5432;
 /// Asks whether the server offers GSSAPI. It answers without a login, and logs nothing.
 const PROBE: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x30];
 
@@ -35,8 +36,7 @@ pub(super) enum Address {
 impl Address {
     /// The addresses of the URL's host with this index.
     pub(super) async fn resolve(config: &Config, index: usize) -> io::Result<Vec<Self>> {
-        let ports = config.get_ports();
-        let port = ports.get(index).or(ports.first()).copied().unwrap_or(DEFAULT_PORT);
+        let port = port(config, index);
 
         Ok(match (config.get_hostaddrs().get(index), config.get_hosts().get(index)) {
             (Some(address), _) => vec![Self::Tcp(SocketAddr::new(*address, port))],
