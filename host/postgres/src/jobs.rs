@@ -19,7 +19,7 @@ const SAVE: &str = "
         INSERT INTO pumphouse.job_results
         SELECT $1, $4 - cardinality($5) + number, report
         FROM job, unnest($5) WITH ORDINALITY AS new (report, number)
-        ON CONFLICT DO NOTHING
+        ON CONFLICT (job, number) DO NOTHING
     )
     TABLE job";
 

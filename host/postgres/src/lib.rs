@@ -13,6 +13,9 @@
 //! Two rules keep one host from harming the others. Each request is a single statement, so a frozen
 //! host holds no locks. Each expiry uses the database's clock, so the hosts' clocks don't matter.
 //!
+//! Each `ON CONFLICT` names its columns, so that it fails if their index is missing. A restore
+//! creates the indexes last, and would fail if a host had inserted a duplicate row.
+//!
 //! `state.rs` has the leases and marks, `cluster.rs` the hosts, pauses and holds, and `dead_letters`
 //! the index of dead letters. The tables are in `migrations/`. The tests are in `tests/store` of the
 //! workspace, and also run on SQLite.

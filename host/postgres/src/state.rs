@@ -43,7 +43,7 @@ const LEASE: &str = "
     WITH inserted AS (
         INSERT INTO pumphouse.keys
         SELECT unnest($1), unnest($2), (SELECT now() + make_interval(secs => $3))
-        ON CONFLICT DO NOTHING
+        ON CONFLICT (key) DO NOTHING
         RETURNING key
     ), existing AS (
         SELECT key, (

@@ -20,7 +20,7 @@ const ADD: &str = "
         INSERT INTO pumphouse.timeline (host, minute, series, handled, deferred, failed, rejected,
             shared_depth, embedded_depth, in_flight)
         SELECT $2, * FROM unnest($3, $4, $5, $6, $7, $8, $9, $10, $11)
-        ON CONFLICT DO NOTHING
+        ON CONFLICT (minute, series, host) DO NOTHING
     ), old_rows AS (
         DELETE FROM pumphouse.timeline WHERE ctid = ANY (ARRAY(
             SELECT ctid FROM pumphouse.timeline WHERE minute < (SELECT minute FROM oldest)

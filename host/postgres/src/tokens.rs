@@ -10,8 +10,9 @@ use crate::database::{Database, Result};
 
 const SELECT: &str = "SELECT * FROM pumphouse.tokens ORDER BY name";
 
-const INSERT: &str =
-    "INSERT INTO pumphouse.tokens VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING RETURNING name";
+const INSERT: &str = "
+    INSERT INTO pumphouse.tokens VALUES ($1, $2, $3, $4)
+    ON CONFLICT (name) DO NOTHING RETURNING name";
 
 const DELETE: &str = "DELETE FROM pumphouse.tokens WHERE name = $1 RETURNING name";
 

@@ -32,7 +32,7 @@ const SELECT_HISTORY: &str = "
 const REPLACE: &str = "
     WITH inserted AS (
         INSERT INTO pumphouse.histories SELECT $1, $3, $4, $5 WHERE $2 = 0
-        ON CONFLICT DO NOTHING RETURNING 1
+        ON CONFLICT (handler) DO NOTHING RETURNING 1
     ), updated AS (
         UPDATE pumphouse.histories SET number = $3, desired = $4, entries = $5
         WHERE handler = $1 AND number = $2 RETURNING 1

@@ -57,7 +57,7 @@ const ADD_FAILURE: &str = "
 
 const ADD_LEASED: &str = "
     INSERT INTO pumphouse.leased_destinations SELECT $1 WHERE EXISTS (TABLE held)
-    ON CONFLICT DO NOTHING";
+    ON CONFLICT (destination) DO NOTHING";
 
 const REMOVE_LEASED: &str =
     "DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND EXISTS (TABLE held)";
