@@ -221,6 +221,10 @@ pub trait Cluster: Send + Sync {
     /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
 
+    /// Writes a pause that a failover or a restore has lost, with its original revision. Returns
+    /// false if the store already has that revision or a later one.
+    fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool>;
+
     /// The dead-letter jobs of all hosts.
     fn jobs(&self) -> &dyn Jobs;
 

@@ -50,6 +50,12 @@ const SET_PAUSED: &str = "
         held_until = CASE WHEN $2 THEN pauses.held_until END
     RETURNING revision";
 
+const RESTORE_PAUSE: &str = "
+    INSERT INTO pumphouse.pauses VALUES ($1, true, $2)
+    ON CONFLICT (subscription) DO UPDATE SET is_paused = true, revision = $2
+    WHERE pauses.revision < $2
+    RETURNING 1";
+
 pub(crate) struct PostgresCluster {
     database: Arc<Database>,
     host_id: i64,
@@ -117,6 +123,14 @@ impl Cluster for PostgresCluster {
             let seconds = duration.as_secs_f64();
             let parameters = [(&subscription as _, Type::TEXT), (&seconds as _, Type::FLOAT8)];
             self.database.query(HOLD, &parameters).await.map(drop)
+        })
+    }
+
+    fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool> {
+        Box::pin(async move {
+            let revision = revision.cast_signed();
+            let parameters = [(&subscription as _, Type::TEXT), (&revision as _, Type::INT8)];
+            Ok(!self.database.query(RESTORE_PAUSE, &parameters).await?.is_empty())
         })
     }
 

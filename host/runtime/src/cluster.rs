@@ -152,7 +152,8 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 async fn exchange(cluster: &dyn Cluster, services: &Services, registry: &Registry) {
     let membership = &services.membership;
     let report = own_report(services, registry).encode();
-    let (hosts, pauses) = join_both(cluster.heartbeat(report), registry.refresh_pauses()).await;
+    let pauses = registry.refresh_pauses(cluster);
+    let (hosts, pauses) = join_both(cluster.heartbeat(report), pauses).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
     membership.record(pauses.and(hosts).err(), registry.knows_pauses());

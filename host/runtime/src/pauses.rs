@@ -121,6 +121,10 @@ impl KnownPauses {
         for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
             let PauseState { subscription, is_paused, revision, .. } = pause;
             let new = StoredPause { is_paused: *is_paused, revision: *revision };
+            if self.is_lost(subscription, Some(pause)) {
+                continue;
+            }
+
             let was_paused = self.is_paused(subscription);
             if self.stored.get_or_insert_default().insert(subscription.clone(), new) == Some(new) {
                 continue;
@@ -140,6 +144,20 @@ impl KnownPauses {
             self.write_cache();
         }
         changed
+    }
+
+    /// The pauses that the store has lost in a failover or a restore, with their revisions.
+    pub(crate) fn lost(&self, answer: &[PauseState]) -> Vec<(String, u64)> {
+        let row = |name: &str| answer.iter().find(|pause| pause.subscription == name);
+        let lost = self.stored.iter().flatten().filter(|(name, _)| self.is_lost(name, row(name)));
+        lost.map(|(name, pause)| (name.clone(), pause.revision)).collect()
+    }
+
+    /// Whether this host knows a pause that is newer than the store's row.
+    fn is_lost(&self, subscription: &str, row: Option<&PauseState>) -> bool {
+        let known = self.stored.as_ref().and_then(|stored| stored.get(subscription));
+        let stored_revision = row.map_or(0, |row| row.revision);
+        known.is_some_and(|known| known.is_paused && known.revision > stored_revision)
     }
 
     fn write_cache(&self) {
@@ -226,7 +244,20 @@ mod tests {
     }
 
     #[test]
-    fn a_host_follows_the_store_also_back_to_a_backup() {
+    fn a_pause_that_the_store_has_lost_still_applies() {
+        for backup in [&[][..], &answer(false, 2)] {
+            let mut pauses = KnownPauses::default();
+            pauses.merge_from_store(&answer(true, 7));
+
+            assert!(pauses.merge_from_store(backup).is_empty());
+            assert!(pauses.is_paused("work"));
+            assert_eq!(pauses.lost(backup), [("work".to_owned(), 7)]);
+            assert_eq!(pauses.lost(&answer(false, 8)), [], "a later resume");
+        }
+    }
+
+    #[test]
+    fn a_resume_that_the_store_has_lost_is_undone() {
         let mut pauses = KnownPauses::default();
         pauses.merge_from_store(&[]);
         pauses.record_own_write("work", false, 7);

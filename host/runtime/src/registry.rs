@@ -12,7 +12,7 @@ use pumphouse_contract::ports::{
     BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
-use pumphouse_contract::store::{Pauses, StateError, StoreResult};
+use pumphouse_contract::store::{Cluster, PauseState, Pauses, StateError, StoreResult};
 use tokio_util::sync::CancellationToken;
 
 use crate::active::{ActiveConfig, Services};
@@ -154,7 +154,7 @@ impl Registry {
     }
 
     /// Reads and applies the pauses, resumes and holds of other hosts.
-    pub(crate) async fn refresh_pauses(&self) -> Result<(), StateError> {
+    pub(crate) async fn refresh_pauses(&self, cluster: &dyn Cluster) -> Result<(), StateError> {
         let unsaved = self.pauses.lock().unsaved();
         for subscription in unsaved {
             if self.set_paused(&subscription, true).await.is_err() {
@@ -164,26 +164,40 @@ impl Registry {
 
         let own_writes = self.pauses.lock().own_writes();
         let stored = self.stored_pauses.list().await?;
+        self.apply_pauses(&stored, own_writes);
+
+        // Otherwise, new hosts would run these subscriptions.
+        let lost = self.pauses.lock().lost(&stored);
+        for (subscription, revision) in lost {
+            if cluster.restore_pause(&subscription, revision).await? {
+                tracing::warn!(subscription, "lost pause restored in the shared store");
+            }
+        }
+        Ok(())
+    }
+
+    /// Ignores the store's answer if this host has changed a pause since it counted `own_writes`.
+    fn apply_pauses(&self, stored: &[PauseState], own_writes: u64) {
         let mut pauses = self.pauses.lock();
         if pauses.own_writes() != own_writes {
-            return Ok(());
+            return;
         }
 
-        for subscription in pauses.merge_from_store(&stored) {
+        for subscription in pauses.merge_from_store(stored) {
             let is_paused = pauses.is_paused(subscription);
             let event = if is_paused { "subscription paused" } else { "subscription resumed" };
             tracing::info!(subscription, "{event} in the shared store");
             self.set_paused_here(subscription, is_paused);
         }
 
-        let held = stored.into_iter().filter(|pause| !pause.held_for.is_zero());
-        let holds: BTreeMap<_, _> =
-            held.map(|pause| (pause.subscription, Instant::now() + pause.held_for)).collect();
+        let held = stored.iter().filter(|pause| !pause.held_for.is_zero());
+        let holds: BTreeMap<_, _> = held
+            .map(|pause| (pause.subscription.clone(), Instant::now() + pause.held_for))
+            .collect();
         for subscription in self.all() {
             subscription.set_hold(holds.get(subscription.name()).copied());
         }
         *self.holds.lock() = holds;
-        Ok(())
     }
 
     fn set_paused_here(&self, name: &str, is_paused: bool) {

@@ -70,6 +70,24 @@ async fn the_longest_hold_applies_until_a_resume() {
     assert_eq!(orders().await.held_for, Duration::ZERO);
 }
 
+#[tokio::test]
+async fn a_lost_pause_is_restored_unless_it_was_resumed_later() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    let paused = store.pauses.set("orders", true).await.unwrap();
+    let restore = || store.cluster.as_ref().unwrap().restore_pause("orders", paused);
+    let is_paused = async || store.pauses.list().await.unwrap().pop().unwrap().is_paused;
+
+    let older_row = "UPDATE pumphouse.pauses SET is_paused = false, revision = 1";
+    for backup in ["DELETE FROM pumphouse.pauses", older_row] {
+        execute(&url, backup).await;
+        assert!(restore().await.unwrap() && is_paused().await, "{backup}");
+    }
+
+    store.pauses.set("orders", false).await.unwrap();
+    assert!(!restore().await.unwrap() && !is_paused().await);
+}
+
 /// The host is "frozen" by moving its leases into the past.
 #[tokio::test]
 async fn an_expired_lease_commits_nothing_and_is_never_renewed() {
@@ -171,6 +189,32 @@ async fn a_failure_of_binding_states_is_a_failure_of_the_store() {
     store.state.check().await.unwrap();
     save(&store, &message(1), BILLING, Done).await;
     assert!(!store.state.has_failed());
+}
+
+/// `pg_restore` creates the indexes last. Without the primary key, every request would get the lease.
+#[tokio::test]
+async fn no_lease_is_granted_while_the_index_of_keys_is_missing() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    commit(&store, &key("m"), Change::Mark(HOUR)).await;
+
+    execute(&url, "ALTER TABLE pumphouse.keys DROP CONSTRAINT keys_pkey").await;
+    store.state.lease(&key("m")).await.unwrap_err();
+
+    execute(&url, "ALTER TABLE pumphouse.keys ADD PRIMARY KEY (key)").await;
+    assert!(is_handled(&store, &key("m")).await);
+}
+
+#[tokio::test]
+async fn a_commit_waits_for_the_disk_even_if_the_default_is_not_to() {
+    let (url, _server) = database().await;
+    let store = open(&format!("{url}?options=-csynchronous_commit%3Doff")).await;
+    let check =
+        "ALTER TABLE pumphouse.keys ADD CHECK (current_setting('synchronous_commit') = 'on')
+        NOT VALID";
+    execute(&url, check).await;
+
+    commit(&store, &key("m"), Change::Mark(HOUR)).await;
 }
 
 #[tokio::test]
@@ -310,4 +354,23 @@ async fn the_store_fails_while_the_database_is_away_silent_or_read_only() {
     execute(&url, "ALTER SYSTEM RESET default_transaction_read_only").await;
     execute(&url, "SELECT pg_reload_conf()").await;
     recovers().await;
+}
+
+#[tokio::test]
+async fn the_primary_is_found_behind_frozen_and_read_only_servers() {
+    let (frozen, mut read_only) = tokio::try_join!(Postgres::start(), Postgres::start()).unwrap();
+    let primary = shared_server().await;
+    let addresses = [&frozen, &frozen, &read_only, &*primary].map(Postgres::address);
+    let url = |servers: &[String]| format!("postgres://postgres@{}/postgres", servers.join(","));
+    execute(&url(&[read_only.address()]), "ALTER SYSTEM SET default_transaction_read_only = on")
+        .await;
+    read_only.restart().await.unwrap();
+    frozen.freeze();
+
+    let without_primary = url(&[frozen.address(), read_only.address()]);
+    let error = check_error(&try_open(&without_primary).await.unwrap()).await;
+    assert!(error.contains(&format!("{}: no answer", frozen.address())), "{error}");
+    assert!(error.contains("does not allow writes"), "{error}");
+
+    commit(&open(&url(&addresses)).await, &key("m"), Change::Mark(HOUR)).await;
 }
