@@ -101,6 +101,20 @@ async fn s_5_messages_with_an_empty_key_are_not_duplicates() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s_5_a_binary_header_is_a_key_too() {
+    let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
+    setup.binding().deduplicate.as_mut().unwrap().key =
+        pumphouse_pump::DeduplicationKey::Header("bytes".into());
+    for id in ["a as bytes", "a as bytes, again", "b as bytes"] {
+        setup.source.publish(id, None);
+    }
+    let pump = setup.start();
+    eventually("done", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!((setup.handler.calls().len(), setup.events.count("Duplicate")), (2, 1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn s_5_of_two_copies_at_the_same_time_one_is_handled() {
     let (handler, max) = counting_concurrency(Duration::from_secs(5));
     let setup = setup(CAPABILITIES, CONCURRENT, handler).with_deduplication();
@@ -131,6 +145,29 @@ async fn s_5_a_lost_lease_causes_neither_a_second_call_nor_a_second_mark() {
         stop(&pump).await;
         assert_eq!(setup.handler.calls().len(), 1);
         assert_eq!(*setup.state.handled.lock().unwrap(), ["m"]);
+    }
+}
+
+/// The call ends and its lease expires during the outage. Both messages retry every second, so the
+/// end of the outage decides which of them reaches the store first.
+#[tokio::test(start_paused = true)]
+async fn s_5_a_duplicate_that_waits_through_an_outage_is_not_handled() {
+    for outage in (20_000..21_000).step_by(100).map(Duration::from_millis) {
+        let (handler, _) = counting_concurrency(Duration::from_millis(3_700));
+        let setup = setup(CAPABILITIES, CONCURRENT, handler).with_deduplication();
+        setup.source.publish("m", None);
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        sleep(Duration::from_secs(2)).await;
+
+        *setup.state.fail.lock().unwrap() = true;
+        sleep(outage).await;
+        setup.state.leases.lock().unwrap().clear();
+        *setup.state.fail.lock().unwrap() = false;
+
+        eventually("both are gone", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        assert_eq!(setup.handler.calls().len(), 1, "after an outage of {outage:?}");
     }
 }
 

@@ -95,7 +95,7 @@ impl Binding {
         attempt: &mut Attempt,
     ) -> Result<(), MustRelease> {
         if let Some(database) = &self.database {
-            let key = deduplicate::identity(&self.settings, input).to_owned();
+            let key = deduplicate::identity(&self.settings, input).into_owned();
             let guard = wait_for_others(input, &mut attempt.slot, database.lock_key(key)).await?;
             attempt.key_guard = Some(guard);
         }
@@ -353,7 +353,7 @@ impl Binding {
 
     fn new_outbox(&self, input: &impl Input) -> CallOutbox {
         let identity = deduplicate::identity(&self.settings, input);
-        self.publisher.new_outbox(input.message().clone(), identity)
+        self.publisher.new_outbox(input.message().clone(), &identity)
     }
 
     fn has_marks(&self) -> bool {

@@ -21,6 +21,9 @@ use crate::settings::{BindingSettings, Subscription};
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The first delay between attempts to lease a busy key. It doubles up to [`RETRY_DELAY`].
 const MIN_BUSY_DELAY: Duration = Duration::from_millis(5);
+/// How long a duplicate waits after an outage, so that the lease's holder can mark the key first.
+/// The holder may have to wait for a request to time out, and then reconnect.
+const HOLDER_HEAD_START: Duration = Duration::from_secs(10);
 /// How long a message keeps its tenant's slots while it waits for the store.
 const LEND_AFTER: Duration = Duration::from_millis(50);
 /// How long a suspect message keeps its subscription's slot while it waits for the store.
@@ -61,15 +64,29 @@ impl StateStore {
         state: &dyn State,
         key: &Key,
     ) -> Option<KeyLease> {
+        let mut result = self.retry(|| state.lease(key)).await;
         let mut delay = MIN_BUSY_DELAY;
         loop {
-            match self.retry(|| state.lease(key)).await {
+            match result {
                 LeaseResult::Granted(lease) => return Some(lease),
                 LeaseResult::Handled => return None,
                 LeaseResult::Busy => sleep(delay).await,
             }
             delay = RETRY_DELAY.min(delay * 2);
+            result = Box::pin(self.lease_busy_key(state, key)).await;
         }
+    }
+
+    /// Retries a busy key. After an outage, lets the previous holder go first: its lease may have
+    /// expired, although its call has succeeded.
+    async fn lease_busy_key(&self, state: &dyn State, key: &Key) -> LeaseResult {
+        if let Ok(result) = state.lease(key).await {
+            return result;
+        }
+
+        self.wait_and_check(state).await;
+        sleep(HOLDER_HEAD_START).await;
+        self.retry(|| state.lease(key)).await
     }
 
     /// Marks a message as handled. If the lease is lost, waits for a new one, so that an outage

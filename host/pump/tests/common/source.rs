@@ -10,7 +10,8 @@ use pumphouse_contract::ports::{
     SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{
-    BrokerCount, Clock, Count, Delivery, Lease, Message, Receipt, ReceiptHandle, Timestamp,
+    BrokerCount, Clock, Count, Delivery, HeaderValue, Headers, Lease, Message, Receipt,
+    ReceiptHandle, Timestamp,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -174,7 +175,10 @@ impl FakeSource {
         if let Some((kind, _)) = id.split_once(" no. ") {
             headers.push(("type", kind));
         }
-        let headers = headers.into_iter().collect();
+        let mut headers: Headers = headers.into_iter().collect();
+        if let Some((bytes, _)) = id.split_once(" as bytes") {
+            headers.set("bytes", HeaderValue::Binary(bytes.to_owned().into()));
+        }
         Delivery {
             message: Arc::new(Message {
                 id,
