@@ -40,9 +40,8 @@ pub(super) async fn compare_on_separate_cores(
 
     let mut lines = Vec::new();
     for (wait, messages) in [(Duration::ZERO, MESSAGES), (HANDLER_WAIT, MESSAGES_WITH_WAIT)] {
-        let (pumped, plain) = run_rounds(server, &store, options, wait, messages).await?;
-        let name = format!("deduplication vs plain loop, calls of {} ms", wait.as_millis());
-        lines.extend(to_lines(&name, (&pumped, &plain)));
+        let rounds = run_rounds(server, &store, options, wait, messages).await?;
+        lines.extend(rounds.to_lines(&format!("calls of {} ms", wait.as_millis())));
     }
     Ok(lines)
 }
@@ -51,10 +50,10 @@ pub(super) async fn compare_on_separate_cores(
 pub(super) async fn compare_on_shared_cores(
     server: &Server,
     options: &Options,
-) -> Result<[Line; 2]> {
+) -> Result<[Line; 3]> {
     let store = prepare_tables(server, options).await?;
-    let (pumped, plain) = run_rounds(server, &store, options, Duration::ZERO, MESSAGES).await?;
-    Ok(to_lines("deduplication vs plain loop, shared cores", (&pumped, &plain)))
+    let rounds = run_rounds(server, &store, options, Duration::ZERO, MESSAGES).await?;
+    Ok(rounds.to_lines("shared cores"))
 }
 
 async fn prepare_tables(server: &Server, options: &Options) -> Result<Store> {
@@ -64,14 +63,13 @@ async fn prepare_tables(server: &Server, options: &Options) -> Result<Store> {
     Ok(store)
 }
 
-/// Returns the samples of the pump, and those of the fastest baseline.
 async fn run_rounds(
     server: &Server,
     store: &Store,
     options: &Options,
     wait: Duration,
     messages: usize,
-) -> Result<(Series, Series)> {
+) -> Result<Rounds> {
     let messages = options.scaled(messages);
     let mut baselines = Vec::new();
     for count in LOOP_COUNTS {
@@ -93,17 +91,35 @@ async fn run_rounds(
         add_marks(server, job.keys() * (LOOP_COUNTS.len() - 1)).await?;
     }
 
-    let plain = baselines.into_iter().map(|(_, series)| series);
-    let fastest = plain.max_by(|a, b| a.median(RATE).total_cmp(&b.median(RATE)));
-    Ok((pumped, fastest.unwrap_or_default()))
+    Ok(Rounds { pumped, plain: baselines.into_iter().map(|(_, series)| series).collect() })
 }
 
-fn to_lines(name: &str, pair: (&Series, &Series)) -> [Line; 2] {
-    [
-        Line::versus(format!("{name}: messages"), "/s", pair, RATE)
-            .target(Target::RatioAtLeast(MIN_RATIO_TO_LOOP)),
-        Line::versus(format!("{name}: database CPU"), "µs", pair, CPU),
-    ]
+struct Rounds {
+    pumped: Series,
+    /// In the order of [`LOOP_COUNTS`].
+    plain: Vec<Series>,
+}
+
+impl Rounds {
+    fn to_lines(&self, case: &str) -> [Line; 3] {
+        let none = Series::default();
+        let fastest = self.plain.iter().max_by(|a, b| a.median(RATE).total_cmp(&b.median(RATE)));
+        let fastest = (&self.pumped, fastest.unwrap_or(&none));
+        let single = (&self.pumped, self.plain.first().unwrap_or(&none));
+
+        let name = format!("deduplication vs fastest loops, {case}");
+        [
+            Line::versus(format!("{name}: messages"), "/s", fastest, RATE)
+                .target(Target::RatioAtLeast(MIN_RATIO_TO_LOOP)),
+            Line::versus(format!("{name}: database CPU"), "µs", fastest, CPU),
+            Line::versus(
+                format!("deduplication vs single loop, {case}: messages"),
+                "/s",
+                single,
+                RATE,
+            ),
+        ]
+    }
 }
 
 pub(super) async fn compare_hosts(server: &Server, options: &Options) -> Result<Vec<Line>> {
