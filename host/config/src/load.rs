@@ -92,7 +92,7 @@ fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
     for (key, value) in settings.chain(secrets) {
         if let Err(error) = value {
             let message = format!("{error}; {SUBSCRIPTIONS_WAIT}");
-            report.warn(&handler.key_path(&key), Problem::new(Code::Grant, message));
+            report.warn(&handler.key_path(&key), Problem::new(Code::Unreadable, message));
         }
     }
 }
@@ -123,7 +123,7 @@ fn check_database_url(
         Ok(Ok(())) => {}
         Ok(Err(message)) => report.error(key, Problem::wrong_value(message)),
         Err(error) => {
-            report.warn(key, Problem::new(Code::Grant, format!("{error}; {if_unreadable}")))
+            report.warn(key, Problem::new(Code::Unreadable, format!("{error}; {if_unreadable}")))
         }
     }
 }

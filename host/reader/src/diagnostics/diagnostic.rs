@@ -13,7 +13,7 @@ const WIDTH: usize = 100;
 /// The kind of an error or warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Code {
-    /// The file can't be read, or isn't UTF-8.
+    /// The file isn't UTF-8, or it or one of its secrets can't be read.
     Unreadable,
     /// The file isn't valid TOML.
     Syntax,

@@ -185,7 +185,7 @@ fn check_reports_a_database_url_that_cannot_work() {
     };
 
     assert_eq!(findings(None), [(Severity::Error, Code::Unsupported)]);
-    assert_eq!(findings(Some(|_| Ok(()))), [(Severity::Warning, Code::Grant)]);
+    assert_eq!(findings(Some(|_| Ok(()))), [(Severity::Warning, Code::Unreadable)]);
 
     fs::write(directory.path().join("url"), "text").expect("a file");
     assert_eq!(findings(Some(|_| Ok(()))), []);
