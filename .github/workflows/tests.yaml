@@ -51,3 +51,6 @@ jobs:
           kubectl kustomize deploy/kubernetes > "$RUNNER_TEMP/manifests.yaml"
           pipx run kubernetes-validate --strict "$RUNNER_TEMP/manifests.yaml"
       - run: .ci/run
+        env:
+          # rust-cache already keeps the dependencies.
+          PUMPHOUSE_CI_CACHE: "off"

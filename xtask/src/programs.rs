@@ -90,6 +90,8 @@ impl Program {
             .env("CARGO_MANIFEST_DIR", folder)
             .env("CARGO_PKG_NAME", package)
             .env("CARGO_PKG_VERSION", version)
+            // Tests build new projects with equal names, which must not share a folder.
+            .env_remove("CARGO_BUILD_BUILD_DIR")
             // Otherwise the tests build the binary, with other features of its dependencies.
             .env("PUMPHOUSE_BINARY", guests::pumphouse());
         if name.starts_with(ROCKETMQ) {
