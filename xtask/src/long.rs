@@ -1,19 +1,14 @@
-//! Commands that take minutes: measuring the hostile guests, running all libraries, the soak test,
+//! Commands that take minutes: measuring the hostile guests, running all libraries, the random test,
 //! and fuzzing with coverage.
 
 use std::process::Command;
-use std::thread;
 
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::guests;
-use crate::run::{cargo, join, remove_package_variables, root, run};
+use crate::run::{cargo, remove_package_variables, root, run};
 
-const MINUTES: &str = "10";
-/// Each round has at least 10,000 messages and five kills.
-const ROUNDS: &str = "10";
-/// Deployments and rollbacks.
-const CHANGES: &str = "500";
+const RUNS: &str = "20";
 const SECONDS: &str = "60";
 
 /// Measures the hostile guests, or only those whose name contains `named`, and writes their table.
@@ -37,58 +32,25 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
-/// `[--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]`
-pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
-    let mut variables = vec![("PUMPHOUSE_SOAK_MINUTES", MINUTES)];
-    let mut test = vec!["test", "-p", "pumphouse-e2e"];
-    let mut suites: &[&str] = &["embedded", "cloud"];
-    let mut filter: &[&str] = &["soak::", "--skip", "postgres"];
+/// `[--runs N] [--seed N] [--with WORD,…] [--messages N] [--jobs N]`
+pub(crate) fn random(arguments: &[&str]) -> Result<()> {
+    let mut test = cargo(&["test", "-p", "pumphouse-e2e", "--test", "random", "--"]);
+    // A seed alone repeats one run.
+    test.env("PUMPHOUSE_RANDOM_RUNS", if arguments.contains(&"--seed") { "1" } else { RUNS });
     for option in arguments.chunks(2) {
         match option {
-            ["--minutes", minutes] => variables.push(("PUMPHOUSE_SOAK_MINUTES", minutes)),
-            ["--seed", seed] => variables.push(("PUMPHOUSE_SOAK_SEED", seed)),
-            ["--only", "embedded"] => {
-                test.push("--no-default-features");
-                suites = &["embedded"];
-            }
-            ["--only", "hosts"] => {
-                variables.push(("PUMPHOUSE_SOAK_ROUNDS", ROUNDS));
-                suites = &["cloud"];
-                filter = &["postgres_soak::"];
-            }
-            ["--only", "deployments"] => {
-                variables.push(("PUMPHOUSE_SOAK_CHANGES", CHANGES));
-                suites = &["cloud"];
-                filter = &["postgres_deploy_soak::"];
-            }
-            ["--only", "ledger"] => {
-                variables.push(("PUMPHOUSE_SOAK_ROUNDS", ROUNDS));
-                suites = &["cloud"];
-                filter = &["postgres_ledger_soak::"];
-            }
-            ["--only", "bindings"] => {
-                variables.push(("PUMPHOUSE_SOAK_ROUNDS", ROUNDS));
-                suites = &["cloud"];
-                filter = &["postgres_bindings_soak::"];
-            }
+            ["--runs", runs] => test.env("PUMPHOUSE_RANDOM_RUNS", runs),
+            ["--seed", seed] => test.env("PUMPHOUSE_RANDOM_SEED", seed),
+            ["--with", words] => test.env("PUMPHOUSE_RANDOM_WITH", words),
+            ["--messages", messages] => test.env("PUMPHOUSE_RANDOM_MESSAGES", messages),
+            ["--jobs", jobs] => test.args(["--test-threads", jobs]),
             _ => bail!(
-                "usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]"
+                "usage: cargo xtask random [--runs N] [--seed N] [--with WORD,...] [--messages N] [--jobs N]"
             ),
-        }
+        };
     }
     guests::build()?;
-    run(cargo(&test).arg("--no-run"))?;
-
-    // The suites mostly wait, so they run concurrently.
-    thread::scope(|scope| {
-        let mut running = Vec::new();
-        for suite in suites {
-            let mut soak = cargo(&test);
-            soak.args(["--test", suite, "--"]).args(filter).envs(variables.iter().copied());
-            running.push(scope.spawn(move || run(&mut soak)));
-        }
-        running.into_iter().try_for_each(join)
-    })
+    run(&mut test)
 }
 
 /// `[TARGET] [--seconds N]`

@@ -38,12 +38,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
-  soak [--minutes N] [--seed N] [--only embedded|hosts|deployments|ledger|bindings]
-                           check that no message is lost, with random settings, restarts and an operator;
-                           `--only hosts` instead kills and freezes three hosts that share PostgreSQL,
-                           `--only deployments` kills them during 500 deployments and rollbacks,
-                           `--only ledger` checks that each of 100,000 transfers counts once,
-                           and `--only bindings` that each of three handlers finishes each of 100,000 messages
+  random [--runs N] [--seed N] [--with WORD,...] [--messages N] [--jobs N]
+                           check that no message is lost, with random features, faults and commands;
+                           see tests/e2e/tests/random/README.md
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";
@@ -78,7 +75,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
-        ["soak", rest @ ..] => Some(long::soak(rest)),
+        ["random", rest @ ..] => Some(long::random(rest)),
         ["fuzz", rest @ ..] => Some(long::fuzz(rest)),
         _ => None,
     }

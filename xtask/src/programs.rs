@@ -174,17 +174,7 @@ mod tests {
         let cloud = without_sqs_and_pubsub("pumphouse-e2e", "cloud");
         assert_eq!(
             Vec::from_iter(cloud.get_args()),
-            [
-                "--include-ignored",
-                "--skip",
-                "sqs::",
-                "--skip",
-                "soak::",
-                "--skip",
-                "hosts::",
-                "--skip",
-                "pubsub::"
-            ]
+            ["--include-ignored", "--skip", "sqs::", "--skip", "hosts::", "--skip", "pubsub::"]
         );
 
         let embedded = without_sqs_and_pubsub("pumphouse-e2e", "embedded");

@@ -12,6 +12,7 @@ const ALONE: &[&str] = &[
     "pumphouse-conformance/conformance",
     "pumphouse-e2e/cloud",
     "pumphouse-e2e/embedded",
+    "pumphouse-e2e/random",
     "pumphouse-sandbox/",
     "pumphouse-hostile/",
 ];

@@ -70,6 +70,7 @@ pub(crate) const ALL: [&Tool; 13] = [
 
 const CLOUD: &str = "pumphouse-e2e/cloud";
 const EMBEDDED: &str = "pumphouse-e2e/embedded";
+const RANDOM: &str = "pumphouse-e2e/random";
 const LIBRARIES: &str = "pumphouse-e2e/libraries";
 const WEB_UI: &str = "pumphouse-e2e/browser";
 const LANGUAGES: &str = "pumphouse-sandbox/reuse";
@@ -85,7 +86,7 @@ pub(crate) const SQS: Tool = Tool {
         Tests { program: "pumphouse-sqs/suite", filter: EVERY_TEST },
         Tests { program: "pumphouse-test-brokers/servers", filter: "a_server_dies" },
         Tests { program: CLOUD, filter: "sqs::" },
-        Tests { program: CLOUD, filter: "soak::" },
+        Tests { program: RANDOM, filter: "sqs::" },
         Tests { program: CLOUD, filter: "hosts::" },
         Tests { program: "pumphouse-bench/quick", filter: "deployments" },
         Tests { program: "pumphouse-bench/quick", filter: "effects" },
@@ -100,6 +101,7 @@ pub(crate) const PUBSUB: Tool = Tool {
     tests: &[
         Tests { program: "pumphouse-pubsub/suite", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "pubsub::" },
+        Tests { program: RANDOM, filter: "pubsub::" },
     ],
 };
 
@@ -112,6 +114,7 @@ pub(crate) const ROCKETMQ: Tool = Tool {
         Tests { program: "pumphouse-rocketmq/receiving", filter: EVERY_TEST },
         Tests { program: "pumphouse-rocketmq/sending", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "rocketmq::" },
+        Tests { program: RANDOM, filter: "rocketmq::" },
     ],
 };
 
@@ -123,6 +126,7 @@ pub(crate) const POSTGRES: Tool = Tool {
         Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
         Tests { program: "pumphouse-hostile/hostile", filter: "sql " },
         Tests { program: CLOUD, filter: "postgres" },
+        Tests { program: RANDOM, filter: "postgres" },
         Tests { program: EMBEDDED, filter: "effects_sql::" },
         Tests { program: EMBEDDED, filter: "sql_compiled::" },
         Tests { program: EMBEDDED, filter: "traces::sql_" },

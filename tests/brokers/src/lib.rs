@@ -29,8 +29,10 @@
 //!   answers.
 //! - [`grpc::GrpcProxy`]: the same for gRPC.
 //! - [`remoting::RemotingProxy`]: the same for RocketMQ.
+//! - [`backlog`]: the unacknowledged messages on Pub/Sub and RocketMQ.
 //! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
 
+pub mod backlog;
 mod cache;
 mod certificate;
 mod elasticmq;

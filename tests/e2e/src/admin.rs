@@ -76,9 +76,24 @@ pub fn post(url: &str, body: &Value) -> Response {
     request("POST", url, &token(url), body)
 }
 
+/// Like [`post`], but returns `None` if nothing answers.
+#[must_use]
+pub fn try_post(url: &str, body: &Value) -> Option<Response> {
+    try_request("POST", url, &token(url), body).ok()
+}
+
 /// Sends any request with any token. `Null` sends no body.
 #[must_use]
 pub fn request(method: &str, url: &str, token: &str, body: &Value) -> Response {
+    try_request(method, url, token, body).expect("an answer")
+}
+
+fn try_request(
+    method: &str,
+    url: &str,
+    token: &str,
+    body: &Value,
+) -> Result<Response, ureq::Error> {
     let request = ureq::http::Request::builder()
         .method(method)
         .uri(url)
@@ -89,9 +104,9 @@ pub fn request(method: &str, url: &str, token: &str, body: &Value) -> Response {
         Value::Null => agent().run(request.body(()).expect("a request")),
         body => agent().run(request.body(body.to_string()).expect("a request")),
     };
-    let mut response = answer.expect("an answer");
-    let text = response.body_mut().read_to_string().expect("an answer");
-    Response { status: response.status().as_u16(), text }
+    let mut response = answer?;
+    let text = response.body_mut().read_to_string()?;
+    Ok(Response { status: response.status().as_u16(), text })
 }
 
 /// Sends the code in a link of `pumphouse ui`, as the web UI does.

@@ -107,6 +107,7 @@ pub fn guests() -> PathBuf {
             "sql",
             "hostile",
             "ledger",
+            "random",
         ];
         if needed.iter().any(|name| !folder.join(name).with_extension("wasm").exists()) {
             let mut cargo = Command::new(env!("CARGO"));

@@ -22,12 +22,13 @@ mod host;
 mod log;
 mod port;
 pub mod script;
-pub mod soak;
 mod suite;
 mod test_env;
 mod wait;
 
-pub use admin::{Metrics, Response, get, get_with_token, post, publish_to, request, sign_in};
+pub use admin::{
+    Metrics, Response, get, get_with_token, post, publish_to, request, sign_in, try_post,
+};
 pub use build::{binary, digest, guest, guests, remove_binary_link, root};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};

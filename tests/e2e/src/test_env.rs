@@ -54,6 +54,12 @@ impl TestEnv {
         env
     }
 
+    /// Deletes the state directory, as if the machine was replaced. Compiled guests stay.
+    pub fn wipe_state(&self) {
+        fs::remove_dir_all(self.path("state")).expect("a state directory");
+        self.share_compile_cache();
+    }
+
     /// Shares compiled guests between tests, because compiling takes long.
     fn share_compile_cache(&self) {
         let state = self.path("state");

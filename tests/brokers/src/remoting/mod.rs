@@ -35,10 +35,12 @@ mod forwarder;
 mod frame;
 mod messages;
 mod proxy;
+mod pull;
 mod rule;
 
 pub use call::{Answer, call, call_ok};
 pub use frame::Fields;
 pub use messages::{Message, Offsets, SendBack, offsets, send, send_and_fail, send_in_transaction};
 pub use proxy::RemotingProxy;
+pub use pull::{READER_GROUP, StoredMessage, pull};
 pub use rule::{Request, RuleBuilder};

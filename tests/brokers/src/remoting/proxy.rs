@@ -55,6 +55,11 @@ impl RemotingProxy {
         &self.network
     }
 
+    /// Removes all rules.
+    pub fn clear_rules(&self) {
+        self.shared.rules.clear();
+    }
+
     /// Requests by code since the start or the last [`reset`](Self::reset). Includes those that
     /// rules reject or drop.
     #[must_use]

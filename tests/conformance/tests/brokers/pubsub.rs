@@ -7,7 +7,6 @@
 //! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has
 //! one by default. Its limit is higher than any case needs, unless the case sets another.
 
-mod backlog;
 mod rest;
 
 use std::collections::BTreeMap;
@@ -27,13 +26,13 @@ use pumphouse_contract::{BrokerCount, Outgoing};
 use pumphouse_pubsub::{Mode, NativeDeadLetter, Provision, PubsubSettings, SinkSpec, SourceSpec};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::PubsubEmulator;
+use pumphouse_test_brokers::backlog::pubsub::Backlog;
 use pumphouse_test_brokers::grpc::{GrpcProxy, RuleBuilder, code};
 use pumphouse_transport::Transport;
 use tokio::sync::OnceCell;
 
 use crate::decrement;
 
-use backlog::Backlog;
 use rest::SubscriptionSettings;
 
 const PROJECT: &str = "conformance";
@@ -143,7 +142,7 @@ impl Pubsub {
         };
         self.client.source(spec).await?;
         self.remember(queue, CreatedQueue { limit: Some(limit), lease: LONG_LEASE });
-        backlog::create_probe(&self.endpoint, &topic).await
+        Backlog::new(&self.endpoint, PROJECT, &topic).create_probe().await
     }
 
     /// Creates a queue as another program would. This is much faster than the transport's checks.
@@ -232,13 +231,13 @@ impl Backend for Pubsub {
         }
         // A host would take the probe for another reader, and refuse to publish to the source.
         if !options.is_redriven {
-            backlog::create_probe(&self.endpoint, &source).await?;
+            Backlog::new(&self.endpoint, PROJECT, &source).create_probe().await?;
         }
 
         // Jobs refuse to read a subscription that has a dead-letter policy.
         for role in [Role::DeadLetter, Role::Invalid] {
             self.create_subscription(&names.of(role), !options.is_redriven, LONG_LEASE).await?;
-            backlog::create_probe(&self.endpoint, &names.of(role)).await?;
+            Backlog::new(&self.endpoint, PROJECT, &names.of(role)).create_probe().await?;
         }
         Ok(())
     }
@@ -255,7 +254,7 @@ impl Backend for Pubsub {
             .when(move |request| is_still_hidden.load(Ordering::SeqCst) && is_for_queue(request))
             .status(code::NOT_FOUND, "Topic not found");
         self.create_subscription(queue, true, LONG_LEASE).await?;
-        backlog::create_probe(&self.endpoint, queue).await?;
+        Backlog::new(&self.endpoint, PROJECT, queue).create_probe().await?;
         is_hidden.store(false, Ordering::SeqCst);
         Ok(())
     }
@@ -281,7 +280,7 @@ impl Backend for Pubsub {
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {
-        Backlog::new(&self.endpoint, queue).count().await
+        Ok(Backlog::new(&self.endpoint, PROJECT, queue).messages().await?.len() as u64)
     }
 
     async fn send(&self, names: &QueueNames, message: Outgoing) -> Result<()> {

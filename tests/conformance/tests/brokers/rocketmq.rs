@@ -9,7 +9,6 @@
 //! queues, `a`, `b` and `c` are on 1, 2 and 3, and eight names that end in consecutive digits are
 //! on eight different queues.
 
-mod backlog;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -27,12 +26,11 @@ use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{
     DEAD_LETTER_GROUP, Kind, Provision, RocketmqSettings, SinkSpec, SourceSpec,
 };
+use pumphouse_test_brokers::backlog::rocketmq::{Backlog, Log};
 use pumphouse_test_brokers::remoting::{self, Answer, RemotingProxy, Request, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
 use pumphouse_transport::Transport;
 use tokio::sync::{Mutex, OnceCell};
-
-use backlog::{Backlog, Log};
 
 /// Number of queues per topic.
 const QUEUES: u32 = 8;
@@ -87,7 +85,7 @@ impl Service {
             .setting("reviveMaxSlow", "1");
         let server = RocketMq::start(setup).await?;
         let broker = server.brokers().into_iter().next().context("no broker")?;
-        server.create_group(wire::READER_GROUP, false).await?;
+        server.create_group(remoting::READER_GROUP, false).await?;
         server.create_group(DEAD_LETTER_GROUP, false).await?;
 
         let settings = RocketmqSettings::new(vec![server.namesrv()]);
@@ -283,7 +281,7 @@ impl Backend for Rocketmq {
     /// Reads the only message of a topic.
     async fn read_raw(&self, queue: &str) -> Result<Option<RawMessage>> {
         for number in 0..QUEUES {
-            let messages = wire::pull(&self.service.broker, queue, number, 0).await?;
+            let messages = remoting::pull(&self.service.broker, queue, number, 0).await?;
             if let Some(message) = messages.first() {
                 let body = String::from_utf8(message.body.to_vec())?;
                 return Ok(Some(RawMessage { body, metadata: wire::metadata(message)? }));

@@ -11,18 +11,12 @@
     reason = "a test fails by panicking"
 )]
 
-mod cluster;
 mod common;
 mod hosts;
 mod lifecycle;
-mod postgres_bindings_soak;
-mod postgres_deploy_soak;
-mod postgres_ledger_soak;
 mod postgres_sign_in;
-mod postgres_soak;
 mod pubsub;
 mod rocketmq;
-mod soak;
 mod sqs;
 mod tls;
 mod versions;
@@ -34,14 +28,9 @@ fn main() -> std::process::ExitCode {
     pumphouse_e2e::run_all(
         6,
         &[
-            postgres_soak::TESTS,
-            postgres_deploy_soak::TESTS,
-            postgres_ledger_soak::TESTS,
-            postgres_bindings_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
-            soak::TESTS,
             hosts::TESTS,
             versions::TESTS,
             rocketmq::TESTS,

@@ -103,24 +103,6 @@ pub(crate) fn depth(queue: &str) -> u64 {
     block_on(raw::sqs_depth(&SERVER.endpoint(), queue)).unwrap()
 }
 
-/// Receives and deletes messages until none is visible.
-pub(crate) fn take_all(queue: &str) -> Vec<Value> {
-    let request = json!({ "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"] });
-    let mut taken = Vec::new();
-    loop {
-        let response = call(queue, "ReceiveMessage", request.clone());
-        let Some(messages) = response["Messages"].as_array().filter(|all| !all.is_empty()) else {
-            return taken;
-        };
-        taken.extend_from_slice(messages);
-
-        let entries = messages.iter().map(|message| {
-            json!({ "Id": message["MessageId"], "ReceiptHandle": message["ReceiptHandle"] })
-        });
-        call(queue, "DeleteMessageBatch", json!({ "Entries": Value::from_iter(entries) }));
-    }
-}
-
 /// The metadata of the only dead letter in a queue.
 fn metadata(queue: &str) -> Value {
     assert_eq!(depth(queue), 1, "{queue}");
@@ -128,7 +110,7 @@ fn metadata(queue: &str) -> Value {
     metadata_of(&response["Messages"][0])
 }
 
-pub(crate) fn metadata_of(dead_letter: &Value) -> Value {
+fn metadata_of(dead_letter: &Value) -> Value {
     let packed = &dead_letter["MessageAttributes"]["pumphouse"]["StringValue"];
     serde_json::from_str(packed.as_str().unwrap()).unwrap()
 }

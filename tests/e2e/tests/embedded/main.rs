@@ -25,6 +25,7 @@ mod effects_sql;
 mod handler_lists;
 mod jobs;
 mod kill;
+mod leaks;
 mod logs;
 mod new_project;
 mod openapi;
@@ -37,7 +38,6 @@ mod secrets;
 mod session;
 mod shutdown;
 mod sign_in;
-mod soak;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
 mod status;
@@ -60,7 +60,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             story::TESTS,
-            soak::TESTS,
+            leaks::TESTS,
             #[cfg(feature = "cloud")]
             sql_compiled::TESTS,
             versions::TESTS,

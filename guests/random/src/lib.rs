@@ -1,0 +1,105 @@
+//! The handler of the random test in `tests/e2e/tests/random`.
+//!
+//! Each call writes a row and publishes an event, if its settings say so. Only then does it fail as
+//! its message says, so that the host has something to undo. It logs `began` first, and `succeeded`
+//! before it acknowledges.
+#![cfg(target_family = "wasm")]
+
+mod protocol;
+
+use std::env;
+use std::hint::black_box;
+use std::thread::sleep;
+use std::time::{Duration, UNIX_EPOCH};
+
+use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
+use pumphouse_sdk::{
+    Message, Outcome, OutgoingMessage, Request, fetch, log, publish, secrets, sql,
+};
+use serde_json::{Value, json};
+
+use protocol::{
+    Body, Call, FIRST_BROKEN_VERSION, Failure, PERMANENT, TEMPORARY, Until, VERSION_MARKER,
+};
+
+pumphouse_sdk::handler!(handle);
+
+type Result<T> = std::result::Result<T, pumphouse_sdk::Failure>;
+
+fn handle(message: Message) -> Result<Outcome> {
+    let body: Body = serde_json::from_slice(&message.body)?;
+    let call = describe_call(&message, &body)?;
+    let text = serde_json::to_string(&call)?;
+    log::line(log::Level::Info, "began", &text);
+
+    if env::var("HAS_DATABASE").is_ok() {
+        sql::query("SELECT ledger.apply($1, $2)", &[&text, &body.may_deadlock])?;
+    }
+    if env::var("PUBLISHES").is_ok() {
+        publish("events", OutgoingMessage::new(text.clone()))?;
+    }
+    sleep(Duration::from_millis(body.sleep_ms));
+
+    match call.failure {
+        None => log::line(log::Level::Info, "succeeded", &text),
+        Some(Failure::Defer) => return Ok(Outcome::defer()),
+        Some(Failure::Reject) => {
+            let is_permanent = body.failures[&call.handler].1 == Until::Never;
+            return Ok(Outcome::delivery_error(if is_permanent { PERMANENT } else { TEMPORARY }));
+        }
+        Some(Failure::Trap) => panic!("on purpose"),
+        Some(Failure::Memory) => drop(black_box(vec![1_u8; 1 << 30])),
+        Some(Failure::Loop) => loop {
+            black_box(());
+        },
+        // The database causes these.
+        Some(Failure::Commit | Failure::Connection) => {}
+    }
+
+    if let Ok(queue_url) = env::var("DELETES_FROM") {
+        delete_message(&queue_url)?;
+    }
+    Ok(Outcome::ack())
+}
+
+fn describe_call(message: &Message, body: &Body) -> Result<Call> {
+    let handler = env::var("HANDLER")?;
+    let version = black_box(VERSION_MARKER).rsplit('-').next().unwrap_or_default().parse()?;
+    let is_redriven = message.header("redrivenFrom").is_some();
+
+    let failure = match body.failures.get(&handler).copied() {
+        _ if version >= FIRST_BROKEN_VERSION => Some(Failure::Trap),
+        Some((failure, Until::Never)) => Some(failure),
+        _ if is_redriven => None,
+        Some((failure, Until::Redrive)) => Some(failure),
+        Some((failure, Until::Count(count))) if message.delivery_count < count => Some(failure),
+        _ => None,
+    };
+
+    Ok(Call {
+        number: body.number,
+        handler,
+        host: env::var("HOST")?.parse()?,
+        version,
+        began_at: UNIX_EPOCH.elapsed()?.as_micros().try_into()?,
+        count: message.delivery_count,
+        is_redriven,
+        secret_length: secrets::get("OPERATOR_SECRET").unwrap_or_default().len(),
+        has_tenant_secret: secrets::get("TENANT_SECRET").is_some(),
+        failure,
+    })
+}
+
+/// Deletes the message from SQS, as many functions for Lambda do.
+fn delete_message(queue_url: &str) -> Result<()> {
+    let event: Value = serde_json::from_str(&lambda::sqs_event()?)?;
+    let handle = &event["Records"][0]["receiptHandle"];
+    let endpoint = queue_url.rsplitn(3, '/').last().unwrap_or_default();
+
+    let request = Request::post(format!("{endpoint}/"))
+        .header("content-type", "application/x-amz-json-1.0")
+        .header("x-amz-target", "AmazonSQS.DeleteMessage")
+        .body(json!({ "QueueUrl": queue_url, "ReceiptHandle": handle }).to_string());
+    // SQS refuses a handle whose lease has ended, which is no reason to fail.
+    fetch(request).map(drop)
+}

@@ -1,0 +1,66 @@
+//! What the random test and its handler tell each other. Both include this file.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The test makes versions of the handler by replacing these digits in the component.
+pub(crate) const VERSION_MARKER: &str = "random-version-0000";
+/// This version and all later ones trap in every call.
+pub(crate) const FIRST_BROKEN_VERSION: u32 = 9_000;
+
+/// The descriptions of rejections, by which the operator selects dead letters.
+pub(crate) const TEMPORARY: &str = "temporary error";
+pub(crate) const PERMANENT: &str = "permanent error";
+
+/// The body of a message.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Body {
+    /// Counts all messages of a run, from zero.
+    pub(crate) number: usize,
+    pub(crate) sleep_ms: u64,
+    /// Whether the call takes two locks. Even and odd numbers take them in opposite order.
+    pub(crate) may_deadlock: bool,
+    /// By handler. The other handlers acknowledge the message.
+    pub(crate) failures: BTreeMap<String, (Failure, Until)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Failure {
+    Defer,
+    Reject,
+    Trap,
+    Memory,
+    Loop,
+    /// The handler acknowledges, but the database refuses the commit.
+    Commit,
+    /// A statement ends its own connection, which looks like an outage.
+    Connection,
+}
+
+/// When a failure ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Until {
+    /// At this delivery count, or with a redrive.
+    Count(u32),
+    Redrive,
+    Never,
+}
+
+/// One call. Its log lines, its row and its event all contain this.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Call {
+    pub(crate) number: usize,
+    /// The handler's name before any renaming.
+    pub(crate) handler: String,
+    pub(crate) host: usize,
+    pub(crate) version: u32,
+    /// Microseconds since 1970.
+    pub(crate) began_at: i64,
+    pub(crate) count: u32,
+    pub(crate) is_redriven: bool,
+    /// The length of the operator's secret, because the log would hide the value.
+    pub(crate) secret_length: usize,
+    pub(crate) has_tenant_secret: bool,
+    pub(crate) failure: Option<Failure>,
+}

@@ -1,0 +1,122 @@
+//! The brokers. Hosts reach one through proxies, and the test reaches it directly.
+
+mod embedded;
+mod pubsub;
+mod rocketmq;
+mod sqs;
+
+use std::collections::BTreeMap;
+
+use pumphouse_e2e::TestEnv;
+use pumphouse_test_brokers::Network;
+use serde_json::Value;
+
+use crate::features::Features;
+use crate::sender::Message;
+
+/// SQS appears twice, because some features exist only there.
+pub(crate) const ALL: [&BrokerKind; 5] =
+    [&embedded::KIND, &sqs::KIND, &sqs::KIND, &pubsub::KIND, &rocketmq::KIND];
+
+/// The named connection for events, which has a separate proxy.
+const EVENTS_CONNECTION: &str = "events";
+
+pub(crate) struct BrokerKind {
+    pub(crate) name: &'static str,
+    /// Prepares a run's queues. Gets the environment of the first host.
+    pub(crate) connect: fn(&Features, &TestEnv) -> Box<dyn Broker>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Queue {
+    /// The source of the subscription that has the run's features.
+    Orders,
+    /// The source of another subscription of the same tenant.
+    Sibling,
+    /// The source of another tenant, which does nothing wrong.
+    Neighbour,
+    DeadLetters,
+    /// The handlers of the orders publish here.
+    Events,
+}
+
+impl Queue {
+    pub(crate) const SOURCES: [Self; 3] = [Self::Orders, Self::Sibling, Self::Neighbour];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Orders => "orders",
+            Self::Sibling => "sibling",
+            Self::Neighbour => "neighbour",
+            Self::DeadLetters => "dead-letters",
+            Self::Events => "events",
+        }
+    }
+}
+
+/// A message in a queue.
+#[derive(Debug)]
+pub(crate) struct Stored {
+    pub(crate) body: String,
+    /// Includes the rejection metadata.
+    pub(crate) headers: BTreeMap<String, String>,
+}
+
+impl Stored {
+    pub(crate) fn new(body: &[u8], mut headers: BTreeMap<String, String>) -> Self {
+        if let Some(packed) = headers.remove("pumphouse") {
+            headers.extend(text_fields(&serde_json::from_str(&packed).unwrap()));
+        }
+        Self { body: String::from_utf8(body.to_vec()).unwrap(), headers }
+    }
+}
+
+/// The fields of a JSON object whose values are text.
+pub(crate) fn text_fields(object: &Value) -> BTreeMap<String, String> {
+    let fields = object.as_object().into_iter().flatten();
+    fields.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect()
+}
+
+/// The queues of one run.
+pub(crate) trait Broker: Sync {
+    /// The broker's section of the configuration. The hosts create missing queues.
+    fn section(&self) -> String;
+
+    /// A subscription's key `source`, and any others that this broker needs.
+    fn source(&self, queue: Queue) -> String;
+
+    /// A destination in the configuration, such as `embedded.queue = "events"`.
+    fn destination(&self, queue: Queue) -> String;
+
+    /// Sends up to ten messages in order. Returns how many of them the broker has confirmed.
+    fn send(&self, queue: Queue, messages: &[Message]) -> usize;
+
+    /// The number of messages in a source, including leased and delayed ones.
+    fn depth(&self, queue: Queue) -> usize;
+
+    /// All messages in a destination, after the hosts have ended.
+    fn read(&self, queue: Queue) -> Vec<Stored>;
+
+    /// The connections through which the hosts reach a queue.
+    fn network(&self, _: Queue) -> &Network {
+        unreachable!("this broker has no network")
+    }
+
+    /// Lets the broker do its next few requests, but loses the answers.
+    fn lose_answers(&self) {
+        unreachable!("this broker has no network")
+    }
+
+    /// Refuses each request with an event that contains `text`.
+    fn refuse_events(&self, _text: String) {
+        unreachable!("this broker refuses nothing")
+    }
+
+    /// Ends [`lose_answers`](Self::lose_answers) and [`refuse_events`](Self::refuse_events).
+    fn repair(&self) {}
+
+    /// The URL with which a function deletes its order.
+    fn orders_url(&self) -> String {
+        unreachable!("functions can't delete messages on this broker")
+    }
+}

@@ -1,0 +1,151 @@
+//! Pub/Sub. Each run has a project, in which a queue is a topic and a subscription.
+
+use std::sync::LazyLock;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use pumphouse_e2e::TestEnv;
+use pumphouse_test_brokers::backlog::pubsub::Backlog;
+use pumphouse_test_brokers::grpc::GrpcProxy;
+use pumphouse_test_brokers::{Network, PubsubEmulator, raw, unique};
+use serde_json::{Value, json};
+
+use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
+use crate::common::block_on;
+use crate::features::Features;
+use crate::sender::{KEY_HEADER, Message};
+
+pub(super) const KIND: BrokerKind = BrokerKind { name: "pubsub", connect };
+
+static SERVER: LazyLock<PubsubEmulator> =
+    LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
+
+struct Pubsub {
+    project: String,
+    is_ordered: bool,
+    uses_stream: bool,
+    proxy: GrpcProxy,
+    events_proxy: GrpcProxy,
+}
+
+fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
+    let start_proxy = || block_on(GrpcProxy::start(&SERVER.endpoint())).unwrap();
+    let pubsub = Pubsub {
+        project: unique("project"),
+        is_ordered: features.is_ordered,
+        uses_stream: features.uses_stream,
+        proxy: start_proxy(),
+        events_proxy: start_proxy(),
+    };
+
+    for queue in Queue::SOURCES {
+        pubsub.create_topic(queue);
+    }
+    for queue in [Queue::DeadLetters, Queue::Events] {
+        let topic = pubsub.create_topic(queue);
+        pubsub.call("PUT", &format!("subscriptions/{}", queue.name()), json!({ "topic": topic }));
+    }
+    Box::new(pubsub)
+}
+
+impl Pubsub {
+    /// Returns its full name.
+    fn create_topic(&self, queue: Queue) -> Value {
+        let mut topic = self.call("PUT", &format!("topics/{}", queue.name()), json!({}));
+        block_on(self.backlog(queue).create_probe()).unwrap();
+        topic["name"].take()
+    }
+
+    fn backlog(&self, queue: Queue) -> Backlog {
+        Backlog::new(&SERVER.endpoint(), &self.project, queue.name())
+    }
+
+    fn call(&self, method: &str, resource: &str, input: Value) -> Value {
+        let path = format!("projects/{}/{resource}", self.project);
+        let answer = block_on(raw::pubsub(&SERVER.endpoint(), method, &path, &input)).unwrap();
+        assert_eq!(answer.status, 200, "{method} {path}: {}", answer.body);
+        answer.body
+    }
+}
+
+impl Broker for Pubsub {
+    fn section(&self) -> String {
+        let keys = |proxy: &GrpcProxy| {
+            let (project, endpoint) = (&self.project, proxy.endpoint());
+            format!("project = '{project}'\nendpoint = '{endpoint}'\nprovision = 'create'")
+        };
+        let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
+        format!("[pubsub]\n{main}\n[pubsub.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn source(&self, queue: Queue) -> String {
+        let name = queue.name();
+        let names = format!("subscription = '{name}', topic = '{name}'");
+        if queue != Queue::Orders {
+            return format!("source.pubsub = {{ {names}, mode = 'pull' }}");
+        }
+
+        // Pub/Sub counts deliveries only if the subscription has a dead-letter policy.
+        let mode = if self.uses_stream { "stream" } else { "pull" };
+        format!(
+            "source.pubsub = {{ {names}, mode = '{mode}', ordered = {} }}\n\
+             native = {{ max_delivery_attempts = 100, dead_letter.topic = '{}' }}",
+            self.is_ordered,
+            Queue::DeadLetters.name(),
+        )
+    }
+
+    fn destination(&self, queue: Queue) -> String {
+        let name = queue.name();
+        match queue {
+            Queue::Events => {
+                format!("pubsub = {{ connection = '{EVENTS_CONNECTION}', topic = '{name}' }}")
+            }
+            _ => format!("pubsub.topic = '{name}'"),
+        }
+    }
+
+    /// The messages of one request must have the same ordering key.
+    fn send(&self, queue: Queue, messages: &[Message]) -> usize {
+        for batch in messages.chunk_by(|a, b| a.ordering_key == b.ordering_key) {
+            let batch = batch.iter().map(|message| {
+                json!({
+                    "data": STANDARD.encode(message.text()),
+                    "attributes": { KEY_HEADER: message.key.to_string() },
+                    "orderingKey": message.ordering_key.as_deref().unwrap_or_default(),
+                })
+            });
+            let input = json!({ "messages": Value::from_iter(batch) });
+            self.call("POST", &format!("topics/{}:publish", queue.name()), input);
+        }
+        messages.len()
+    }
+
+    fn depth(&self, queue: Queue) -> usize {
+        self.read(queue).len()
+    }
+
+    fn read(&self, queue: Queue) -> Vec<Stored> {
+        let to_stored = |message: &Value| {
+            let body = STANDARD.decode(message["data"].as_str().unwrap()).unwrap();
+            Stored::new(&body, text_fields(&message["attributes"]))
+        };
+        block_on(self.backlog(queue).messages()).unwrap().iter().map(to_stored).collect()
+    }
+
+    fn network(&self, queue: Queue) -> &Network {
+        if queue == Queue::Events { self.events_proxy.network() } else { self.proxy.network() }
+    }
+
+    fn lose_answers(&self) {
+        for method in ["Publish", "Acknowledge", "ModifyAckDeadline"] {
+            self.proxy.on(method).times(3).drop_after();
+            self.events_proxy.on(method).times(3).drop_after();
+        }
+    }
+
+    fn repair(&self) {
+        self.proxy.clear_rules();
+        self.events_proxy.clear_rules();
+    }
+}

@@ -1,0 +1,152 @@
+//! SQS, with standard or FIFO queues.
+
+use std::sync::LazyLock;
+
+use pumphouse_e2e::TestEnv;
+use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
+use serde_json::{Value, json};
+
+use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
+use crate::common::block_on;
+use crate::features::{Features, RetryLimit};
+use crate::sender::{KEY_HEADER, Message};
+
+pub(super) const KIND: BrokerKind = BrokerKind { name: "sqs", connect };
+
+const SENDS: [&str; 2] = ["SendMessage", "SendMessageBatch"];
+
+static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
+
+struct Sqs {
+    prefix: String,
+    is_ordered: bool,
+    retry_limit: RetryLimit,
+    proxy: Proxy,
+    events_proxy: Proxy,
+}
+
+fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
+    let start_proxy = || block_on(Proxy::start(&SERVER.endpoint())).unwrap();
+    Box::new(Sqs {
+        prefix: unique("run"),
+        is_ordered: features.is_ordered,
+        retry_limit: features.retry_limit,
+        proxy: start_proxy(),
+        events_proxy: start_proxy(),
+    })
+}
+
+impl Sqs {
+    fn name(&self, queue: Queue) -> String {
+        let is_fifo = self.is_ordered && !matches!(queue, Queue::Sibling | Queue::Neighbour);
+        format!("{}-{}{}", self.prefix, queue.name(), if is_fifo { ".fifo" } else { "" })
+    }
+
+    fn url(&self, queue: Queue) -> String {
+        format!("{}/000000000000/{}", SERVER.endpoint(), self.name(queue))
+    }
+}
+
+impl Broker for Sqs {
+    fn section(&self) -> String {
+        let keys = |proxy: &Proxy| {
+            format!("region = 'us-east-1'\nendpoint = '{}'\nprovision = 'create'", proxy.endpoint())
+        };
+        let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
+        format!("[sqs]\n{main}\n[sqs.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn source(&self, queue: Queue) -> String {
+        let mut keys = format!("source.sqs.queue = '{}'", self.name(queue));
+        if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
+            keys += &format!("\nnative.max_receive_count = {limit}");
+            keys += &format!("\nnative.dead_letter.queue = '{}'", self.name(Queue::DeadLetters));
+        }
+        keys
+    }
+
+    fn destination(&self, queue: Queue) -> String {
+        let name = self.name(queue);
+        match queue {
+            Queue::Events => {
+                format!("sqs = {{ connection = '{EVENTS_CONNECTION}', queue = '{name}' }}")
+            }
+            _ => format!("sqs.queue = '{name}'"),
+        }
+    }
+
+    fn send(&self, queue: Queue, messages: &[Message]) -> usize {
+        let entries = Value::from_iter(messages.iter().map(to_entry));
+        let input = json!({ "QueueUrl": self.url(queue), "Entries": entries });
+        let answer = block_on(raw::sqs(&SERVER.endpoint(), "SendMessageBatch", &input)).unwrap();
+        let confirmed = answer.body["Successful"].as_array().map(Vec::len);
+        assert_eq!(confirmed, Some(messages.len()), "{answer:?}");
+        messages.len()
+    }
+
+    fn depth(&self, queue: Queue) -> usize {
+        block_on(raw::sqs_depth(&SERVER.endpoint(), &self.name(queue))).unwrap() as usize
+    }
+
+    /// Uses the test server's own API, which also shows leased messages.
+    fn read(&self, queue: Queue) -> Vec<Stored> {
+        let url = format!("{}/_fauxqs/queues/{}", SERVER.endpoint(), self.name(queue));
+        let mut response = ureq::get(url).config().proxy(None).build().call().unwrap();
+        let state: Value = response.body_mut().with_config().read_json().unwrap();
+
+        let list = |name: &str| state["messages"][name].as_array().unwrap().iter();
+        let leased = list("inflight").map(|lease| &lease["message"]);
+        list("ready").chain(list("delayed")).chain(leased).map(to_stored).collect()
+    }
+
+    fn network(&self, queue: Queue) -> &Network {
+        if queue == Queue::Events { self.events_proxy.network() } else { self.proxy.network() }
+    }
+
+    fn lose_answers(&self) {
+        for operation in [SENDS, ["DeleteMessageBatch", "ChangeMessageVisibilityBatch"]].concat() {
+            self.proxy.on(operation).times(3).drop_after();
+            self.events_proxy.on(operation).times(3).drop_after();
+        }
+    }
+
+    fn refuse_events(&self, text: String) {
+        for operation in SENDS {
+            let text = text.clone();
+            let has_text = move |input: &Value| input.to_string().replace('\\', "").contains(&text);
+            self.events_proxy.on(operation).when(has_text).error(
+                400,
+                "InvalidMessageContents",
+                "on purpose",
+            );
+        }
+    }
+
+    fn repair(&self) {
+        self.proxy.clear_rules();
+        self.events_proxy.clear_rules();
+    }
+
+    fn orders_url(&self) -> String {
+        self.url(Queue::Orders)
+    }
+}
+
+fn to_entry(message: &Message) -> Value {
+    let id = message.body.number.to_string();
+    let key = json!({ "DataType": "String", "StringValue": message.key.to_string() });
+    let mut entry = json!({ "Id": id, "MessageBody": message.text(), "MessageAttributes": { KEY_HEADER: key } });
+    if let Some(group) = &message.ordering_key {
+        entry["MessageGroupId"] = group.as_str().into();
+        entry["MessageDeduplicationId"] = id.into();
+    }
+    entry
+}
+
+fn to_stored(message: &Value) -> Stored {
+    let attributes = message["messageAttributes"].as_object().unwrap().iter();
+    let headers = attributes
+        .map(|(name, value)| (name.clone(), value["StringValue"].as_str().unwrap().to_owned()));
+    Stored::new(message["body"].as_str().unwrap().as_bytes(), headers.collect())
+}

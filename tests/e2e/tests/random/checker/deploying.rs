@@ -1,0 +1,37 @@
+//! Deploying and undoing are safe under stress.
+
+use super::{Checker, RECOVERY_SECONDS};
+use crate::journal::{Effect, VersionChange};
+use crate::protocol::Call;
+
+pub(super) fn check(checker: &mut Checker<'_>) {
+    if !checker.features.takes_uploads {
+        return;
+    }
+
+    for history in checker.histories() {
+        let changes = checker.journal.versions.iter().filter(|it| it.handler == history.handler);
+        let changes: Vec<&VersionChange> = changes.collect();
+        for call in &history.calls {
+            a_replaced_version_gets_no_new_messages(checker, &changes, call);
+        }
+    }
+}
+
+/// A message that is sent after an exit code 0 never gets an earlier version. Unlike a host's
+/// status, this is what the handler itself says.
+fn a_replaced_version_gets_no_new_messages(
+    checker: &mut Checker<'_>,
+    changes: &[&VersionChange],
+    call: &Call,
+) {
+    let life = checker.life_until(call.number, call.time());
+    let oldest = changes.iter().rposition(|it| it.is_confirmed && it.period.to < life.from);
+
+    let mut possible =
+        changes[oldest.unwrap_or(0)..].iter().take_while(|it| it.period.from < life.to);
+    let is_possible = possible.any(|it| it.version.is_none_or(|version| version == call.version));
+    if !is_possible && !checker.journal.has(Effect::Isolates, life.widen(RECOVERY_SECONDS, 0)) {
+        checker.fail_call("a message reached a version that was replaced", call);
+    }
+}

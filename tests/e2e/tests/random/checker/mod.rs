@@ -1,0 +1,106 @@
+//! Judges a run by its evidence. Each promise has a module.
+//!
+//! No rule knows a particular step. It knows only the [`Effect`]s that steps declare.
+
+mod deploying;
+mod report;
+mod results;
+mod retries;
+mod safety;
+mod state;
+
+use jiff::Timestamp;
+
+use crate::evidence::{Evidence, History};
+use crate::features::Features;
+use crate::journal::{Effect, Journal, Period, Promise, Violation};
+use crate::protocol::Call;
+pub(crate) use report::Figures;
+
+/// How long a fault can still be felt after its end: clients wait before they try again, and a
+/// broker may give messages to a dead host's long poll.
+const RECOVERY_SECONDS: i64 = 25;
+
+struct Checker<'a> {
+    features: &'a Features,
+    evidence: &'a Evidence,
+    journal: &'a Journal,
+    /// The promise that is being checked.
+    promise: Promise,
+    violations: Vec<Violation>,
+    figures: Figures,
+}
+
+/// Returns the figures of a run, and a report if it has broken a promise.
+pub(crate) fn check(features: &Features, evidence: &Evidence) -> (Figures, Option<String>) {
+    let mut checker = Checker {
+        features,
+        evidence,
+        journal: &evidence.journal,
+        promise: Promise::Safety,
+        violations: evidence.journal.violations.clone(),
+        figures: Figures::of(evidence),
+    };
+
+    let checks: [(Promise, fn(&mut Checker<'_>)); 5] = [
+        (Promise::Safety, safety::check),
+        (Promise::State, state::check),
+        (Promise::Retries, retries::check),
+        (Promise::Deploying, deploying::check),
+        (Promise::Results, results::check),
+    ];
+    for (promise, check) in checks {
+        checker.promise = promise;
+        check(&mut checker);
+    }
+
+    let Checker { figures, violations, .. } = checker;
+    (figures, (!violations.is_empty()).then(|| report::describe(evidence, violations)))
+}
+
+impl<'a> Checker<'a> {
+    fn histories(&self) -> impl Iterator<Item = &'a History> + use<'a> {
+        self.evidence.histories.values()
+    }
+
+    fn has_database(&self, history: &History) -> bool {
+        self.features.handlers_with_database.contains(&history.handler.as_str())
+    }
+
+    fn is_order(&self, history: &History) -> bool {
+        self.features.handlers.contains(&history.handler.as_str())
+    }
+
+    /// The calls that did the handler's work. With a database, only a commit counts.
+    fn applied(&self, history: &'a History) -> &'a [Call] {
+        if self.has_database(history) { &history.rows } else { &history.successes }
+    }
+
+    /// From the sending of a message until this time.
+    fn life_until(&self, number: usize, to: Timestamp) -> Period {
+        Period { from: self.evidence.messages[number].sent_at, to }
+    }
+
+    /// Whether a fault, or the recovery from one, overlaps the period.
+    fn is_interrupted(&self, period: Period) -> bool {
+        self.journal.has(Effect::Interrupts, period.widen(RECOVERY_SECONDS, 0))
+    }
+
+    fn fail(&mut self, what: &'static str, number: usize, handler: &str) {
+        let (promise, detail) = (self.promise, format!("message {number}, handler {handler}"));
+        self.violations.push(Violation {
+            promise,
+            what,
+            detail,
+            subject: Some((number, handler.to_owned())),
+        });
+    }
+
+    fn fail_call(&mut self, what: &'static str, call: &Call) {
+        self.fail(what, call.number, &call.handler);
+    }
+
+    fn fail_run(&mut self, what: &'static str, detail: String) {
+        self.violations.push(Violation { promise: self.promise, what, detail, subject: None });
+    }
+}

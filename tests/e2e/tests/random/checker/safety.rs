@@ -1,0 +1,92 @@
+//! Nothing is acknowledged or removed before its work is safe.
+
+use std::collections::HashMap;
+
+use super::Checker;
+use crate::evidence::History;
+use crate::journal::Effect;
+use crate::protocol::Call;
+
+pub(super) fn check(checker: &mut Checker<'_>) {
+    for history in checker.histories() {
+        nothing_is_lost(checker, history);
+        failed_calls_leave_nothing(checker, history);
+    }
+    new_work_has_new_identities(checker);
+    keys_stay_in_order(checker);
+
+    let accounts = &checker.evidence.wrong_accounts;
+    if !accounts.is_empty() {
+        checker.fail_run("transactions were committed in part", format!("accounts {accounts:?}"));
+    }
+}
+
+fn nothing_is_lost<'a>(checker: &mut Checker<'a>, history: &'a History) {
+    let is_dead_letter = |number| history.dead_letters.iter().any(|it| it.number == number);
+    let needs_event = checker.features.publishes && checker.is_order(history);
+
+    let Some(applied) = checker.applied(history).first() else {
+        for message in history.messages.iter().filter(|message| message.is_confirmed) {
+            if !is_dead_letter(message.body.number) {
+                let what = "a message is neither handled nor a dead letter";
+                checker.fail(what, message.body.number, &history.handler);
+            }
+        }
+        return;
+    };
+
+    if needs_event && history.events.is_empty() && history.dead_letters.is_empty() {
+        checker.fail_call("a message is gone, but its event is missing", applied);
+    }
+}
+
+/// P-1 and T-1.
+fn failed_calls_leave_nothing<'a>(checker: &mut Checker<'a>, history: &'a History) {
+    for row in history.rows.iter().filter(|row| !history.successes.contains(row)) {
+        checker.fail_call("a call that didn't acknowledge has committed", row);
+    }
+    for event in &history.events {
+        if !checker.applied(history).contains(&event.call) {
+            checker.fail_call("a call that failed has published", &event.call);
+        }
+    }
+}
+
+/// P-3: a receiver would drop the second event as a repeat.
+fn new_work_has_new_identities(checker: &mut Checker<'_>) {
+    let mut owners = HashMap::new();
+    for (owner, history) in &checker.evidence.histories {
+        for event in &history.events {
+            if *owners.entry(&event.identity).or_insert(owner) != owner {
+                checker.fail_call("an event has the identity of another", &event.call);
+            }
+        }
+    }
+}
+
+/// S-6: a handler gets a message only after its first success with each earlier one of that key.
+fn keys_stay_in_order(checker: &mut Checker<'_>) {
+    for handler in checker.features.handlers {
+        let mut latest: HashMap<&str, &Call> = HashMap::new();
+
+        for message in checker.evidence.messages.iter().filter(|message| message.is_confirmed) {
+            let Some(key) = &message.ordering_key else { continue };
+            let history = checker.evidence.history(message.body.number, handler);
+            let is_own = |call: &&Call| call.number == message.body.number && !call.is_redriven;
+
+            if let (Some(earlier), Some(first)) =
+                (latest.get(&**key), history.calls.iter().find(is_own))
+            {
+                let life = checker.life_until(earlier.number, earlier.time());
+                if first.began_at < earlier.began_at && !checker.journal.has(Effect::Isolates, life)
+                {
+                    checker
+                        .fail_call("a later message with the same key overtook this one", earlier);
+                }
+            }
+            if let Some(success) = history.successes.iter().find(is_own) {
+                latest.insert(key, success);
+            }
+        }
+    }
+}

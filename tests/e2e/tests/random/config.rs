@@ -1,0 +1,177 @@
+//! Writes the hosts' configuration file.
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use crate::brokers::{Broker, Queue};
+use crate::common::one_of;
+use crate::features::{Key, RetryLimit, SHORT_TTL};
+use crate::plan::Plan;
+use crate::sender::KEY_HEADER;
+
+/// The highest `concurrency` of the orders.
+pub(crate) const MAX_CONCURRENCY: usize = 48;
+pub(crate) const RETRY_WINDOW_SECONDS: i64 = 3;
+
+/// What the operator has changed in the file so far.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Revision {
+    /// Each number has other limits.
+    pub(crate) number: u64,
+    pub(crate) renames: usize,
+}
+
+impl Revision {
+    /// A handler's current name, with its tenant. Only the first handler of the orders is renamed.
+    pub(crate) fn name_of(self, handler: &str) -> String {
+        match handler {
+            "neighbour" => "globex/neighbour".to_owned(),
+            "billing" if self.renames > 0 => format!("acme/billing-{}", self.renames),
+            _ => format!("acme/{handler}"),
+        }
+    }
+}
+
+/// The opposite of [`Revision::name_of`]. Also accepts the value of `rejectedBy`.
+pub(crate) fn original_name(name: &str) -> &str {
+    name.rsplit('/').next().unwrap().split(['-', '@']).next().unwrap()
+}
+
+/// The file of one host, without the table `[host]`.
+pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: usize) -> String {
+    let random = StdRng::seed_from_u64(plan.seed.wrapping_add(revision.number << 32));
+    let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section()] };
+
+    file.add_tenants();
+    for handler in plan.features.handlers {
+        file.add_handler(handler);
+        file.add_grants(handler);
+    }
+    file.add_orders();
+    for source in [Queue::Sibling, Queue::Neighbour] {
+        file.add_handler(source.name());
+        file.add_plain_subscription(source);
+    }
+    file.lines.join("\n")
+}
+
+struct File<'a> {
+    plan: &'a Plan,
+    broker: &'a dyn Broker,
+    revision: Revision,
+    host: usize,
+    random: StdRng,
+    lines: Vec<String>,
+}
+
+impl File<'_> {
+    fn add(&mut self, line: impl Into<String>) {
+        self.lines.push(line.into());
+    }
+
+    /// The first value is the highest. Large runs always get that one.
+    fn add_limit(&mut self, key: &str, values: &[usize]) {
+        let value = if self.plan.is_large() { values[0] } else { one_of(&mut self.random, values) };
+        self.add(format!("{key} = {value}"));
+    }
+
+    fn add_tenants(&mut self) {
+        // The test needs every line that a handler logs.
+        for tenant in ["globex", "acme"] {
+            self.add(format!("[tenants.{tenant}.limits]\nmemory = '16MiB'\nlog_rate = '1GiB'"));
+        }
+        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 8, 4]);
+        self.add_limit("max_running", &[4, 2, 1]);
+        if !self.plan.is_large() && self.random.random_bool(0.25) {
+            self.add_limit("messages_rate", &[200, 80]);
+        }
+    }
+
+    fn add_handler(&mut self, handler: &str) {
+        let path = self.revision.name_of(handler).replace('/', ".handlers.");
+        self.add(format!("[tenants.{path}]"));
+        if !self.plan.features.takes_uploads {
+            self.add(format!("component = '{{here}}/{handler}.wasm'"));
+        }
+
+        // A killed host's messages come back ten seconds after their deadlines. Calls must outlast
+        // a long freeze, or they wouldn't try to finish with leases that they have lost.
+        let has_slow_calls = match handler {
+            "sibling" => self.plan.has("reload-during-slow-call"),
+            "billing" => self.plan.has("long-freeze"),
+            _ => false,
+        };
+        // The revision makes each file differ from the previous one.
+        let deadline = if has_slow_calls { 20_000 } else { 3_000 } + self.revision.number;
+        self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
+        if self.random.random_bool(0.25) {
+            self.add_limit("limits.concurrency", &[MAX_CONCURRENCY, 4, 2]);
+        }
+
+        let reuses = self.plan.is_large() || self.random.random_bool(0.5);
+        self.add(format!("reuse_instances = {reuses}"));
+        self.add(format!("grants.config.HANDLER = '{handler}'"));
+        self.add(format!("grants.config.HOST = '{}'", self.host));
+        self.add("grants.secrets.OPERATOR_SECRET = { file = '{here}/secret' }");
+    }
+
+    fn add_grants(&mut self, handler: &str) {
+        let features = &self.plan.features;
+        if features.handlers_with_database.contains(&handler) {
+            self.add("grants.config.HAS_DATABASE = 'yes'");
+            self.add(format!("grants.database.url = {{ file = '{{here}}/{handler}.url' }}"));
+        }
+        if features.publishes {
+            self.add("grants.config.PUBLISHES = 'yes'");
+            self.add(format!("grants.publish.events.{}", self.broker.destination(Queue::Events)));
+        }
+        if features.deletes && handler == features.handlers[0] {
+            let url = self.broker.orders_url();
+            let host = url.rsplitn(3, '/').last().unwrap();
+            self.add(format!("grants.config.DELETES_FROM = '{url}'"));
+            self.add(format!(
+                "grants.http = [{{ host = '{host}', methods = ['POST'], private = true }}]"
+            ));
+        }
+    }
+
+    fn add_orders(&mut self) {
+        let features = &self.plan.features;
+        let names = Vec::from_iter(features.handlers.iter().map(|it| self.revision.name_of(it)));
+        self.add(format!("[subscriptions.orders]\nhandlers = {names:?}"));
+        self.add(self.broker.source(Queue::Orders));
+        self.add(format!("dead_letter.{}", self.broker.destination(Queue::DeadLetters)));
+        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
+
+        // Without a delay, a window would allow thousands of calls.
+        let backoff = match features.retry_limit {
+            RetryLimit::Window => "1s",
+            _ => one_of(&mut self.random, &["0s", "300ms", "1s"]),
+        };
+        self.add(format!("retry.backoff = '{backoff}'\nretry.max_backoff = '1s'"));
+        match features.retry_limit {
+            RetryLimit::Deliveries(limit) => self.add(format!("max_deliveries = {limit}")),
+            RetryLimit::Window => self.add(format!("retry.window = '{RETRY_WINDOW_SECONDS}s'")),
+            RetryLimit::None | RetryLimit::Native(_) => {}
+        }
+        if features.rejects_faults {
+            self.add("on_fault = 'reject'");
+        }
+
+        match features.key {
+            Key::None => {}
+            Key::Id => self.add("deduplicate.key = 'id'"),
+            Key::Header => self.add(format!("deduplicate.key = 'header:{KEY_HEADER}'")),
+        }
+        if features.has_short_ttl {
+            self.add(format!("deduplicate.ttl = '{}s'", SHORT_TTL.as_secs()));
+        }
+    }
+
+    fn add_plain_subscription(&mut self, source: Queue) {
+        self.add(format!("[subscriptions.{}]", source.name()));
+        self.add(format!("handler = '{}'", self.revision.name_of(source.name())));
+        self.add(self.broker.source(source));
+        self.add_limit("concurrency", &[8, 4, 2]);
+    }
+}

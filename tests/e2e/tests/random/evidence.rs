@@ -1,0 +1,221 @@
+//! Collects what the brokers, the databases and the handlers' log lines say about each message.
+
+use std::collections::{BTreeMap, HashMap};
+
+use jiff::Timestamp;
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+
+use crate::brokers::{Queue, Stored};
+use crate::config::original_name;
+use crate::features::Key;
+use crate::journal::Journal;
+use crate::protocol::{Body, Call};
+use crate::run::Run;
+use crate::sender::Message;
+
+pub(crate) struct Evidence {
+    /// By number.
+    pub(crate) messages: Vec<Message>,
+    /// By the number of the original message, and by handler.
+    pub(crate) histories: BTreeMap<(usize, String), History>,
+    /// The accounts whose balance differs from the sum of their entries.
+    pub(crate) wrong_accounts: Vec<String>,
+    pub(crate) journal: Journal,
+}
+
+/// What one handler did with a message and its duplicates. Calls and rows are in order of time.
+#[derive(Default)]
+pub(crate) struct History {
+    pub(crate) handler: String,
+    /// The original comes first.
+    pub(crate) messages: Vec<Message>,
+    pub(crate) calls: Vec<Call>,
+    /// The calls that were about to acknowledge.
+    pub(crate) successes: Vec<Call>,
+    /// The calls whose transactions are committed.
+    pub(crate) rows: Vec<Call>,
+    pub(crate) events: Vec<Event>,
+    pub(crate) dead_letters: Vec<DeadLetter>,
+    /// The leases and marks of the key in the shared store, if the run has recorded them.
+    pub(crate) key_changes: Option<Vec<KeyChange>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Event {
+    pub(crate) call: Call,
+    pub(crate) identity: String,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct DeadLetter {
+    pub(crate) number: usize,
+    /// `None` if the broker has moved the message.
+    pub(crate) error: Option<String>,
+    pub(crate) rejected_at: Option<Timestamp>,
+    /// Whether it is in a file of `discard --save`, instead of its queue.
+    pub(crate) is_saved: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct KeyChange {
+    /// Otherwise, it is a lease.
+    pub(crate) is_mark: bool,
+    pub(crate) host: usize,
+}
+
+#[derive(Deserialize)]
+struct LogLine {
+    context: String,
+    text: String,
+}
+
+impl Call {
+    pub(crate) fn time(&self) -> Timestamp {
+        Timestamp::from_microsecond(self.began_at).unwrap()
+    }
+}
+
+impl Run<'_> {
+    /// The hosts must have ended.
+    pub(crate) fn collect_evidence(&self) -> Evidence {
+        let mut evidence = Evidence {
+            messages: std::mem::take(&mut self.sender.lock().messages),
+            histories: BTreeMap::new(),
+            wrong_accounts: Vec::new(),
+            journal: std::mem::take(&mut self.journal.lock()),
+        };
+
+        evidence.add_messages(self);
+        evidence.add_logs(self);
+        evidence.add_dead_letters(self);
+        if self.features.publishes {
+            evidence.add_events(self);
+        }
+        if self.features.has_database() {
+            evidence.add_ledger(self);
+        }
+        evidence.add_key_changes(self);
+
+        for history in evidence.histories.values_mut() {
+            for calls in [&mut history.calls, &mut history.successes, &mut history.rows] {
+                calls.sort_by_key(|call| call.began_at);
+            }
+            history.events.sort_by_key(|event| event.call.began_at);
+        }
+        evidence
+    }
+}
+
+impl Evidence {
+    pub(crate) fn history(&self, number: usize, handler: &str) -> &History {
+        &self.histories[&(self.messages[number].original, handler.to_owned())]
+    }
+
+    fn history_mut(&mut self, number: usize, handler: &str) -> &mut History {
+        let history = self.histories.get_mut(&(self.messages[number].original, handler.to_owned()));
+        history.unwrap_or_else(|| panic!("message {number} isn't for {handler}"))
+    }
+
+    fn add_messages(&mut self, run: &Run<'_>) {
+        for message in &self.messages {
+            let handlers = match message.queue {
+                Queue::Orders => run.features.handlers,
+                other => &[other.name()],
+            };
+            for handler in handlers {
+                let history =
+                    self.histories.entry((message.original, handler.to_string())).or_default();
+                history.handler = handler.to_string();
+                history.messages.push(message.clone());
+            }
+        }
+    }
+
+    /// The logs are complete, because a host writes each line before the handler continues.
+    fn add_logs(&mut self, run: &Run<'_>) {
+        for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
+            for line in log.text().lines() {
+                let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };
+                let Ok(call) = serde_json::from_str::<Call>(&text) else { continue };
+                let history = self.history_mut(call.number, &call.handler);
+                match context.as_str() {
+                    "began" => history.calls.push(call),
+                    _ => history.successes.push(call),
+                }
+            }
+        }
+    }
+
+    fn add_dead_letters(&mut self, run: &Run<'_>) {
+        let queued = run.broker.read(Queue::DeadLetters).into_iter().map(|it| (it, false));
+        let saved = std::mem::take(&mut self.journal.saved).into_iter().map(|it| (it, true));
+
+        for (Stored { body, headers }, is_saved) in queued.chain(saved) {
+            let Body { number, .. } = serde_json::from_str(&body).unwrap();
+            let error = headers.get("rejectionMessage").cloned();
+            let rejected_at = headers.get("rejectionTimestamp").map(|time| time.parse().unwrap());
+            let dead_letter = DeadLetter { number, error, rejected_at, is_saved };
+
+            let handlers = match headers.get("rejectedBy") {
+                Some(binding) => &[original_name(binding)],
+                None => run.features.handlers,
+            };
+            for handler in handlers {
+                self.history_mut(number, handler).dead_letters.push(dead_letter.clone());
+            }
+        }
+    }
+
+    fn add_events(&mut self, run: &Run<'_>) {
+        for Stored { body, mut headers } in run.broker.read(Queue::Events) {
+            let call: Call = serde_json::from_str(&body).unwrap();
+            let identity = headers.remove("idempotency-key").expect("an identity");
+            self.history_mut(call.number, &call.handler).events.push(Event { call, identity });
+        }
+    }
+
+    fn add_ledger(&mut self, run: &Run<'_>) {
+        const WRONG_ACCOUNTS: &str = "
+            WITH entries AS (SELECT (call::json->>'number')::bigint AS number FROM ledger.entries),
+                sums AS (SELECT number % 100 AS id, sum(number) FROM entries GROUP BY 1)
+            SELECT id::text FROM ledger.accounts LEFT JOIN sums USING (id)
+            WHERE balance <> COALESCE(sum, 0)";
+
+        let ledger = &run.databases().ledger;
+        for row in ledger.texts("SELECT call FROM ledger.entries") {
+            let call: Call = serde_json::from_str(&row).unwrap();
+            self.history_mut(call.number, &call.handler).rows.push(call);
+        }
+        self.wrong_accounts = ledger.texts(WRONG_ACCOUNTS);
+    }
+
+    /// Only if each key has one row in the shared store for the whole run.
+    fn add_key_changes(&mut self, run: &Run<'_>) {
+        const CHANGES: &str =
+            "SELECT concat_ws(' ', encode(key, 'hex'), kind, host) FROM history ORDER BY id";
+
+        let features = run.features;
+        let keeps_keys = !["short-ttl", "rename", "empty-store"].iter().any(|it| run.plan.has(it));
+        if !(features.shares_store && features.key == Key::Header && keeps_keys) {
+            return;
+        }
+
+        let mut by_hash: HashMap<u128, Vec<KeyChange>> = HashMap::new();
+        for row in run.databases().store.texts(CHANGES) {
+            let [hash, kind, host] = Vec::from_iter(row.split(' '))[..] else { panic!("{row}") };
+            let change = KeyChange { is_mark: kind == "mark", host: host.parse().unwrap() };
+            by_hash.entry(u128::from_str_radix(hash, 16).unwrap()).or_default().push(change);
+        }
+
+        let without_database = &features.handlers[features.handlers_with_database.len()..];
+        for ((key, handler), history) in &mut self.histories {
+            if without_database.contains(&handler.as_str()) {
+                // A key as the store's schema has it.
+                let hash = Sha256::digest(format!("dacme/orders/acme/{handler}\0{key}"));
+                let hash = u128::from_be_bytes(hash[..16].try_into().unwrap());
+                history.key_changes = Some(by_hash.remove(&hash).unwrap_or_default());
+            }
+        }
+    }
+}

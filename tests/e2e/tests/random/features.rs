@@ -1,0 +1,133 @@
+//! The features that a run combines.
+
+use std::time::Duration;
+
+use rand::RngExt;
+use rand::rngs::StdRng;
+
+use crate::brokers::{self, BrokerKind};
+use crate::common::one_of;
+
+/// The handlers of the orders. The other sources have one handler each, with the source's name.
+const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
+
+/// Marks with this `deduplicate.ttl` expire during a run.
+pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
+
+#[derive(Clone)]
+pub(crate) struct Features {
+    pub(crate) broker: &'static BrokerKind,
+    pub(crate) hosts: usize,
+    pub(crate) shares_store: bool,
+    pub(crate) is_ordered: bool,
+    /// Only on Pub/Sub.
+    pub(crate) uses_stream: bool,
+    pub(crate) key: Key,
+    pub(crate) has_short_ttl: bool,
+    pub(crate) handlers: &'static [&'static str],
+    /// The first few of `handlers`.
+    pub(crate) handlers_with_database: &'static [&'static str],
+    pub(crate) publishes: bool,
+    /// Whether the first handler deletes its message, like a function for Lambda.
+    pub(crate) deletes: bool,
+    /// Whether the tenants deploy their handlers. Otherwise, these are files.
+    pub(crate) takes_uploads: bool,
+    pub(crate) retry_limit: RetryLimit,
+    pub(crate) rejects_faults: bool,
+}
+
+/// The key for deduplication.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Key {
+    None,
+    Id,
+    Header,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RetryLimit {
+    None,
+    Deliveries(u32),
+    Window,
+    /// The broker moves a message after this many deliveries.
+    Native(u32),
+}
+
+impl Features {
+    pub(crate) fn choose(random: &mut StdRng) -> Self {
+        let broker = one_of(random, &brokers::ALL);
+        let is_sqs = broker.name == "sqs";
+
+        let hosts = if broker.name == "embedded" { 1 } else { random.random_range(1..=3) };
+        let shares_store = random.random_bool(if hosts == 1 { 0.3 } else { 0.85 });
+        let key = one_of(random, &[Key::None, Key::Id, Key::Header, Key::Header]);
+        let handlers = &HANDLERS[..one_of(random, &[1, 1, 2, 3])];
+        let databases = one_of(random, &[0, 0, 1, 1, handlers.len()]);
+
+        let retry_limit = match random.random_range(0..8) {
+            0 => RetryLimit::None,
+            1 => RetryLimit::Window,
+            2 | 3 if is_sqs => RetryLimit::Native(4),
+            _ => RetryLimit::Deliveries(random.random_range(1..=4)),
+        };
+
+        Self {
+            broker,
+            hosts,
+            shares_store,
+            is_ordered: random.random_bool(0.35),
+            uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
+            key,
+            has_short_ttl: key != Key::None && random.random_bool(0.35),
+            handlers,
+            handlers_with_database: &handlers[..databases],
+            publishes: random.random_bool(0.6),
+            deletes: is_sqs && random.random_bool(0.3),
+            takes_uploads: (hosts == 1 || shares_store) && random.random_bool(0.5),
+            retry_limit,
+            rejects_faults: random.random_bool(0.2),
+        }
+    }
+
+    pub(crate) fn is_on(&self, broker: &str) -> bool {
+        self.broker.name == broker
+    }
+
+    pub(crate) fn has_database(&self) -> bool {
+        !self.handlers_with_database.is_empty()
+    }
+
+    pub(crate) fn needs_postgres(&self) -> bool {
+        self.shares_store || self.has_database()
+    }
+
+    /// The words by which `--with` selects runs.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let mut words = vec![
+            self.broker.name.to_owned(),
+            format!("hosts={}", self.hosts),
+            format!("handlers={}", self.handlers.len()),
+            format!("key={:?}", self.key).to_lowercase(),
+            match self.retry_limit {
+                RetryLimit::None => "unlimited".to_owned(),
+                RetryLimit::Deliveries(limit) => format!("deliveries={limit}"),
+                RetryLimit::Window => "window".to_owned(),
+                RetryLimit::Native(_) => "native".to_owned(),
+            },
+        ];
+
+        let switches = [
+            (self.shares_store, "shared-store"),
+            (self.is_ordered, "ordered"),
+            (self.uses_stream, "stream"),
+            (self.has_short_ttl, "short-ttl"),
+            (self.has_database(), "database"),
+            (self.publishes, "publishes"),
+            (self.deletes, "deletes"),
+            (self.takes_uploads, "uploads"),
+            (self.rejects_faults, "rejects-faults"),
+        ];
+        words.extend(switches.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| word.to_string()));
+        words
+    }
+}

@@ -1,0 +1,123 @@
+//! What the test did during a run, and what the commands answered.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::brokers::Stored;
+
+/// What a step may do to messages, according to `docs/delivery.md`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// Messages may be released without a call.
+    Releases,
+    /// Calls, settlements and commands may fail, so their work may be repeated.
+    Interrupts,
+    /// A host may miss changes, and go on with leases that it has lost.
+    Isolates,
+    /// The store may forget marks, and which handlers have finished a message.
+    LosesStore,
+    /// The first handler starts again without marks, also in its database.
+    Renames,
+}
+
+/// The promises of `docs/delivery.md`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Promise {
+    /// Nothing is acknowledged or removed before its work is safe.
+    Safety,
+    /// Missing state isn't taken for a first start.
+    State,
+    /// Every retry is bounded, and the right party pays for it.
+    Retries,
+    /// Deploying and undoing are safe under stress.
+    Deploying,
+    /// A result says what happened, and a redrive does only what is missing.
+    Results,
+}
+
+/// A broken promise.
+#[derive(Debug, Clone)]
+pub(crate) struct Violation {
+    pub(crate) promise: Promise,
+    pub(crate) what: &'static str,
+    pub(crate) detail: String,
+    /// The number of the message and the handler, if it concerns one.
+    pub(crate) subject: Option<(usize, String)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Period {
+    pub(crate) from: Timestamp,
+    pub(crate) to: Timestamp,
+}
+
+impl Period {
+    pub(crate) fn since(from: Timestamp) -> Self {
+        Self { from, to: Timestamp::now() }
+    }
+
+    /// Begins this many seconds earlier, and ends that many later.
+    pub(crate) fn widen(self, before: i64, after: i64) -> Self {
+        Self {
+            from: self.from - SignedDuration::from_secs(before),
+            to: self.to + SignedDuration::from_secs(after),
+        }
+    }
+
+    pub(crate) fn seconds(self) -> f64 {
+        self.to.duration_since(self.from).as_secs_f64()
+    }
+
+    pub(crate) fn contains(self, time: Timestamp) -> bool {
+        self.from <= time && time <= self.to
+    }
+}
+
+pub(crate) struct StepRecord {
+    pub(crate) name: &'static str,
+    pub(crate) effects: &'static [Effect],
+    pub(crate) period: Period,
+}
+
+/// A command that may have made a version active, or a canary.
+#[derive(Debug)]
+pub(crate) struct VersionChange {
+    pub(crate) handler: &'static str,
+    /// `None` if a failure hides which version it was.
+    pub(crate) version: Option<u32>,
+    pub(crate) period: Period,
+    /// Whether the command said that all hosts run the version.
+    pub(crate) is_confirmed: bool,
+}
+
+/// A dead letter that a redrive reported as `handled`.
+pub(crate) struct Redriven {
+    pub(crate) number: usize,
+    pub(crate) handler: String,
+}
+
+#[derive(Default)]
+pub(crate) struct Journal {
+    pub(crate) steps: Vec<StepRecord>,
+    pub(crate) versions: Vec<VersionChange>,
+    /// From the end of a confirmed `pause` to the beginning of `resume`.
+    pub(crate) pauses: Vec<Period>,
+    pub(crate) redriven: Vec<Redriven>,
+    /// The dead letters in the files of `discard --save`.
+    pub(crate) saved: Vec<Stored>,
+    /// Commands that may fail only because of a fault, with their output.
+    pub(crate) failed_commands: Vec<(Period, String)>,
+    /// Violations that a step has seen, and that leave no other evidence.
+    pub(crate) violations: Vec<Violation>,
+}
+
+impl Journal {
+    /// The number of steps with this effect that overlap the period.
+    pub(crate) fn count(&self, effect: Effect, period: Period) -> usize {
+        let steps = self.steps.iter().filter(|step| step.effects.contains(&effect));
+        steps.filter(|step| step.period.from <= period.to && period.from <= step.period.to).count()
+    }
+
+    pub(crate) fn has(&self, effect: Effect, period: Period) -> bool {
+        self.count(effect, period) > 0
+    }
+}

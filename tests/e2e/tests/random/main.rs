@@ -1,0 +1,131 @@
+//! Checks that no message is lost where features meet. `README.md` in this folder explains the test.
+#![allow(
+    missing_docs,
+    clippy::expect_used,
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::print_stdout,
+    reason = "a test fails by panicking, and this one prints its figures"
+)]
+
+mod brokers;
+mod checker;
+mod common;
+mod config;
+mod databases;
+mod evidence;
+mod features;
+mod journal;
+mod machine;
+mod plan;
+#[path = "../../../../guests/random/src/protocol.rs"]
+mod protocol;
+mod run;
+mod sender;
+mod steps;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::process::ExitCode;
+use std::time::Instant;
+
+use libtest_mimic::{Arguments, Failed, Trial};
+use parking_lot::Mutex;
+
+use checker::Figures;
+use plan::Plan;
+use run::Run;
+
+/// The runs of `cargo xtask test`.
+const FIXED_SEEDS: [u64; 5] = [1, 2, 3, 4, 5];
+/// Each of these must be in the plan of a fixed seed.
+const COVERED_WORDS: &str = "embedded sqs pubsub rocketmq ordered key=header key=id short-ttl \
+    database publishes deletes handlers=3 hosts=3 kill crash-database reload redrive discard \
+    canary rollback";
+
+const MESSAGES: u64 = 300;
+/// Runs mostly wait.
+const CONCURRENT_RUNS: usize = 3;
+/// Ends the search for words that no plan has.
+const MAX_TRIED_SEEDS: usize = 1_000_000;
+
+static TOTALS: Mutex<Figures> = Mutex::new(Figures::new());
+
+fn main() -> ExitCode {
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads.get_or_insert(CONCURRENT_RUNS);
+
+    let trials = match number_in("PUMPHOUSE_RANDOM_RUNS") {
+        Some(runs) => requested_trials(runs as usize),
+        None => fixed_trials(),
+    };
+    let conclusion = libtest_mimic::run(&arguments, trials);
+    if !arguments.list {
+        println!("all runs: {}", TOTALS.lock());
+    }
+
+    pumphouse_e2e::remove_binary_link();
+    conclusion.exit_code()
+}
+
+fn fixed_trials() -> Vec<Trial> {
+    let plans = || FIXED_SEEDS.map(|seed| Plan::new(seed, MESSAGES as usize));
+    let coverage = Trial::test("the_fixed_seeds_cover_the_main_features", move || {
+        for word in COVERED_WORDS.split(' ') {
+            assert!(plans().iter().any(|plan| plan.has(word)), "choose a fixed seed with {word}");
+        }
+        Ok(())
+    });
+    plans().into_iter().map(trial).chain([coverage]).collect()
+}
+
+/// `cargo xtask random` passes its options as environment variables.
+fn requested_trials(runs: usize) -> Vec<Trial> {
+    let first = number_in("PUMPHOUSE_RANDOM_SEED").unwrap_or_else(|| rand::random::<u32>().into());
+    let messages = number_in("PUMPHOUSE_RANDOM_MESSAGES").unwrap_or(MESSAGES) as usize;
+    let words = std::env::var("PUMPHOUSE_RANDOM_WITH").unwrap_or_default();
+
+    let plans = (first..).take(MAX_TRIED_SEEDS).map(|seed| Plan::new(seed, messages));
+    let plans = plans.filter(|plan| words.split_terminator(',').all(|word| plan.has(word)));
+    let trials: Vec<Trial> = plans.take(runs).map(trial).collect();
+    assert!(!trials.is_empty(), "no run has all of these words: {words}");
+    trials
+}
+
+/// The name says which servers the run needs, so that `cargo xtask test` can skip it.
+fn trial(plan: Plan) -> Trial {
+    let postgres = if plan.features.needs_postgres() { "postgres::" } else { "" };
+    let name = format!("{}::{postgres}seed_{}", plan.features.broker.name, plan.seed);
+    Trial::test(name, move || run_and_check(&plan))
+}
+
+fn run_and_check(plan: &Plan) -> Result<(), Failed> {
+    let began = Instant::now();
+    let run = Run::new(plan);
+    let verdict = catch_unwind(AssertUnwindSafe(|| {
+        run.execute();
+        checker::check(&plan.features, &run.collect_evidence())
+    }));
+
+    let report = match verdict {
+        Ok((mut figures, report)) => {
+            figures.add("seconds", began.elapsed().as_secs() as usize);
+            println!("{plan}\n  {figures}");
+            TOTALS.lock().add_all(&figures);
+            report
+        }
+        Err(_) => Some("the run has panicked; see above".to_owned()),
+    };
+    let Some(report) = report else { return Ok(()) };
+
+    let Plan { seed, messages, .. } = plan;
+    let repeat = format!("cargo xtask random --seed {seed} --messages {messages}");
+    let report = format!("{plan}\n{report}\nrepeat it with `{repeat}`");
+    let folder = run.save_logs(&report);
+    Err(format!("{report}\nthe hosts' logs are in {}", folder.display()).into())
+}
+
+fn number_in(variable: &str) -> Option<u64> {
+    let text = std::env::var(variable).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is not a number: {text}")))
+}

@@ -1,0 +1,72 @@
+//! Everything that follows from a seed: the features, and the steps of each round.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+
+use crate::features::Features;
+use crate::steps::{COMMANDS, FAULTS, Step};
+
+const MIN_ROUNDS: usize = 8;
+const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
+
+#[derive(Clone)]
+pub(crate) struct Plan {
+    pub(crate) seed: u64,
+    /// The minimum number of orders.
+    pub(crate) messages: usize,
+    pub(crate) features: Features,
+    /// The steps of one round run concurrently.
+    pub(crate) rounds: Vec<Vec<&'static Step>>,
+}
+
+impl Plan {
+    pub(crate) fn new(seed: u64, messages: usize) -> Self {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let features = Features::choose(random);
+        // A fault can explain a repeat or a delay, so runs with few faults are judged more strictly.
+        let fault_probability = *[0.0, 0.3, 0.7, 1.0].choose(random).unwrap();
+
+        let choose = |steps: &'static [Step], random: &mut StdRng| {
+            let weight = |step: &Step| if (step.applies)(&features) { step.weight } else { 0 };
+            steps.choose_weighted(random, weight).unwrap()
+        };
+        let rounds = (0..MIN_ROUNDS.max(messages / MAX_MESSAGES_OF_A_ROUND)).map(|_| {
+            let (command, fault) = (choose(COMMANDS, random), choose(FAULTS, random));
+            let has_fault =
+                random.random_bool(fault_probability) && !(command.runs_alone)(&features);
+            if has_fault { vec![command, fault] } else { vec![command] }
+        });
+
+        Self { seed, messages, rounds: rounds.collect(), features }
+    }
+
+    /// A large run must be fast, so it has no low limits and few costly messages.
+    pub(crate) fn is_large(&self) -> bool {
+        self.messages > MAX_MESSAGES_OF_A_ROUND
+    }
+
+    /// Whether the run has a feature or a step with this name. `no-NAME` asks for the opposite.
+    pub(crate) fn has(&self, word: &str) -> bool {
+        match word.strip_prefix("no-") {
+            Some(word) => !self.has(word),
+            None => {
+                self.features.words().iter().any(|it| it == word) || self.steps().contains(word)
+            }
+        }
+    }
+
+    fn steps(&self) -> BTreeSet<&str> {
+        self.rounds.iter().flatten().map(|step| step.name).collect()
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let steps = Vec::from_iter(self.steps()).join(" ");
+        write!(f, "seed {}: {}; {steps}", self.seed, self.features.words().join(" "))
+    }
+}

@@ -1,0 +1,103 @@
+//! The operator redrives, corrects and discards dead letters.
+
+use std::fs;
+
+use pumphouse_e2e::Output;
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use serde_json::Value;
+
+use crate::brokers::{Stored, text_fields};
+use crate::config::original_name;
+use crate::journal::Redriven;
+use crate::machine::Machine;
+use crate::protocol::{Body, PERMANENT, TEMPORARY};
+use crate::run::Run;
+
+/// Also asks for things that are unsafe with some features. The host must refuse those.
+pub(super) fn redrive(run: &Run<'_>, random: &mut StdRng) {
+    let mut arguments = match random.random_bool(0.5) {
+        true => vec!["--all", "--to", "orders"],
+        false => vec!["--text", TEMPORARY],
+    };
+    if random.random_bool(0.3) {
+        arguments.extend(["--via", "source"]);
+    }
+    run_redrive(run, run.any_machine(random), &arguments);
+}
+
+/// The checker expects that this leaves no message that a redrive could repair.
+pub(super) fn redrive_the_rest(run: &Run<'_>, random: &mut StdRng) {
+    run_redrive(run, run.any_machine(random), &["--all", "--to", "orders"]);
+}
+
+/// Redrives one dead letter with a body that succeeds.
+pub(super) fn correct(run: &Run<'_>, random: &mut StdRng) {
+    let machine = run.any_machine(random);
+    let ids = list(run, machine);
+    let Some(id) = ids.choose(random) else { return };
+
+    let (number, _) = run.operator.lock().dead_letters[id];
+    let body = serde_json::to_string(&Body { number, ..Body::default() }).unwrap();
+    fs::write(machine.env.path("corrected.json"), body).unwrap();
+    run_redrive(run, machine, &[id, "--with-body", "corrected.json"]);
+}
+
+pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
+    let machine = run.any_machine(random);
+    let file = machine.env.path("saved.json");
+    run_job(machine, &["discard", "--text", PERMANENT, "--save", "saved.json"]);
+
+    // Without a host, the command may fail before it creates the file.
+    let Ok(text) = fs::read_to_string(&file) else { return };
+    fs::remove_file(file).unwrap();
+    run.journal.lock().saved.extend(json_lines(&text).map(|message| to_stored(&message)));
+}
+
+fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
+    list(run, machine);
+    let output = run_job(machine, &[&["redrive", "--json"], arguments].concat());
+
+    for result in json_lines(&output.stdout).filter(|line| line["result"] == "handled") {
+        let known = run.operator.lock().dead_letters.get(result["id"].as_str().unwrap()).cloned();
+        if let Some((number, Some(handler))) = known {
+            run.journal.lock().redriven.push(Redriven { number, handler });
+        }
+    }
+}
+
+/// A job fails if a handler fails again, or if it can't see all dead letters.
+fn run_job(machine: &Machine, arguments: &[&str]) -> Output {
+    let output = machine.command(&[&["dead-letters"], arguments].concat(), "");
+    assert!(output.code <= 1, "{output:#?}");
+    output
+}
+
+/// Returns the ids of the first dead letters in the index, and remembers which messages they are.
+fn list(run: &Run<'_>, machine: &Machine) -> Vec<String> {
+    let page = machine.get("/v1/dead-letters?limit=1000");
+    let known = &mut run.operator.lock().dead_letters;
+
+    let mut ids = Vec::new();
+    for entry in page["entries"].as_array().into_iter().flatten() {
+        let id = entry["id"].as_str().unwrap().to_owned();
+        if !known.contains_key(&id) {
+            let dead_letter = machine.get(&format!("/v1/dead-letters/{id}"));
+            let Some(body) = dead_letter["message"]["body"].as_str() else { break };
+            let body: Body = serde_json::from_str(body).unwrap();
+            let handler = entry["handler"].as_str().map(|name| original_name(name).to_owned());
+            known.insert(id.clone(), (body.number, handler));
+        }
+        ids.push(id);
+    }
+    ids
+}
+
+fn json_lines(text: &str) -> impl Iterator<Item = Value> {
+    text.lines().map(|line| serde_json::from_str(line).unwrap())
+}
+
+fn to_stored(message: &Value) -> Stored {
+    Stored::new(message["body"].as_str().unwrap().as_bytes(), text_fields(&message["headers"]))
+}

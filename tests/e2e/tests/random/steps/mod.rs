@@ -1,0 +1,163 @@
+//! What can happen during a run. Each round has one of the operator's commands, and maybe a fault.
+
+mod component;
+mod dead_letters;
+mod deploying;
+mod faults;
+mod operating;
+
+use std::collections::BTreeMap;
+use std::thread;
+
+use rand::rngs::StdRng;
+
+use crate::common::{RECOVERY_TIMEOUT, happens_within};
+use crate::features::{Features, Key};
+use crate::journal::Effect::{self, Interrupts, Isolates, LosesStore, Releases, Renames};
+use crate::journal::Promise;
+use crate::run::Run;
+
+pub(crate) const FAULTS: &[Step] = &[
+    Step::new("kill", 6, faults::kill, &[Interrupts]),
+    Step::new("stop", 3, faults::stop, &[Interrupts]),
+    Step::new("replace-machine", 4, faults::replace_machine, &[Interrupts])
+        .only_if(|it| has_network(it) && it.shares_store),
+    Step::new("lose-disk", 2, faults::replace_machine, &[Interrupts, LosesStore])
+        .only_if(|it| has_network(it) && !it.shares_store && !it.takes_uploads),
+    Step::new("freeze", 2, faults::freeze, &[Interrupts]),
+    Step::new("long-freeze", 1, faults::long_freeze, &[Interrupts, Isolates])
+        .only_if(|it| it.hosts > 1),
+    Step::new("crash-database", 3, faults::crash_database, &[Interrupts, Isolates])
+        .only_if(Features::needs_postgres),
+    Step::new("lose-commit-answers", 3, faults::lose_commit_answers, &[Interrupts])
+        .only_if(Features::has_database),
+    Step::new("broker-outage", 2, faults::broker_outage, &[Interrupts]).only_if(has_network),
+    Step::new("lose-answers", 2, faults::lose_answers, &[Interrupts]).only_if(has_network),
+    Step::new("destination-outage", 4, faults::destination_outage, &[Interrupts])
+        .only_if(|it| has_network(it) && it.publishes),
+    Step::new("refuse-events", 3, faults::refuse_events, &[Interrupts]).only_if(can_refuse_events),
+];
+
+pub(crate) const COMMANDS: &[Step] = &[
+    Step::new("wait", 4, |_, _| {}, &[]),
+    Step::new("reload", 6, operating::reload, &[Releases]),
+    Step::new("reload-during-slow-call", 1, operating::reload_during_slow_call, &[Releases])
+        .alone_if(|_| true),
+    Step::new("rename", 3, operating::rename, &[Releases, Renames])
+        .only_if(|it| !it.takes_uploads)
+        .alone_if(|_| true),
+    Step::new("pause", 3, operating::pause, &[Releases]),
+    Step::new("rotate-secret", 2, operating::rotate_secret, &[Releases]),
+    Step::new("rotate-role", 3, operating::rotate_role, &[Interrupts])
+        .only_if(Features::has_database),
+    Step::new("reuse-keys", 5, operating::reuse_keys, &[])
+        .only_if(|it| it.key == Key::Header && it.has_short_ttl)
+        .alone_if(|_| true),
+    Step::new("empty-store", 1, operating::empty_store, &[Interrupts, Isolates, LosesStore])
+        .only_if(|it| it.shares_store)
+        .alone_if(|_| true),
+    Step::new("redrive", 5, dead_letters::redrive, &[]).alone_if(has_long_job_leases),
+    Step::new("correct", 2, dead_letters::correct, &[]).alone_if(has_long_job_leases),
+    Step::new("discard", 3, dead_letters::discard, &[]).alone_if(has_long_job_leases),
+    Step::new("replace-file", 2, deploying::replace_file, &[]).only_if(|it| !it.takes_uploads),
+    Step::new("deploy", 4, deploying::deploy, &[]).only_if(|it| it.takes_uploads),
+    Step::new("rollback", 4, deploying::roll_back, &[]).only_if(|it| it.takes_uploads),
+    Step::new("canary", 4, deploying::canary, &[]).only_if(|it| it.takes_uploads),
+    Step::new("refused-canary", 3, deploying::refused_canary, &[Interrupts])
+        .only_if(|it| it.takes_uploads && can_refuse_events(it))
+        .alone_if(|_| true),
+    Step::new("kill-during-deploy", 2, deploying::kill_during_deploy, &[Interrupts])
+        .only_if(|it| it.takes_uploads)
+        .alone_if(|_| true),
+];
+
+/// The last step of every run, when the sources are empty.
+pub(crate) const FINISH: Step = Step::new("finish", 0, finish, &[]);
+
+pub(crate) struct Step {
+    pub(crate) name: &'static str,
+    /// How often it is chosen, relative to the others in its list.
+    pub(crate) weight: u32,
+    pub(crate) run: fn(&Run<'_>, &mut StdRng),
+    pub(crate) effects: &'static [Effect],
+    pub(crate) applies: fn(&Features) -> bool,
+    /// Whether its round has no additional fault.
+    pub(crate) runs_alone: fn(&Features) -> bool,
+}
+
+impl Step {
+    const fn new(
+        name: &'static str,
+        weight: u32,
+        run: fn(&Run<'_>, &mut StdRng),
+        effects: &'static [Effect],
+    ) -> Self {
+        Self { name, weight, run, effects, applies: |_| true, runs_alone: |_| false }
+    }
+
+    const fn only_if(self, applies: fn(&Features) -> bool) -> Self {
+        Self { applies, ..self }
+    }
+
+    const fn alone_if(self, runs_alone: fn(&Features) -> bool) -> Self {
+        Self { runs_alone, ..self }
+    }
+}
+
+fn has_network(features: &Features) -> bool {
+    !features.is_on("embedded")
+}
+
+fn can_refuse_events(features: &Features) -> bool {
+    features.is_on("sqs") && features.publishes
+}
+
+/// After a fault in a job, the next job would wait for five minutes.
+fn has_long_job_leases(features: &Features) -> bool {
+    features.is_on("rocketmq")
+}
+
+/// What the operator remembers from one step to the next.
+#[derive(Default)]
+pub(crate) struct OperatorState {
+    secret_rotations: usize,
+    role_rotations: usize,
+    /// The versions that were built so far, by digest.
+    versions: BTreeMap<String, u32>,
+    /// The number and the handler of each dead letter that was seen, by its id.
+    dead_letters: BTreeMap<String, (usize, Option<String>)>,
+}
+
+/// Starts the hosts, and gives them their handlers.
+pub(crate) fn set_up(run: &Run<'_>) {
+    operating::write_secret(run);
+    operating::write_database_urls(run);
+    deploying::write_files(run);
+    run.write_configuration();
+    let _ = run.machines[0].command(&["check"], "").ok();
+
+    thread::scope(|scope| {
+        for machine in &run.machines {
+            scope.spawn(|| machine.start());
+        }
+    });
+    if run.features.shares_store {
+        run.databases().record_key_history();
+    }
+    deploying::upload_all(run);
+    wait_until_working(run);
+}
+
+fn finish(run: &Run<'_>, random: &mut StdRng) {
+    dead_letters::redrive_the_rest(run, random);
+    deploying::check_stored_versions(run);
+}
+
+fn wait_until_working(run: &Run<'_>) {
+    for machine in &run.machines {
+        if !happens_within(RECOVERY_TIMEOUT, || machine.is_working()) {
+            let status = machine.get("/status?local=true").to_string();
+            run.report(Promise::Deploying, "a host doesn't work", status);
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! The operator changes the configuration, secrets and state of running hosts.
+
+use std::thread::sleep;
+
+use jiff::Timestamp;
+use pumphouse_e2e::{Signal, TIMEOUT};
+use rand::rngs::StdRng;
+
+use super::{deploying, wait_until_working};
+use crate::brokers::Queue;
+use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, write_atomically};
+use crate::features::SHORT_TTL;
+use crate::journal::{Period, Promise};
+use crate::machine::Machine;
+use crate::run::Run;
+
+/// If a reload waited for such a call, the neighbour would wait too long.
+const SLOW_CALL_MS: u64 = 15_000;
+/// The length of the first secret. Each rotation adds a letter.
+const SECRET_LENGTH: usize = 16;
+
+/// Changes the limits of both tenants.
+pub(super) fn reload(run: &Run<'_>, _: &mut StdRng) {
+    // A host that restarts meanwhile reads the new file instead of reloading it.
+    let loads = |machine: &Machine| {
+        (machine.env.logs().len(), machine.log().matches("\"configuration reloaded\"").count())
+    };
+    let before: Vec<_> = run.machines.iter().map(|it| (loads(it), it.is_running())).collect();
+
+    run.revision.lock().number += 1;
+    run.write_configuration();
+    run.machines.iter().for_each(|machine| machine.signal(Signal::HUP));
+
+    for (machine, (before, was_running)) in run.machines.iter().zip(before) {
+        if was_running && !happens_within(TIMEOUT, || loads(machine) != before) {
+            run.report(Promise::Deploying, "a host didn't reload", machine.env.admin());
+        }
+    }
+}
+
+/// The checker notices if the call is aborted, or if the neighbour waits for it.
+pub(super) fn reload_during_slow_call(run: &Run<'_>, random: &mut StdRng) {
+    run.sender.lock().send_good(&*run.broker, Queue::Sibling, SLOW_CALL_MS);
+    sleep_ms(1_000);
+    reload(run, random);
+    sleep_ms(SLOW_CALL_MS);
+}
+
+pub(super) fn rename(run: &Run<'_>, random: &mut StdRng) {
+    run.revision.lock().renames += 1;
+    reload(run, random);
+    wait_until_working(run);
+}
+
+pub(super) fn pause(run: &Run<'_>, random: &mut StdRng) {
+    let mut send = |command: &str| {
+        let machines = match run.features.shares_store {
+            true => std::slice::from_ref(run.any_machine(random)),
+            false => &run.machines,
+        };
+        machines.iter().all(|it| run.expect_success(|| it.command(&[command, "orders"], "")))
+    };
+
+    let is_paused = send("pause");
+    let paused_at = Timestamp::now();
+    sleep_ms(1_500);
+    if is_paused {
+        run.journal.lock().pauses.push(Period::since(paused_at));
+    }
+    assert!(happens_within(RECOVERY_TIMEOUT, || send("resume")), "can't resume");
+}
+
+/// Waits until a handler on every host has seen the new secret.
+pub(super) fn rotate_secret(run: &Run<'_>, _: &mut StdRng) {
+    run.operator.lock().secret_rotations += 1;
+    let field = format!(r#"\"secret_length\":{},"#, write_secret(run));
+
+    for machine in &run.machines {
+        if !happens_within(RECOVERY_TIMEOUT, || machine.log().contains(&field)) {
+            run.report(Promise::Deploying, "a rotated secret didn't arrive", machine.env.admin());
+        }
+    }
+}
+
+/// Returns its length.
+pub(super) fn write_secret(run: &Run<'_>) -> usize {
+    let length = SECRET_LENGTH + run.operator.lock().secret_rotations;
+    for machine in &run.machines {
+        write_atomically(&machine.env.path("secret"), "z".repeat(length));
+    }
+    length
+}
+
+/// Gives each handler its other role, and ends the old connections.
+pub(super) fn rotate_role(run: &Run<'_>, _: &mut StdRng) {
+    const TERMINATE: &str =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename <> 'postgres'";
+
+    let ledger = &run.databases().ledger;
+    run.operator.lock().role_rotations += 1;
+    write_database_urls(run);
+    assert!(happens_within(RECOVERY_TIMEOUT, || ledger.try_execute(TERMINATE).is_ok()));
+}
+
+pub(super) fn write_database_urls(run: &Run<'_>) {
+    for handler in run.features.handlers_with_database {
+        let url = run.databases().handler_url(handler, run.operator.lock().role_rotations);
+        for machine in &run.machines {
+            write_atomically(&machine.env.path(&format!("{handler}.url")), &url);
+        }
+    }
+}
+
+/// Lets all marks expire, and sends new orders with some of their keys.
+pub(super) fn reuse_keys(run: &Run<'_>, _: &mut StdRng) {
+    let mut sender = run.sender.lock();
+    if run.wait_for_depth(Queue::Orders, 0) {
+        sleep(SHORT_TTL);
+        sleep_ms(1_500);
+        sender.reuse_keys(&*run.broker);
+        run.wait_for_depth(Queue::Orders, 0);
+    }
+}
+
+/// Replaces the store by an empty database. A little later, the tenants upload everything again.
+pub(super) fn empty_store(run: &Run<'_>, _: &mut StdRng) {
+    let databases = run.databases();
+    let name = databases.store.url.rsplit('/').next().unwrap();
+    databases.ledger.execute(&format!("DROP DATABASE \"{name}\" WITH (FORCE)"));
+    databases.ledger.execute(&format!("CREATE DATABASE \"{name}\""));
+
+    sleep_ms(6_000);
+    deploying::upload_all(run);
+}
