@@ -32,7 +32,7 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
-/// `[--runs N] [--seed N] [--with WORD,…] [--messages N] [--jobs N]`
+/// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`
 pub(crate) fn random(arguments: &[&str]) -> Result<()> {
     let mut test = cargo(&["test", "-p", "pumphouse-e2e", "--test", "random", "--"]);
     // A seed alone repeats one run.
@@ -45,7 +45,7 @@ pub(crate) fn random(arguments: &[&str]) -> Result<()> {
             ["--messages", messages] => test.env("PUMPHOUSE_RANDOM_MESSAGES", messages),
             ["--jobs", jobs] => test.args(["--test-threads", jobs]),
             _ => bail!(
-                "usage: cargo xtask random [--runs N] [--seed N] [--with WORD,...] [--messages N] [--jobs N]"
+                "usage: cargo xtask random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]"
             ),
         };
     }

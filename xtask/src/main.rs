@@ -38,7 +38,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
-  random [--runs N] [--seed N] [--with WORD,...] [--messages N] [--jobs N]
+  random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]
                            check that no message is lost, with random features, faults and commands;
                            see tests/e2e/tests/random/README.md
   fuzz [TARGET] [--seconds N]

@@ -14,7 +14,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
 use pumphouse_sdk::{
-    Message, Outcome, OutgoingMessage, Request, fetch, log, publish, secrets, sql,
+    Message, Outcome, OutgoingMessage, Reason, Request, fetch, log, publish, secrets, sql,
 };
 use serde_json::{Value, json};
 
@@ -33,6 +33,8 @@ fn handle(message: Message) -> Result<Outcome> {
     log::line(log::Level::Info, "began", &text);
 
     if env::var("HAS_DATABASE").is_ok() {
+        let update = "UPDATE ledger.accounts SET balance = balance + $1 WHERE id = $1 % 100";
+        sql::execute(update, &[&i64::try_from(body.number)?])?;
         sql::query("SELECT ledger.apply($1, $2)", &[&text, &body.may_deadlock])?;
     }
     if env::var("PUBLISHES").is_ok() {
@@ -45,7 +47,9 @@ fn handle(message: Message) -> Result<Outcome> {
         Some(Failure::Defer) => return Ok(Outcome::defer()),
         Some(Failure::Reject) => {
             let is_permanent = body.failures[&call.handler].1 == Until::Never;
-            return Ok(Outcome::delivery_error(if is_permanent { PERMANENT } else { TEMPORARY }));
+            let reason =
+                [Reason::DeliveryError, Reason::Unacceptable, Reason::None][body.number % 3];
+            return Ok(Outcome::reject(reason, if is_permanent { PERMANENT } else { TEMPORARY }));
         }
         Some(Failure::Trap) => panic!("on purpose"),
         Some(Failure::Memory) => drop(black_box(vec![1_u8; 1 << 30])),
@@ -79,6 +83,7 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
     Ok(Call {
         number: body.number,
         handler,
+        current_name: env::var("CURRENT_NAME")?,
         host: env::var("HOST")?.parse()?,
         version,
         began_at: UNIX_EPOCH.elapsed()?.as_micros().try_into()?,

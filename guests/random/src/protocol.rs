@@ -53,6 +53,7 @@ pub(crate) struct Call {
     pub(crate) number: usize,
     /// The handler's name before any renaming.
     pub(crate) handler: String,
+    pub(crate) current_name: String,
     pub(crate) host: usize,
     pub(crate) version: u32,
     /// Microseconds since 1970.

@@ -113,7 +113,7 @@ impl Host {
     }
 
     /// Whether the host is still running.
-    fn is_running(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
 

@@ -34,7 +34,9 @@ impl Log {
         Self(path)
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// The log's file.
+    #[must_use]
+    pub fn path(&self) -> &Path {
         &self.0
     }
 

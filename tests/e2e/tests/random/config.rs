@@ -1,11 +1,11 @@
 //! Writes the hosts' configuration file.
 
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 
 use crate::brokers::{Broker, Queue};
 use crate::common::one_of;
-use crate::features::{Key, RetryLimit, SHORT_TTL};
+use crate::features::{DedupKey, RetryLimit, SHORT_TTL};
 use crate::plan::Plan;
 use crate::sender::KEY_HEADER;
 
@@ -16,7 +16,7 @@ pub(crate) const RETRY_WINDOW_SECONDS: i64 = 3;
 /// What the operator has changed in the file so far.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Revision {
-    /// Each number has other limits.
+    /// Seeds the limits, so each revision has different ones.
     pub(crate) number: u64,
     pub(crate) renames: usize,
 }
@@ -39,7 +39,7 @@ pub(crate) fn original_name(name: &str) -> &str {
 
 /// The file of one host, without the table `[host]`.
 pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: usize) -> String {
-    let random = StdRng::seed_from_u64(plan.seed.wrapping_add(revision.number << 32));
+    let random = plan.random_for(&format!("revision {}", revision.number));
     let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section()] };
 
     file.add_tenants();
@@ -49,7 +49,9 @@ pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: u
     }
     file.add_orders();
     for source in [Queue::Sibling, Queue::Neighbour] {
-        file.add_handler(source.name());
+        file.add_handler(source.handler());
+    }
+    for source in plan.features.other_sources() {
         file.add_plain_subscription(source);
     }
     file.lines.join("\n")
@@ -80,7 +82,7 @@ impl File<'_> {
         for tenant in ["globex", "acme"] {
             self.add(format!("[tenants.{tenant}.limits]\nmemory = '16MiB'\nlog_rate = '1GiB'"));
         }
-        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 8, 4]);
+        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 2, 1]);
         self.add_limit("max_running", &[4, 2, 1]);
         if !self.plan.is_large() && self.random.random_bool(0.25) {
             self.add_limit("messages_rate", &[200, 80]);
@@ -111,6 +113,7 @@ impl File<'_> {
         let reuses = self.plan.is_large() || self.random.random_bool(0.5);
         self.add(format!("reuse_instances = {reuses}"));
         self.add(format!("grants.config.HANDLER = '{handler}'"));
+        self.add(format!("grants.config.CURRENT_NAME = '{}'", self.revision.name_of(handler)));
         self.add(format!("grants.config.HOST = '{}'", self.host));
         self.add("grants.secrets.OPERATOR_SECRET = { file = '{here}/secret' }");
     }
@@ -154,14 +157,17 @@ impl File<'_> {
             RetryLimit::Window => self.add(format!("retry.window = '{RETRY_WINDOW_SECONDS}s'")),
             RetryLimit::None | RetryLimit::Native(_) => {}
         }
+        if features.has_invalid_queue {
+            self.add(format!("invalid_message.{}", self.broker.destination(Queue::Invalid)));
+        }
         if features.rejects_faults {
             self.add("on_fault = 'reject'");
         }
 
         match features.key {
-            Key::None => {}
-            Key::Id => self.add("deduplicate.key = 'id'"),
-            Key::Header => self.add(format!("deduplicate.key = 'header:{KEY_HEADER}'")),
+            DedupKey::None => {}
+            DedupKey::Id => self.add("deduplicate.key = 'id'"),
+            DedupKey::Header => self.add(format!("deduplicate.key = 'header:{KEY_HEADER}'")),
         }
         if features.has_short_ttl {
             self.add(format!("deduplicate.ttl = '{}s'", SHORT_TTL.as_secs()));
@@ -170,7 +176,7 @@ impl File<'_> {
 
     fn add_plain_subscription(&mut self, source: Queue) {
         self.add(format!("[subscriptions.{}]", source.name()));
-        self.add(format!("handler = '{}'", self.revision.name_of(source.name())));
+        self.add(format!("handler = '{}'", self.revision.name_of(source.handler())));
         self.add(self.broker.source(source));
         self.add_limit("concurrency", &[8, 4, 2]);
     }

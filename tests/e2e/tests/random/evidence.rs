@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use crate::brokers::{Queue, Stored};
 use crate::config::original_name;
-use crate::features::Key;
+use crate::features::DedupKey;
 use crate::journal::Journal;
 use crate::protocol::{Body, Call};
 use crate::run::Run;
@@ -121,7 +121,7 @@ impl Evidence {
         for message in &self.messages {
             let handlers = match message.queue {
                 Queue::Orders => run.features.handlers,
-                other => &[other.name()],
+                other => &[other.handler()],
             };
             for handler in handlers {
                 let history =
@@ -148,7 +148,11 @@ impl Evidence {
     }
 
     fn add_dead_letters(&mut self, run: &Run<'_>) {
-        let queued = run.broker.read(Queue::DeadLetters).into_iter().map(|it| (it, false));
+        let mut queued = run.broker.read(Queue::DeadLetters);
+        if run.features.has_invalid_queue {
+            queued.extend(run.broker.read(Queue::Invalid));
+        }
+        let queued = queued.into_iter().map(|it| (it, false));
         let saved = std::mem::take(&mut self.journal.saved).into_iter().map(|it| (it, true));
 
         for (Stored { body, headers }, is_saved) in queued.chain(saved) {
@@ -197,7 +201,7 @@ impl Evidence {
 
         let features = run.features;
         let keeps_keys = !["short-ttl", "rename", "empty-store"].iter().any(|it| run.plan.has(it));
-        if !(features.shares_store && features.key == Key::Header && keeps_keys) {
+        if !(features.shares_store && features.key == DedupKey::Header && keeps_keys) {
             return;
         }
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::brokers::{self, BrokerKind};
+use crate::brokers::{self, BrokerKind, Queue};
 use crate::common::one_of;
 
-/// The handlers of the orders. The other sources have one handler each, with the source's name.
+/// The handlers of the orders.
 const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 
 /// Marks with this `deduplicate.ttl` expire during a run.
@@ -22,7 +22,7 @@ pub(crate) struct Features {
     pub(crate) is_ordered: bool,
     /// Only on Pub/Sub.
     pub(crate) uses_stream: bool,
-    pub(crate) key: Key,
+    pub(crate) key: DedupKey,
     pub(crate) has_short_ttl: bool,
     pub(crate) handlers: &'static [&'static str],
     /// The first few of `handlers`.
@@ -34,11 +34,14 @@ pub(crate) struct Features {
     pub(crate) takes_uploads: bool,
     pub(crate) retry_limit: RetryLimit,
     pub(crate) rejects_faults: bool,
+    pub(crate) has_invalid_queue: bool,
+    /// Whether two subscriptions share a handler.
+    pub(crate) has_twin: bool,
 }
 
 /// The key for deduplication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Key {
+pub(crate) enum DedupKey {
     None,
     Id,
     Header,
@@ -60,7 +63,8 @@ impl Features {
 
         let hosts = if broker.name == "embedded" { 1 } else { random.random_range(1..=3) };
         let shares_store = random.random_bool(if hosts == 1 { 0.3 } else { 0.85 });
-        let key = one_of(random, &[Key::None, Key::Id, Key::Header, Key::Header]);
+        let key =
+            one_of(random, &[DedupKey::None, DedupKey::Id, DedupKey::Header, DedupKey::Header]);
         let handlers = &HANDLERS[..one_of(random, &[1, 1, 2, 3])];
         let databases = one_of(random, &[0, 0, 1, 1, handlers.len()]);
 
@@ -78,7 +82,7 @@ impl Features {
             is_ordered: random.random_bool(0.35),
             uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
             key,
-            has_short_ttl: key != Key::None && random.random_bool(0.35),
+            has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
             handlers_with_database: &handlers[..databases],
             publishes: random.random_bool(0.6),
@@ -86,7 +90,18 @@ impl Features {
             takes_uploads: (hosts == 1 || shares_store) && random.random_bool(0.5),
             retry_limit,
             rejects_faults: random.random_bool(0.2),
+            has_invalid_queue: random.random_bool(0.25),
+            has_twin: random.random_bool(0.25),
         }
+    }
+
+    pub(crate) fn sources(&self) -> impl Iterator<Item = Queue> + use<> {
+        [Queue::Orders].into_iter().chain(self.other_sources())
+    }
+
+    /// All sources except the orders. They get only good messages.
+    pub(crate) fn other_sources(&self) -> impl Iterator<Item = Queue> + use<> {
+        [Queue::Sibling, Queue::Neighbour].into_iter().chain(self.has_twin.then_some(Queue::Twin))
     }
 
     pub(crate) fn is_on(&self, broker: &str) -> bool {
@@ -101,9 +116,9 @@ impl Features {
         self.shares_store || self.has_database()
     }
 
-    /// The words by which `--with` selects runs.
-    pub(crate) fn words(&self) -> Vec<String> {
-        let mut words = vec![
+    /// The tags by which `--with` selects runs.
+    pub(crate) fn tags(&self) -> Vec<String> {
+        let mut tags = vec![
             self.broker.name.to_owned(),
             format!("hosts={}", self.hosts),
             format!("handlers={}", self.handlers.len()),
@@ -126,8 +141,10 @@ impl Features {
             (self.deletes, "deletes"),
             (self.takes_uploads, "uploads"),
             (self.rejects_faults, "rejects-faults"),
+            (self.has_invalid_queue, "invalid-queue"),
+            (self.has_twin, "twin"),
         ];
-        words.extend(switches.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| word.to_string()));
-        words
+        tags.extend(switches.iter().filter(|(is_on, _)| *is_on).map(|(_, tag)| tag.to_string()));
+        tags
     }
 }

@@ -44,6 +44,15 @@ pub(crate) struct Violation {
     pub(crate) subject: Option<(usize, String)>,
 }
 
+/// A command's result that is wrong, unless a step with the effect `excuse` ran around that time.
+#[derive(Debug)]
+pub(crate) struct Suspicion {
+    pub(crate) excuse: Effect,
+    pub(crate) period: Period,
+    pub(crate) what: &'static str,
+    pub(crate) detail: String,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Period {
     pub(crate) from: Timestamp,
@@ -101,11 +110,14 @@ pub(crate) struct Journal {
     pub(crate) versions: Vec<VersionChange>,
     /// From the end of a confirmed `pause` to the beginning of `resume`.
     pub(crate) pauses: Vec<Period>,
+    /// Whether the run has reached its last step.
+    pub(crate) is_complete: bool,
+    pub(crate) redrives: Vec<Period>,
+    pub(crate) discards: Vec<Period>,
     pub(crate) redriven: Vec<Redriven>,
     /// The dead letters in the files of `discard --save`.
     pub(crate) saved: Vec<Stored>,
-    /// Commands that may fail only because of a fault, with their output.
-    pub(crate) failed_commands: Vec<(Period, String)>,
+    pub(crate) suspicions: Vec<Suspicion>,
     /// Violations that a step has seen, and that leave no other evidence.
     pub(crate) violations: Vec<Violation>,
 }

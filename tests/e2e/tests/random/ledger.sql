@@ -13,7 +13,6 @@ DECLARE
     number bigint := call::json->>'number';
 BEGIN
     INSERT INTO ledger.entries VALUES (call);
-    UPDATE ledger.accounts SET balance = balance + number WHERE id = number % 100;
 
     IF may_deadlock THEN
         PERFORM pg_advisory_xact_lock(number);

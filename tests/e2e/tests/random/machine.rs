@@ -1,12 +1,15 @@
 //! A machine keeps its address and its files, and runs one host after another.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{Read, Seek, SeekFrom};
 
 use parking_lot::Mutex;
 use pumphouse_e2e::{Host, Output, Signal, TestEnv, get, run_within};
 use serde_json::Value;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
+
+const RECENT_LOG_BYTES: i64 = 256 << 10;
 
 pub(crate) struct Machine {
     pub(crate) env: TestEnv,
@@ -39,7 +42,8 @@ impl Machine {
     }
 
     pub(crate) fn kill(&self) {
-        drop(self.host.lock().take());
+        let mut host = self.host.lock().take().unwrap();
+        assert!(host.is_running(), "the host has crashed");
     }
 
     /// Sends SIGTERM, and returns the exit code.
@@ -82,6 +86,16 @@ impl Machine {
     /// The log of the newest host.
     pub(crate) fn log(&self) -> String {
         self.env.logs().last().unwrap().text()
+    }
+
+    /// The end of that log, which is quick to read in a large run too.
+    pub(crate) fn recent_log(&self) -> String {
+        let mut file = File::open(self.env.logs().last().unwrap().path()).unwrap();
+        // Fails if the file is shorter.
+        let _ = file.seek(SeekFrom::End(-RECENT_LOG_BYTES));
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).unwrap();
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// The names and sizes of the files that keep a handler's uploads, sorted.

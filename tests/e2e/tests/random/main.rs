@@ -36,17 +36,20 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// The runs of `cargo xtask test`.
-const FIXED_SEEDS: [u64; 5] = [1, 2, 3, 4, 5];
-/// Each of these must be in the plan of a fixed seed.
-const COVERED_WORDS: &str = "embedded sqs pubsub rocketmq ordered key=header key=id short-ttl \
-    database publishes deletes handlers=3 hosts=3 kill crash-database reload redrive discard \
-    canary rollback";
+/// `cargo xtask test` runs the first seed that has each of these combinations.
+const FIXED_RUNS: [&str; 6] = [
+    "sqs,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
+    "sqs,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
+    "pubsub,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy",
+    "rocketmq,hosts=1,handlers=1,ordered,key=id,stop,pause",
+    "embedded,database,publishes,reuse-keys,rename,rotate-role,correct",
+    "embedded,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard,rotate-secret",
+];
 
 const MESSAGES: u64 = 300;
-/// Runs mostly wait.
+/// Runs are mostly idle, so several can run concurrently.
 const CONCURRENT_RUNS: usize = 3;
-/// Ends the search for words that no plan has.
+/// Ends the search for tags that no plan has.
 const MAX_TRIED_SEEDS: usize = 1_000_000;
 
 static TOTALS: Mutex<Figures> = Mutex::new(Figures::new());
@@ -69,27 +72,24 @@ fn main() -> ExitCode {
 }
 
 fn fixed_trials() -> Vec<Trial> {
-    let plans = || FIXED_SEEDS.map(|seed| Plan::new(seed, MESSAGES as usize));
-    let coverage = Trial::test("the_fixed_seeds_cover_the_main_features", move || {
-        for word in COVERED_WORDS.split(' ') {
-            assert!(plans().iter().any(|plan| plan.has(word)), "choose a fixed seed with {word}");
-        }
-        Ok(())
-    });
-    plans().into_iter().map(trial).chain([coverage]).collect()
+    let plans = FIXED_RUNS.iter().flat_map(|tags| find_plans(0, MESSAGES as usize, tags, 1));
+    plans.map(trial).collect()
 }
 
 /// `cargo xtask random` passes its options as environment variables.
 fn requested_trials(runs: usize) -> Vec<Trial> {
     let first = number_in("PUMPHOUSE_RANDOM_SEED").unwrap_or_else(|| rand::random::<u32>().into());
     let messages = number_in("PUMPHOUSE_RANDOM_MESSAGES").unwrap_or(MESSAGES) as usize;
-    let words = std::env::var("PUMPHOUSE_RANDOM_WITH").unwrap_or_default();
+    let tags = std::env::var("PUMPHOUSE_RANDOM_WITH").unwrap_or_default();
 
-    let plans = (first..).take(MAX_TRIED_SEEDS).map(|seed| Plan::new(seed, messages));
-    let plans = plans.filter(|plan| words.split_terminator(',').all(|word| plan.has(word)));
-    let trials: Vec<Trial> = plans.take(runs).map(trial).collect();
-    assert!(!trials.is_empty(), "no run has all of these words: {words}");
-    trials
+    find_plans(first, messages, &tags, runs).into_iter().map(trial).collect()
+}
+
+fn find_plans(first_seed: u64, messages: usize, tags: &str, count: usize) -> Vec<Plan> {
+    let plans = (first_seed..).take(MAX_TRIED_SEEDS).map(|seed| Plan::new(seed, messages));
+    let plans: Vec<Plan> = plans.filter(|plan| plan.has_all(tags)).take(count).collect();
+    assert!(!plans.is_empty(), "no run has all of these tags: {tags}");
+    plans
 }
 
 /// The name says which servers the run needs, so that `cargo xtask test` can skip it.

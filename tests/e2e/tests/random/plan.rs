@@ -6,6 +6,7 @@ use std::fmt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use sha2::{Digest, Sha256};
 
 use crate::features::Features;
 use crate::steps::{COMMANDS, FAULTS, Step};
@@ -44,18 +45,26 @@ impl Plan {
         Self { seed, messages, rounds: rounds.collect(), features }
     }
 
+    /// Random numbers that depend only on the seed and their purpose.
+    pub(crate) fn random_for(&self, purpose: &str) -> StdRng {
+        StdRng::from_seed(Sha256::digest(format!("{} {purpose}", self.seed)).into())
+    }
+
+    /// Whether the run has all of these tags, which are separated by commas.
+    pub(crate) fn has_all(&self, tags: &str) -> bool {
+        tags.split_terminator(',').all(|tag| self.has(tag))
+    }
+
     /// A large run must be fast, so it has no low limits and few costly messages.
     pub(crate) fn is_large(&self) -> bool {
         self.messages > MAX_MESSAGES_OF_A_ROUND
     }
 
     /// Whether the run has a feature or a step with this name. `no-NAME` asks for the opposite.
-    pub(crate) fn has(&self, word: &str) -> bool {
-        match word.strip_prefix("no-") {
-            Some(word) => !self.has(word),
-            None => {
-                self.features.words().iter().any(|it| it == word) || self.steps().contains(word)
-            }
+    pub(crate) fn has(&self, tag: &str) -> bool {
+        match tag.strip_prefix("no-") {
+            Some(tag) => !self.has(tag),
+            None => self.features.tags().iter().any(|it| it == tag) || self.steps().contains(tag),
         }
     }
 
@@ -67,6 +76,6 @@ impl Plan {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps = Vec::from_iter(self.steps()).join(" ");
-        write!(f, "seed {}: {}; {steps}", self.seed, self.features.words().join(" "))
+        write!(f, "seed {}: {}; {steps}", self.seed, self.features.tags().join(" "))
     }
 }

@@ -1,4 +1,4 @@
-//! One run: starts the hosts, takes the steps while messages flow, and waits for the rest.
+//! One run: starts the hosts, takes the steps while messages flow, and waits for empty sources.
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms};
 use crate::config::{self, Revision};
 use crate::databases::Databases;
 use crate::features::Features;
-use crate::journal::{Journal, Period, Promise, StepRecord, Violation};
+use crate::journal::{Effect, Journal, Period, Promise, StepRecord, Suspicion, Violation};
 use crate::machine::Machine;
 use crate::plan::Plan;
 use crate::sender::Sender;
@@ -26,7 +26,7 @@ use crate::steps::{self, Step};
 const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
 const MAX_BATCH: usize = 10;
-/// A round waits until fewer orders than this, or than two rounds send, are left.
+/// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
 
 pub(crate) struct Run<'a> {
@@ -67,7 +67,7 @@ impl<'a> Run<'a> {
 
     /// Leaves no host running.
     pub(crate) fn execute(&self) {
-        let random = &mut StdRng::seed_from_u64(self.plan.seed);
+        let random = &mut self.plan.random_for("steps");
         steps::set_up(self);
 
         let orders = self.plan.messages.div_ceil(self.plan.rounds.len());
@@ -76,7 +76,7 @@ impl<'a> Run<'a> {
             self.wait_for_depth(Queue::Orders, MAX_BACKLOG.max(2 * orders))
         });
 
-        if is_moving && Queue::SOURCES.iter().all(|source| self.wait_for_depth(*source, 0)) {
+        if is_moving && self.features.sources().all(|source| self.wait_for_depth(source, 0)) {
             self.take_step(&steps::FINISH, random);
         }
         // A shutdown would wait for long polls.
@@ -105,14 +105,15 @@ impl<'a> Run<'a> {
 
     fn send(&self, orders: usize) {
         let mut sender = self.sender.lock();
-        for source in [Queue::Sibling, Queue::Neighbour] {
+        for source in self.features.other_sources() {
             sender.send_good(&*self.broker, source, 0);
         }
         for sent in (0..orders).step_by(MAX_BATCH) {
             // The embedded broker is away while its host restarts.
-            happens_within(RECOVERY_TIMEOUT, || {
+            let is_sent = happens_within(RECOVERY_TIMEOUT, || {
                 sender.send_orders(&*self.broker, MAX_BATCH.min(orders - sent)) > 0
             });
+            assert!(is_sent, "the broker takes no messages");
         }
     }
 
@@ -172,9 +173,25 @@ impl<'a> Run<'a> {
         let began = Timestamp::now();
         let output = command();
         if output.code != 0 {
-            self.journal.lock().failed_commands.push((Period::since(began), format!("{output:?}")));
+            self.suspect(
+                Effect::Interrupts,
+                began,
+                "a command failed without a fault",
+                format!("{output:?}"),
+            );
         }
         output.code == 0
+    }
+
+    pub(crate) fn suspect(
+        &self,
+        excuse: Effect,
+        since: Timestamp,
+        what: &'static str,
+        detail: String,
+    ) {
+        let period = Period::since(since);
+        self.journal.lock().suspicions.push(Suspicion { excuse, period, what, detail });
     }
 
     pub(crate) fn report(&self, promise: Promise, what: &'static str, detail: String) {

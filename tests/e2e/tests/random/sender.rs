@@ -1,12 +1,12 @@
 //! Makes the messages of a run, sends them, and remembers them.
 
 use jiff::Timestamp;
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 
 use crate::brokers::{Broker, Queue};
 use crate::common::one_of;
-use crate::features::{Key, RetryLimit};
+use crate::features::{DedupKey, RetryLimit};
 use crate::plan::Plan;
 use crate::protocol::{Body, Failure, Until};
 
@@ -48,7 +48,7 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub(crate) fn new(plan: Plan) -> Self {
-        let random = StdRng::seed_from_u64(plan.seed);
+        let random = plan.random_for("messages");
         Self { plan, random, messages: Vec::new(), orders: Vec::new() }
     }
 
@@ -68,6 +68,12 @@ impl Sender {
         let mut message = self.new_message(queue);
         message.body.sleep_ms = sleep_ms;
         self.send(message, broker)
+    }
+
+    pub(crate) fn send_duplicate(&mut self, broker: &dyn Broker, number: usize) {
+        let Message { original, key, ordering_key, .. } = self.messages[number].clone();
+        let message = Message { original, key, ordering_key, ..self.new_message(Queue::Orders) };
+        self.send(message, broker);
     }
 
     /// Sends new orders with the keys of the latest good ones. Their marks must have expired.
@@ -147,7 +153,7 @@ impl Sender {
 
     /// Most duplicates repeat a recent order, which a host is probably still handling.
     fn choose_original(&mut self) -> Option<usize> {
-        if self.plan.features.key != Key::Header
+        if self.plan.features.key != DedupKey::Header
             || self.orders.is_empty()
             || !self.random.random_bool(DUPLICATE_PROBABILITY)
         {

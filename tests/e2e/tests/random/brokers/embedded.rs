@@ -56,10 +56,18 @@ impl Broker for Embedded {
         messages.iter().take_while(is_confirmed).count()
     }
 
-    /// At most 100.
+    /// A peek shows at most 100 messages. The status has the full number, but an older one.
     fn depth(&self, queue: Queue) -> usize {
-        let response = get(&self.url(queue)).expect("a running host");
-        response.json()["messages"].as_array().unwrap_or_else(|| panic!("{response:?}")).len()
+        let get_json = |url: &str| get(url).expect("a running host").json();
+        let peeked = get_json(&self.url(queue))["messages"].as_array().unwrap().len();
+        if peeked < 100 {
+            return peeked;
+        }
+
+        let status = get_json(&format!("{}/status?local=true", self.admin));
+        let mut subscriptions = status["subscriptions"].as_array().unwrap().iter();
+        let subscription = subscriptions.find(|it| it["name"] == queue.name()).unwrap();
+        peeked.max(subscription["waiting"].as_u64().unwrap_or_default() as usize)
     }
 
     fn read(&self, queue: Queue) -> Vec<Stored> {

@@ -18,6 +18,9 @@ use crate::sender::Message;
 pub(crate) const ALL: [&BrokerKind; 5] =
     [&embedded::KIND, &sqs::KIND, &sqs::KIND, &pubsub::KIND, &rocketmq::KIND];
 
+/// The text of the error with which a broker refuses an event.
+pub(crate) const REFUSAL: &str = "the test refuses this event";
+
 /// The named connection for events, which has a separate proxy.
 const EVENTS_CONNECTION: &str = "events";
 
@@ -33,15 +36,21 @@ pub(crate) enum Queue {
     Orders,
     /// The source of another subscription of the same tenant.
     Sibling,
+    /// The source of a subscription that shares the sibling's handler.
+    Twin,
     /// The source of another tenant, which does nothing wrong.
     Neighbour,
     DeadLetters,
+    Invalid,
     /// The handlers of the orders publish here.
     Events,
 }
 
 impl Queue {
-    pub(crate) const SOURCES: [Self; 3] = [Self::Orders, Self::Sibling, Self::Neighbour];
+    /// The handler of a source other than the orders.
+    pub(crate) fn handler(self) -> &'static str {
+        if self == Self::Twin { Self::Sibling.name() } else { self.name() }
+    }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -49,6 +58,8 @@ impl Queue {
             Self::Sibling => "sibling",
             Self::Neighbour => "neighbour",
             Self::DeadLetters => "dead-letters",
+            Self::Twin => "twin",
+            Self::Invalid => "invalid",
             Self::Events => "events",
         }
     }

@@ -38,10 +38,10 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
         events_proxy: start_proxy(),
     };
 
-    for queue in Queue::SOURCES {
+    for queue in features.sources() {
         pubsub.create_topic(queue);
     }
-    for queue in [Queue::DeadLetters, Queue::Events] {
+    for queue in [Queue::DeadLetters, Queue::Invalid, Queue::Events] {
         let topic = pubsub.create_topic(queue);
         pubsub.call("PUT", &format!("subscriptions/{}", queue.name()), json!({ "topic": topic }));
     }

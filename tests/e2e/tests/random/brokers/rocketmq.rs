@@ -55,7 +55,7 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
         events_proxy: start_proxy(),
     };
 
-    for queue in Queue::SOURCES {
+    for queue in features.sources() {
         let name = rocketmq.name(queue);
         let backlog = Backlog::new(&LOG, &name, &name, QUEUES, rocketmq.is_fifo(queue));
         rocketmq.backlogs.insert(queue, backlog);

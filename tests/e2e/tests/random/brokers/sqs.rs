@@ -7,7 +7,7 @@ use pumphouse_test_brokers::proxy::Proxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
 
-use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
+use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, REFUSAL, Stored};
 use crate::common::block_on;
 use crate::features::{Features, RetryLimit};
 use crate::sender::{KEY_HEADER, Message};
@@ -39,7 +39,8 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 
 impl Sqs {
     fn name(&self, queue: Queue) -> String {
-        let is_fifo = self.is_ordered && !matches!(queue, Queue::Sibling | Queue::Neighbour);
+        let is_fifo =
+            self.is_ordered && !matches!(queue, Queue::Sibling | Queue::Twin | Queue::Neighbour);
         format!("{}-{}{}", self.prefix, queue.name(), if is_fifo { ".fifo" } else { "" })
     }
 
@@ -118,7 +119,7 @@ impl Broker for Sqs {
             self.events_proxy.on(operation).when(has_text).error(
                 400,
                 "InvalidMessageContents",
-                "on purpose",
+                REFUSAL,
             );
         }
     }

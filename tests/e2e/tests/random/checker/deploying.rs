@@ -1,6 +1,6 @@
 //! Deploying and undoing are safe under stress.
 
-use super::{Checker, RECOVERY_SECONDS};
+use super::Checker;
 use crate::journal::{Effect, VersionChange};
 use crate::protocol::Call;
 
@@ -25,13 +25,13 @@ fn a_replaced_version_gets_no_new_messages(
     changes: &[&VersionChange],
     call: &Call,
 ) {
-    let life = checker.life_until(call.number, call.time());
+    let life = checker.period_since_sent(call.number, call.time());
     let oldest = changes.iter().rposition(|it| it.is_confirmed && it.period.to < life.from);
 
     let mut possible =
         changes[oldest.unwrap_or(0)..].iter().take_while(|it| it.period.from < life.to);
     let is_possible = possible.any(|it| it.version.is_none_or(|version| version == call.version));
-    if !is_possible && !checker.journal.has(Effect::Isolates, life.widen(RECOVERY_SECONDS, 0)) {
+    if !is_possible && !checker.is_affected(Effect::Isolates, life) {
         checker.fail_call("a message reached a version that was replaced", call);
     }
 }

@@ -17,9 +17,8 @@ use crate::journal::{Effect, Journal, Period, Promise, Violation};
 use crate::protocol::Call;
 pub(crate) use report::Figures;
 
-/// How long a fault can still be felt after its end: clients wait before they try again, and a
-/// broker may give messages to a dead host's long poll.
-const RECOVERY_SECONDS: i64 = 25;
+/// How long a step can still be felt after its end: clients wait before they try again.
+const RECOVERY_SECONDS: i64 = 6;
 
 struct Checker<'a> {
     features: &'a Features,
@@ -77,13 +76,17 @@ impl<'a> Checker<'a> {
     }
 
     /// From the sending of a message until this time.
-    fn life_until(&self, number: usize, to: Timestamp) -> Period {
+    fn period_since_sent(&self, number: usize, to: Timestamp) -> Period {
         Period { from: self.evidence.messages[number].sent_at, to }
     }
 
     /// Whether a fault, or the recovery from one, overlaps the period.
     fn is_interrupted(&self, period: Period) -> bool {
-        self.journal.has(Effect::Interrupts, period.widen(RECOVERY_SECONDS, 0))
+        self.is_affected(Effect::Interrupts, period)
+    }
+
+    fn is_affected(&self, effect: Effect, period: Period) -> bool {
+        self.journal.has(effect, period.widen(RECOVERY_SECONDS, 0))
     }
 
     fn fail(&mut self, what: &'static str, number: usize, handler: &str) {

@@ -1,14 +1,18 @@
 //! A result says what happened, and a redrive does only what is missing. The rules in `state.rs`
 //! notice if a redrive does more.
 
-use super::{Checker, RECOVERY_SECONDS};
+use super::Checker;
 use crate::evidence::History;
-use crate::journal::{Effect, Redriven};
-use crate::protocol::{PERMANENT, TEMPORARY};
+use crate::journal::{Effect, Period, Redriven, Suspicion};
+use crate::protocol::{PERMANENT, Until};
+
+/// From a rejection until its copy is in the queue.
+const COPY_SECONDS: i64 = 5;
+const JOB_LEASE_SECONDS: i64 = 75;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
-        a_discard_removes_only_its_selection(checker, history);
+        a_discard_removes_its_selection(checker, history);
         the_last_redrive_repairs_everything(checker, history);
         a_pause_stops_calls(checker, history);
     }
@@ -20,34 +24,50 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         }
     }
 
-    for (period, output) in &checker.journal.failed_commands {
-        if !checker.is_interrupted(*period) {
-            checker.fail_run("a command failed without a fault", output.clone());
+    for Suspicion { excuse, period, what, detail } in &checker.journal.suspicions {
+        if !checker.is_affected(*excuse, *period) {
+            checker.fail_run(what, detail.clone());
         }
     }
 }
 
-fn a_discard_removes_only_its_selection(checker: &mut Checker<'_>, history: &History) {
-    for saved in history.dead_letters.iter().filter(|it| it.is_saved) {
-        if saved.error.as_deref() != Some(PERMANENT) {
-            checker.fail("a discard removed what it didn't select", saved.number, &history.handler);
+fn a_discard_removes_its_selection(checker: &mut Checker<'_>, history: &History) {
+    for letter in &history.dead_letters {
+        let is_selected = letter.error.as_deref() == Some(PERMANENT);
+        if letter.is_saved && !is_selected {
+            checker.fail(
+                "a discard removed what it didn't select",
+                letter.number,
+                &history.handler,
+            );
+        }
+
+        let should_have_removed = |discard: &Period| {
+            letter.rejected_at < Some(discard.widen(COPY_SECONDS, 0).from)
+                && can_reach_everything(checker, *discard)
+        };
+        if is_selected
+            && !letter.is_saved
+            && checker.journal.discards.iter().any(should_have_removed)
+        {
+            checker.fail("a discard left what it selected", letter.number, &history.handler);
         }
     }
 }
 
 fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &'a History) {
-    let Some(last) = checker.journal.steps.last().filter(|step| step.name == "finish") else {
-        return;
-    };
-    // A dead letter that keeps failing holds back the later ones of its key.
-    if checker.features.is_ordered || !checker.applied(history).is_empty() {
+    let last = checker.journal.redrives.last().filter(|_| checker.journal.is_complete);
+    let Some(&last) = last.filter(|last| can_reach_everything(checker, **last)) else { return };
+    if !checker.applied(history).is_empty() {
         return;
     }
 
-    for left in history.dead_letters.iter().filter(|it| it.error.as_deref() == Some(TEMPORARY)) {
-        // The operator doesn't tell a redrive the new name of a handler.
-        let life = checker.life_until(left.number, last.period.to).widen(RECOVERY_SECONDS, 0);
-        if !checker.journal.has(Effect::Renames, life) && !checker.is_interrupted(last.period) {
+    // The operator names no handlers: neither for what the broker has moved, nor after a rename.
+    for left in history.dead_letters.iter().filter(|it| it.error.is_some()) {
+        let is_renamed =
+            checker.is_affected(Effect::Renames, checker.period_since_sent(left.number, last.to));
+        let failure = checker.evidence.messages[left.number].body.failures.get(&history.handler);
+        if !is_renamed && failure.is_none_or(|(_, until)| *until != Until::Never) {
             checker.fail(
                 "a redrive left a message that would succeed",
                 left.number,
@@ -57,6 +77,14 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     }
 }
 
+/// Whether a job could read all dead letters. With order, one that stays hides the later ones of
+/// its key. And the leases of an interrupted job hide them for a while.
+fn can_reach_everything(checker: &Checker<'_>, job: Period) -> bool {
+    let jobs = checker.journal.redrives.iter().chain(&checker.journal.discards);
+    let mut recent = jobs.filter(|other| job.widen(JOB_LEASE_SECONDS, 0).contains(other.to));
+    !checker.features.is_ordered && !recent.any(|job| checker.is_interrupted(*job))
+}
+
 fn a_pause_stops_calls(checker: &mut Checker<'_>, history: &History) {
     if !checker.is_order(history) {
         return;
@@ -64,7 +92,7 @@ fn a_pause_stops_calls(checker: &mut Checker<'_>, history: &History) {
 
     let journal = checker.journal;
     for call in history.calls.iter().filter(|call| !call.is_redriven) {
-        let life = checker.life_until(call.number, call.time());
+        let life = checker.period_since_sent(call.number, call.time());
         let mut pauses =
             journal.pauses.iter().filter(|it| it.contains(life.from) && it.contains(life.to));
         if pauses.any(|pause| !journal.has(Effect::LosesStore, *pause)) {

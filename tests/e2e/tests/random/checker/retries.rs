@@ -1,16 +1,18 @@
 //! Every retry is bounded, and the right party pays for it.
 
-use super::{Checker, RECOVERY_SECONDS};
-use crate::brokers::Queue;
+use super::Checker;
+use crate::brokers::{Queue, REFUSAL};
 use crate::config::RETRY_WINDOW_SECONDS;
 use crate::evidence::{DeadLetter, History};
 use crate::features::RetryLimit;
 use crate::journal::{Effect, Period};
 use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 
-/// The neighbour stood still if one of its messages waited longer. Even a very busy machine needs
-/// less, and a slow call needs more.
+/// The neighbour stood still if one of its messages waited longer. This is above the delays of a
+/// busy machine, and below the duration of a slow call.
 const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
+/// A broker may give messages to the long poll of a host that is gone.
+const LONG_POLL_SECONDS: i64 = 25;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
@@ -24,7 +26,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
             no_delivery_is_wasted(checker, &calls);
         }
         for dead_letter in &history.dead_letters {
-            a_dead_letter_had_its_chances(checker, history, dead_letter);
+            nothing_is_rejected_early(checker, history, dead_letter);
         }
     }
 }
@@ -34,18 +36,23 @@ fn delivered_calls(history: &History, number: usize) -> Vec<&Call> {
     history.calls.iter().filter(|call| call.number == number && !call.is_redriven).collect()
 }
 
-/// C-4: a failure in the last delivery is the end.
+/// C-4: a rejection, or a failure in the last delivery, is the end.
 fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
     let features = checker.features;
-    let RetryLimit::Deliveries(limit) = features.retry_limit else { return };
+    let limit = match features.retry_limit {
+        RetryLimit::Deliveries(limit) => limit,
+        _ => u32::MAX,
+    };
 
     for [failed, next] in calls.array_windows() {
-        let was_last = failed.failure.is_some() && failed.count + 1 >= limit;
-        let life = checker.life_until(next.number, next.time());
-        let is_explained =
-            is_disturbed(checker, life) || (failed.host != next.host && !features.shares_store);
+        let was_last = rejects_immediately(checker, failed)
+            || (failed.failure.is_some() && failed.count + 1 >= limit);
+        let life = checker.period_since_sent(next.number, next.time());
+        let is_explained = checker.is_interrupted(life)
+            || checker.is_affected(Effect::Releases, life)
+            || (failed.host != next.host && !features.shares_store);
         if was_last && next.count > failed.count && !is_explained {
-            checker.fail_call("a handler was called beyond max_deliveries", next);
+            checker.fail_call("a handler was called after its last chance", next);
         }
     }
 }
@@ -53,11 +60,11 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
 fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let Some(first) = calls.first() else { return };
     let message = &checker.evidence.messages[first.number];
-    let wait = checker.life_until(first.number, first.time());
+    let wait = checker.period_since_sent(first.number, first.time());
 
     if message.queue == Queue::Neighbour
         && wait.seconds() > MAX_NEIGHBOUR_WAIT_SECONDS
-        && !checker.is_interrupted(wait)
+        && !checker.is_interrupted(wait.widen(LONG_POLL_SECONDS, 0))
     {
         checker.fail_call("another tenant's message had to wait", first);
     }
@@ -89,44 +96,51 @@ fn no_delivery_is_wasted(checker: &mut Checker<'_>, calls: &[&Call]) {
     }
 }
 
-fn a_dead_letter_had_its_chances(
+fn nothing_is_rejected_early(
     checker: &mut Checker<'_>,
     history: &History,
     dead_letter: &DeadLetter,
 ) {
-    // The broker's own limit counts every delivery.
+    let (features, number) = (checker.features, dead_letter.number);
     let (Some(error), Some(rejected_at)) = (&dead_letter.error, dead_letter.rejected_at) else {
+        // The broker's own limit counts every delivery.
+        if !matches!(features.retry_limit, RetryLimit::Native(_)) {
+            checker.fail("a dead letter has no metadata", number, &history.handler);
+        }
         return;
     };
-    let number = dead_letter.number;
-    let life = checker.life_until(number, rejected_at).widen(0, 1);
+    let life = checker.period_since_sent(number, rejected_at).widen(0, 1);
 
-    let mut calls = delivered_calls(history, number);
-    calls.retain(|call| call.version < FIRST_BROKEN_VERSION);
-    let has_failed = calls.iter().any(|call| call.failure.is_some());
+    let mut calls =
+        history.calls.iter().filter(|call| call.number == number && life.contains(call.time()));
+    let last_failure =
+        calls.rfind(|call| call.failure.is_some() && call.version < FIRST_BROKEN_VERSION);
     // On a busy machine, or behind a frozen host's locks, any call can miss its deadline.
-    let is_unlucky = error.contains("deadline")
-        || (error.contains("on purpose") && checker.is_interrupted(life));
+    let was_slow = error.contains("deadline") && history.calls.len() > history.rows.len();
     // C-17.
-    let has_killed_hosts = calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;
-
-    if !has_failed && !is_unlucky && !has_killed_hosts {
-        checker.fail("a good message became a dead letter", number, &history.handler);
+    let has_killed_hosts =
+        history.calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;
+    if was_slow || has_killed_hosts || error.contains(REFUSAL) {
+        return;
     }
 
-    let was_deferred = calls.iter().all(|call| call.failure == Some(Failure::Defer));
-    let Some(last) = calls.last().filter(|_| was_deferred && !is_unlucky) else { return };
-    let is_early = match checker.features.retry_limit {
+    let Some(last) = last_failure else {
+        return checker.fail("a good message became a dead letter", number, &history.handler);
+    };
+    let is_early = match features.retry_limit {
         RetryLimit::Deliveries(limit) => last.count + 1 < limit,
         RetryLimit::Window => life.seconds() < RETRY_WINDOW_SECONDS as f64,
         RetryLimit::None | RetryLimit::Native(_) => true,
     };
-    if is_early {
-        checker.fail_call("a deferred message was rejected before its limit", last);
+    if is_early && !last.is_redriven && !rejects_immediately(checker, last) {
+        checker.fail_call("a message was rejected before its limit", last);
     }
 }
 
-fn is_disturbed(checker: &Checker<'_>, period: Period) -> bool {
-    checker.is_interrupted(period)
-        || checker.journal.has(Effect::Releases, period.widen(RECOVERY_SECONDS, 0))
+fn rejects_immediately(checker: &Checker<'_>, call: &Call) -> bool {
+    match call.failure {
+        None | Some(Failure::Defer) => false,
+        Some(Failure::Reject) => true,
+        Some(_) => checker.features.rejects_faults,
+    }
 }

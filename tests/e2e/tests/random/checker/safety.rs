@@ -35,7 +35,8 @@ fn nothing_is_lost<'a>(checker: &mut Checker<'a>, history: &'a History) {
         return;
     };
 
-    if needs_event && history.events.is_empty() && history.dead_letters.is_empty() {
+    let can_be_redriven = checker.applied(history).iter().any(|call| is_dead_letter(call.number));
+    if needs_event && history.events.is_empty() && !can_be_redriven {
         checker.fail_call("a message is gone, but its event is missing", applied);
     }
 }
@@ -77,7 +78,7 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
             if let (Some(earlier), Some(first)) =
                 (latest.get(&**key), history.calls.iter().find(is_own))
             {
-                let life = checker.life_until(earlier.number, earlier.time());
+                let life = checker.period_since_sent(earlier.number, earlier.time());
                 if first.began_at < earlier.began_at && !checker.journal.has(Effect::Isolates, life)
                 {
                     checker

@@ -3,7 +3,7 @@
 use super::Checker;
 use crate::config::MAX_CONCURRENCY;
 use crate::evidence::History;
-use crate::features::{Key, SHORT_TTL};
+use crate::features::{DedupKey, SHORT_TTL};
 use crate::journal::{Effect, Period};
 use crate::protocol::Call;
 
@@ -21,6 +21,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         repeats_have_a_cause(checker, history);
         repeated_events_keep_their_identity(checker, history);
         keys_are_marked_once(checker, history);
+        repeated_dead_letters_have_a_cause(checker, history);
 
         for call in &history.calls {
             if call.secret_length == 0
@@ -53,18 +54,45 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
     }
 }
 
+/// C-9.
+fn repeated_dead_letters_have_a_cause(checker: &mut Checker<'_>, history: &History) {
+    let mut copies = Vec::from_iter(
+        history.dead_letters.iter().filter_map(|it| Some((it.number, it.rejected_at?))),
+    );
+    // A discard may save a copy and then fail to remove it, so the same copy can appear twice.
+    copies.sort();
+    copies.dedup();
+
+    for [_, (number, rejected_at)] in copies.array_windows().filter(|[a, b]| a.0 == b.0) {
+        let life = checker.period_since_sent(*number, *rejected_at);
+        let has_separate_stores = checker.features.hosts > 1 && !checker.features.shares_store;
+        if checker.is_interrupted(life)
+            || checker.is_affected(Effect::Renames, life)
+            || has_separate_stores
+        {
+            checker.figures.add("repeated dead letters", 1);
+        } else {
+            checker.fail(
+                "a handler has two dead letters for one message",
+                *number,
+                &history.handler,
+            );
+        }
+    }
+}
+
 /// P-3.
 fn repeated_events_keep_their_identity(checker: &mut Checker<'_>, history: &History) {
     for [first, second] in history.events.array_windows() {
-        // Only the state connects a duplicate with its original. A single message has its id.
-        let may_differ = is_renamed(checker, &first.call, &second.call)
+        // A duplicate may get a new identity once its mark is gone. A redelivery must keep its own.
+        let may_differ = first.call.current_name != second.call.current_name
             || (history.messages.len() > 1
                 && is_forgotten(checker, history, &first.call, &second.call));
 
         if first.identity == second.identity {
             checker.figures.add("repeated events", 1);
         } else if !may_differ {
-            checker.fail_call("a repeated event has another identity", &second.call);
+            checker.fail_call("a repeated event has a different identity", &second.call);
         }
     }
 }
@@ -96,7 +124,7 @@ fn keys_are_marked_once(checker: &mut Checker<'_>, history: &History) {
 }
 
 fn has_marks_in_database(checker: &Checker<'_>, history: &History) -> bool {
-    checker.has_database(history) && checker.features.key != Key::None
+    checker.has_database(history) && checker.features.key != DedupKey::None
 }
 
 /// Whether the second call's host had no way to know of the first.
@@ -114,19 +142,13 @@ fn is_forgotten(checker: &Checker<'_>, history: &History, first: &Call, second: 
     let has_other_store = checker.journal.has(Effect::LosesStore, between)
         || (first.host != second.host && !features.shares_store);
 
-    has_expired || (needs_store && has_other_store) || is_renamed(checker, first, second)
-}
-
-fn is_renamed(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
-    let between = Period { from: first.time(), to: second.time() };
-    first.handler == checker.features.handlers[0]
-        && checker.journal.has(Effect::Renames, between.widen(SETTLE_SECONDS, 0))
+    has_expired || (needs_store && has_other_store) || first.current_name != second.current_name
 }
 
 fn is_after_fault(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
     // An earlier fault may have doubled the dead letter (C-9).
     if first.is_redriven || second.is_redriven {
-        return checker.is_interrupted(checker.life_until(first.number, second.time()));
+        return checker.is_interrupted(checker.period_since_sent(first.number, second.time()));
     }
     let call_seconds = checker.evidence.messages[first.number].body.sleep_ms as i64 / 1_000;
     let moment = Period { from: first.time(), to: first.time() };

@@ -7,8 +7,6 @@ use pumphouse_e2e::guest;
 
 use crate::protocol::VERSION_MARKER;
 
-/// Several chunks in the store, and an upload that takes a while.
-pub(super) const PADDING_BYTES: usize = 4 << 20;
 /// Bundled files. Zeros are an empty archive.
 const FILES_SECTION: &str = "pumphouse:files";
 
@@ -20,12 +18,13 @@ static GUEST: LazyLock<(Vec<u8>, usize)> = LazyLock::new(|| {
     (bytes, start + VERSION_MARKER.find('0').unwrap())
 });
 
-pub(super) fn build(version: u32, is_padded: bool) -> Vec<u8> {
+/// Components that differ only in their padding have different digests, but the same code.
+pub(super) fn build(version: u32, padding: usize) -> Vec<u8> {
     let (mut bytes, digits) = GUEST.clone();
     bytes[digits..][..4].copy_from_slice(format!("{version:04}").as_bytes());
 
-    if is_padded {
-        let section = [with_length(FILES_SECTION.as_bytes()), vec![0; PADDING_BYTES]].concat();
+    if padding > 0 {
+        let section = [with_length(FILES_SECTION.as_bytes()), vec![0; padding]].concat();
         // The id of a custom section.
         bytes.push(0);
         bytes.extend(with_length(&section));

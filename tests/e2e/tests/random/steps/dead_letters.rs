@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use jiff::Timestamp;
 use pumphouse_e2e::Output;
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -10,7 +11,7 @@ use serde_json::Value;
 
 use crate::brokers::{Stored, text_fields};
 use crate::config::original_name;
-use crate::journal::Redriven;
+use crate::journal::{Period, Redriven};
 use crate::machine::Machine;
 use crate::protocol::{Body, PERMANENT, TEMPORARY};
 use crate::run::Run;
@@ -47,7 +48,9 @@ pub(super) fn correct(run: &Run<'_>, random: &mut StdRng) {
 pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
     let file = machine.env.path("saved.json");
+    let began = Timestamp::now();
     run_job(machine, &["discard", "--text", PERMANENT, "--save", "saved.json"]);
+    run.journal.lock().discards.push(Period::since(began));
 
     // Without a host, the command may fail before it creates the file.
     let Ok(text) = fs::read_to_string(&file) else { return };
@@ -57,7 +60,9 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
 
 fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
     list(run, machine);
+    let began = Timestamp::now();
     let output = run_job(machine, &[&["redrive", "--json"], arguments].concat());
+    run.journal.lock().redrives.push(Period::since(began));
 
     for result in json_lines(&output.stdout).filter(|line| line["result"] == "handled") {
         let known = run.operator.lock().dead_letters.get(result["id"].as_str().unwrap()).cloned();

@@ -5,20 +5,27 @@ use std::collections::BTreeSet;
 use std::{fs, thread};
 
 use jiff::Timestamp;
-use pumphouse_e2e::{Output, digest};
+use pumphouse_e2e::{Output, digest, run_within};
+use pumphouse_test_brokers::unique;
 use rand::RngExt;
 use rand::rngs::StdRng;
 use serde_json::Value;
 
-use super::component::{self, PADDING_BYTES};
+use super::component;
 use crate::common::{RECOVERY_TIMEOUT, happens_within, one_of, sleep_ms, write_atomically};
-use crate::journal::{Period, Promise, VersionChange};
+use crate::journal::{Effect, Period, Promise, VersionChange};
 use crate::machine::Machine;
 use crate::protocol::FIRST_BROKEN_VERSION;
 use crate::run::Run;
 
 const CANARY: [&str; 8] =
     ["--canary", "50%", "--min-time", "4s", "--min-messages", "5", "--timeout", "10s"];
+
+/// Several chunks in the store, and an upload that takes a while.
+const LARGE_BYTES: usize = 4 << 20;
+
+/// A host allows 30 deployments in a minute.
+const DEPLOY_INTERVAL_MS: u64 = 2_000;
 
 /// The documented limits of a history.
 const MAX_ENTRIES: usize = 50;
@@ -27,6 +34,10 @@ const MAX_COMPONENTS: usize = 10;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Good,
+    /// Only its bundled files are new.
+    SameCode,
+    /// The cache that all runs share is unlikely to have its code.
+    Uncompiled,
     Large,
     Broken,
 }
@@ -40,11 +51,17 @@ struct Version {
 impl Version {
     fn build(run: &Run<'_>, kind: Kind) -> Self {
         let versions = &mut run.operator.lock().versions;
-        let first = if kind == Kind::Broken { FIRST_BROKEN_VERSION } else { 1 };
-        let number = first + versions.len() as u32;
+        let serial = versions.len() + 1;
+        let (number, padding) = match kind {
+            Kind::Good => (serial as u32, 0),
+            Kind::SameCode => (0, serial * 1024),
+            Kind::Uncompiled => (rand::random_range(2_000..FIRST_BROKEN_VERSION), 0),
+            Kind::Large => (serial as u32, LARGE_BYTES),
+            Kind::Broken => (FIRST_BROKEN_VERSION, serial * 1024),
+        };
 
-        let file = run.machines[0].env.path(&format!("version-{number}.wasm"));
-        fs::write(&file, component::build(number, kind == Kind::Large)).unwrap();
+        let file = run.machines[0].env.path(&format!("version-{serial}.wasm"));
+        fs::write(&file, component::build(number, padding)).unwrap();
         let digest = digest(&file);
         versions.insert(digest.clone(), number);
         Self { number, file: file.display().to_string(), digest }
@@ -56,6 +73,8 @@ struct Tenant<'a> {
     run: &'a Run<'a>,
     machine: &'a Machine,
     handler: &'static str,
+    /// `None` stands for the operator's token.
+    token: Option<&'a str>,
 }
 
 impl<'a> Tenant<'a> {
@@ -64,12 +83,17 @@ impl<'a> Tenant<'a> {
             run,
             machine: run.any_machine(random),
             handler: one_of(random, run.features.handlers),
+            token: None,
         }
     }
 
     fn command(&self, arguments: &[&str], input: &str) -> Output {
         let name = self.run.name_of(self.handler);
-        self.machine.command(&[arguments, &["--handler", &name]].concat(), input)
+        let mut command = self.machine.env.pumphouse(arguments);
+        if let Some(token) = self.token {
+            command.env("PUMPHOUSE_URL", self.machine.env.admin()).env("PUMPHOUSE_TOKEN", token);
+        }
+        run_within(RECOVERY_TIMEOUT, command.args(["--handler", &name]), input)
     }
 
     /// Runs a command that should activate this version, and records the result.
@@ -77,6 +101,19 @@ impl<'a> Tenant<'a> {
         let began = Timestamp::now();
         let output = self.command(arguments, "");
         self.record(Some(version.number), began, output.code == 0);
+
+        for machine in self.run.machines.iter().filter(|_| output.code == 0) {
+            let status = machine.status_of("handlers", &self.run.name_of(self.handler));
+            // A host that has just restarted may have no version yet.
+            if status["digest"].as_str().is_some_and(|it| !it.is_empty() && it != version.digest) {
+                self.run.suspect(
+                    Effect::Isolates,
+                    began,
+                    "a command succeeded before all hosts ran its version",
+                    status.to_string(),
+                );
+            }
+        }
         output
     }
 
@@ -88,7 +125,7 @@ impl<'a> Tenant<'a> {
 
     /// Repeats the command until it succeeds.
     fn deploy(&self, version: &Version) {
-        self.insist(|| self.change(version, &["deploy", &version.file]));
+        self.retry_until_success(|| self.change(version, &["deploy", &version.file]));
     }
 
     fn deploy_new(&self) -> Version {
@@ -97,14 +134,13 @@ impl<'a> Tenant<'a> {
         version
     }
 
-    fn insist(&self, command: impl Fn() -> Output) {
+    fn retry_until_success(&self, command: impl Fn() -> Output) {
         let has_succeeded = happens_within(RECOVERY_TIMEOUT, || {
             let has_succeeded = self.run.expect_success(&command);
-            // A host allows 30 deployments in a minute.
-            sleep_ms(if has_succeeded { 0 } else { 2_000 });
+            sleep_ms(if has_succeeded { 0 } else { DEPLOY_INTERVAL_MS });
             has_succeeded
         });
-        assert!(has_succeeded, "{:?}", self.run.journal.lock().failed_commands.last());
+        assert!(has_succeeded, "{:?}", self.run.journal.lock().suspicions.last());
     }
 
     fn history(&self) -> Value {
@@ -131,6 +167,7 @@ impl<'a> Tenant<'a> {
     }
 
     fn try_canary(&self, version: &Version, is_bad: bool) {
+        let began = Timestamp::now();
         let output = self.change(version, &[&["deploy", &version.file], &CANARY[..]].concat());
         let has_failed = output.stderr.contains("the canary was rolled back");
 
@@ -138,8 +175,17 @@ impl<'a> Tenant<'a> {
             self.run.report(Promise::Deploying, "a failing canary was promoted", output.stdout);
             self.deploy_new();
         } else if has_failed {
+            if !is_bad && !output.stderr.contains("deadline") {
+                self.run.suspect(
+                    Effect::Interrupts,
+                    began,
+                    "a good canary was rolled back",
+                    output.stderr,
+                );
+            }
             self.roll_back_again();
         } else if output.code != 0 {
+            // Behind a backlog, the canary may get too few messages for a verdict.
             self.deploy_new();
         }
     }
@@ -148,7 +194,7 @@ impl<'a> Tenant<'a> {
 pub(super) fn write_files(run: &Run<'_>) {
     for machine in &run.machines {
         for handler in run.all_handlers() {
-            fs::write(machine.env.path(&format!("{handler}.wasm")), component::build(0, false))
+            fs::write(machine.env.path(&format!("{handler}.wasm")), component::build(0, 0))
                 .unwrap();
         }
     }
@@ -181,9 +227,9 @@ pub(super) fn upload_all(run: &Run<'_>) {
     let version = &Version::build(run, Kind::Good);
     thread::scope(|scope| {
         for handler in run.all_handlers() {
-            let tenant = Tenant { run, machine: &run.machines[0], handler };
+            let tenant = Tenant { run, machine: &run.machines[0], handler, token: None };
             scope.spawn(move || {
-                tenant.insist(|| {
+                tenant.retry_until_success(|| {
                     tenant.command(&["secrets", "set", "TENANT_SECRET"], "yyyyyyyyyyyy")
                 });
                 tenant.deploy(version);
@@ -215,6 +261,30 @@ pub(super) fn roll_back(run: &Run<'_>, random: &mut StdRng) {
     }
 }
 
+/// Deploys more versions than a history keeps. Then returns to the oldest that is left, with a
+/// tenant's token from another host.
+pub(super) fn fill_history(run: &Run<'_>, random: &mut StdRng) {
+    let tenant = Tenant::choose(run, random);
+    let mut versions = Vec::new();
+    for _ in 0..=MAX_COMPONENTS {
+        versions.push(Version::build(run, Kind::SameCode));
+        tenant.deploy(versions.last().unwrap());
+        sleep_ms(DEPLOY_INTERVAL_MS);
+    }
+
+    let name = format!("acme/{}", unique("ci"));
+    let token =
+        run.any_machine(random).command(&["tokens", "create", &name, "--role", "deploy"], "");
+    let tenant = Tenant { token: Some(token.stdout.trim()), ..tenant };
+    let oldest = tenant.history()["entries"][0].take();
+    let version =
+        versions.iter().find(|it| oldest["digest"] == *it.digest).expect("a recent version");
+    if !run.expect_success(|| tenant.change(version, &["rollback", &oldest["number"].to_string()]))
+    {
+        Tenant { token: None, ..tenant }.deploy_new();
+    }
+}
+
 pub(super) fn canary(run: &Run<'_>, random: &mut StdRng) {
     let kind = one_of(random, &[Kind::Good, Kind::Broken]);
     Tenant::choose(run, random).try_canary(&Version::build(run, kind), kind == Kind::Broken);
@@ -230,11 +300,13 @@ pub(super) fn refused_canary(run: &Run<'_>, random: &mut StdRng) {
 
 /// Kills a host while it receives or compiles a version.
 pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
-    let (tenant, victim) = (Tenant::choose(run, random), run.any_machine(random));
-    let (name, kind) = (run.name_of(tenant.handler), one_of(random, &[Kind::Good, Kind::Large]));
+    let tenant = Tenant::choose(run, random);
+    let (name, kind) =
+        (run.name_of(tenant.handler), one_of(random, &[Kind::Uncompiled, Kind::Large]));
     let version = Version::build(run, kind);
+    let victim = if kind == Kind::Large { tenant.machine } else { run.any_machine(random) };
 
-    let partial_sizes = 1 << 20..PADDING_BYTES as u64;
+    let partial_sizes = 1 << 20..LARGE_BYTES as u64;
     let is_moment = || match kind {
         Kind::Large => {
             victim.component_files(&name).iter().any(|(_, size)| partial_sizes.contains(size))
@@ -250,7 +322,8 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
 
         victim.kill();
         if run.features.shares_store && !run.features.is_on("embedded") && random.random_bool(0.5) {
-            victim.env.wipe_state();
+            // This time, the compiled code is lost too.
+            fs::remove_dir_all(victim.env.path("state")).unwrap();
         }
         victim.start();
         command.join().unwrap()
@@ -270,7 +343,7 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
 /// The store keeps only the components of a short history.
 pub(super) fn check_stored_versions(run: &Run<'_>) {
     for handler in run.all_handlers().into_iter().filter(|_| run.features.takes_uploads) {
-        let history = Tenant { run, machine: &run.machines[0], handler }.history();
+        let history = Tenant { run, machine: &run.machines[0], handler, token: None }.history();
         let (name, active) = (run.name_of(handler), history["desired"]["active"].as_str().unwrap());
 
         let is_confirmed =

@@ -7,15 +7,17 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::brokers::Queue;
-use crate::common::{block_on, happens_within, sleep_ms};
+use crate::common::{block_on, happens_within, one_of, sleep_ms};
+use crate::features::DedupKey;
 use crate::journal::Promise;
 use crate::machine::Machine;
 use crate::run::Run;
 
 /// How long a fault waits for its moment, which may never come if the orders are paused.
-const MAX_WAIT: Duration = Duration::from_secs(2);
+const MAX_WAIT: Duration = Duration::from_secs(3);
 /// Longer than the lease of a key.
-const LONG_FREEZE_MS: u64 = 17_000;
+const LONG_FREEZE_MS: u64 = 16_000;
+const SLOW_ORDER_MS: u64 = 600;
 
 pub(super) fn kill(run: &Run<'_>, random: &mut StdRng) {
     let machine = busy_machine(run, random);
@@ -37,11 +39,32 @@ pub(super) fn replace_machine(run: &Run<'_>, random: &mut StdRng) {
 }
 
 pub(super) fn freeze(run: &Run<'_>, random: &mut StdRng) {
-    freeze_for(busy_machine(run, random), random.random_range(500..4_000));
+    let machine = busy_machine(run, random);
+    machine.signal(Signal::STOP);
+    sleep_ms(random.random_range(500..4_000));
+    machine.signal(Signal::CONT);
 }
 
+/// Another host takes over the key of a frozen call. That call then tries to finish with a lease
+/// that it has lost.
 pub(super) fn long_freeze(run: &Run<'_>, random: &mut StdRng) {
-    freeze_for(busy_machine(run, random), LONG_FREEZE_MS);
+    let (machine, number) = begin_slow_order(run, random);
+    machine.signal(Signal::STOP);
+
+    std::thread::scope(|scope| {
+        let other = run.any_machine(random);
+        if !std::ptr::eq(other, machine) {
+            other.kill();
+            scope.spawn(|| other.start());
+        }
+
+        sleep_ms(LONG_FREEZE_MS);
+        if run.features.key == DedupKey::Header {
+            run.sender.lock().send_duplicate(&*run.broker, number);
+        }
+        sleep_ms(1_000);
+        machine.signal(Signal::CONT);
+    });
 }
 
 /// Sometimes a host restarts while the database is away.
@@ -60,8 +83,8 @@ pub(super) fn crash_database(run: &Run<'_>, random: &mut StdRng) {
     });
 }
 
-/// Ends connections after their commit, before its answer. Between the two, they wait for a replica
-/// that doesn't exist.
+/// Ends connections after their commit, before its answer. A missing synchronous replica delays the
+/// answer.
 pub(super) fn lose_commit_answers(run: &Run<'_>, _: &mut StdRng) {
     const TERMINATE: &str = "
         SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity
@@ -92,16 +115,22 @@ pub(super) fn lose_answers(run: &Run<'_>, _: &mut StdRng) {
     run.broker.repair();
 }
 
-/// A host may end while it has committed calls whose events can't leave.
+/// Sometimes stops or kills a host that has committed but can't publish.
 pub(super) fn destination_outage(run: &Run<'_>, random: &mut StdRng) {
     let network = run.broker.network(Queue::Events);
+    let machine = busy_machine(run, random);
     block_on(network.take_down());
-    sleep_ms(1_000);
+    happens_within(MAX_WAIT, || {
+        machine.status_of("subscriptions", "orders")["problem"].is_string()
+    });
 
     match random.random_range(0..3) {
-        0 => kill(run, random),
-        1 => stop(run, random),
+        0 => machine.kill(),
+        1 => stop_host(run, machine),
         _ => sleep_ms(1_000),
+    }
+    if !machine.is_running() {
+        machine.start();
     }
     block_on(network.restore());
 }
@@ -112,25 +141,27 @@ pub(super) fn refuse_events(run: &Run<'_>, _: &mut StdRng) {
     run.broker.repair();
 }
 
-/// Chooses a machine, and waits until its host has orders in progress.
 fn busy_machine<'a>(run: &'a Run<'_>, random: &mut StdRng) -> &'a Machine {
-    let machine = run.any_machine(random);
-    happens_within(MAX_WAIT, || {
-        machine.status_of("subscriptions", Queue::Orders.name())["in_flight"].as_u64() > Some(0)
-    });
-    machine
+    begin_slow_order(run, random).0
 }
 
-fn freeze_for(machine: &Machine, milliseconds: u64) {
-    machine.signal(Signal::STOP);
-    sleep_ms(milliseconds);
-    machine.signal(Signal::CONT);
+/// Sends a slow order, and waits until one of its calls runs. A fault then meets an open
+/// transaction, or a message that only some handlers have finished. Returns the machine of that
+/// call, and the order's number.
+fn begin_slow_order<'a>(run: &'a Run<'_>, random: &mut StdRng) -> (&'a Machine, usize) {
+    let number = run.sender.lock().send_good(&*run.broker, Queue::Orders, SLOW_ORDER_MS);
+    let handler = one_of(random, run.features.handlers);
+    let fields = format!(r#"\"number\":{number},\"handler\":\"{handler}"#);
+
+    let find = || run.machines.iter().find(|machine| machine.recent_log().contains(&fields));
+    happens_within(MAX_WAIT, || find().is_some());
+    (find().unwrap_or(run.any_machine(random)), number)
 }
 
 /// A host may fail to settle its messages in time, but then it must say so.
 fn stop_host(run: &Run<'_>, machine: &Machine) {
     let code = machine.stop();
-    let is_explained = code == 1 && machine.log().contains("delivered again");
+    let is_explained = code == 1 && machine.recent_log().contains("unsettled messages");
     if code != 0 && !is_explained {
         run.report(
             Promise::Results,

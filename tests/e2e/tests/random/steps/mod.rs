@@ -12,7 +12,7 @@ use std::thread;
 use rand::rngs::StdRng;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
-use crate::features::{Features, Key};
+use crate::features::{DedupKey, Features};
 use crate::journal::Effect::{self, Interrupts, Isolates, LosesStore, Releases, Renames};
 use crate::journal::Promise;
 use crate::run::Run;
@@ -51,7 +51,7 @@ pub(crate) const COMMANDS: &[Step] = &[
     Step::new("rotate-role", 3, operating::rotate_role, &[Interrupts])
         .only_if(Features::has_database),
     Step::new("reuse-keys", 5, operating::reuse_keys, &[])
-        .only_if(|it| it.key == Key::Header && it.has_short_ttl)
+        .only_if(|it| it.key == DedupKey::Header && it.has_short_ttl)
         .alone_if(|_| true),
     Step::new("empty-store", 1, operating::empty_store, &[Interrupts, Isolates, LosesStore])
         .only_if(|it| it.shares_store)
@@ -62,6 +62,7 @@ pub(crate) const COMMANDS: &[Step] = &[
     Step::new("replace-file", 2, deploying::replace_file, &[]).only_if(|it| !it.takes_uploads),
     Step::new("deploy", 4, deploying::deploy, &[]).only_if(|it| it.takes_uploads),
     Step::new("rollback", 4, deploying::roll_back, &[]).only_if(|it| it.takes_uploads),
+    Step::new("fill-history", 1, deploying::fill_history, &[]).only_if(|it| it.takes_uploads),
     Step::new("canary", 4, deploying::canary, &[]).only_if(|it| it.takes_uploads),
     Step::new("refused-canary", 3, deploying::refused_canary, &[Interrupts])
         .only_if(|it| it.takes_uploads && can_refuse_events(it))
@@ -149,8 +150,10 @@ pub(crate) fn set_up(run: &Run<'_>) {
 }
 
 fn finish(run: &Run<'_>, random: &mut StdRng) {
+    wait_until_working(run);
     dead_letters::redrive_the_rest(run, random);
     deploying::check_stored_versions(run);
+    run.journal.lock().is_complete = true;
 }
 
 fn wait_until_working(run: &Run<'_>) {

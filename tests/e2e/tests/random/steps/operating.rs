@@ -53,11 +53,11 @@ pub(super) fn rename(run: &Run<'_>, random: &mut StdRng) {
 }
 
 pub(super) fn pause(run: &Run<'_>, random: &mut StdRng) {
-    let mut send = |command: &str| {
-        let machines = match run.features.shares_store {
-            true => std::slice::from_ref(run.any_machine(random)),
-            false => &run.machines,
-        };
+    let machines = match run.features.shares_store {
+        true => std::slice::from_ref(run.any_machine(random)),
+        false => &run.machines,
+    };
+    let send = |command: &str| {
         machines.iter().all(|it| run.expect_success(|| it.command(&[command, "orders"], "")))
     };
 
@@ -76,7 +76,7 @@ pub(super) fn rotate_secret(run: &Run<'_>, _: &mut StdRng) {
     let field = format!(r#"\"secret_length\":{},"#, write_secret(run));
 
     for machine in &run.machines {
-        if !happens_within(RECOVERY_TIMEOUT, || machine.log().contains(&field)) {
+        if !happens_within(RECOVERY_TIMEOUT, || machine.recent_log().contains(&field)) {
             run.report(Promise::Deploying, "a rotated secret didn't arrive", machine.env.admin());
         }
     }
@@ -91,15 +91,24 @@ pub(super) fn write_secret(run: &Run<'_>) -> usize {
     length
 }
 
-/// Gives each handler its other role, and ends the old connections.
+/// Gives each handler its other role, and locks the old one out.
 pub(super) fn rotate_role(run: &Run<'_>, _: &mut StdRng) {
-    const TERMINATE: &str =
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename <> 'postgres'";
+    let execute = |statements: &str| {
+        let ledger = &run.databases().ledger;
+        assert!(happens_within(RECOVERY_TIMEOUT, || ledger.try_execute(statements).is_ok()));
+    };
 
-    let ledger = &run.databases().ledger;
+    let old = run.operator.lock().role_rotations % 2;
+    for handler in run.features.handlers_with_database {
+        execute(&format!("ALTER ROLE {handler}_{} LOGIN", 1 - old));
+    }
     run.operator.lock().role_rotations += 1;
     write_database_urls(run);
-    assert!(happens_within(RECOVERY_TIMEOUT, || ledger.try_execute(TERMINATE).is_ok()));
+
+    for handler in run.features.handlers_with_database {
+        execute(&format!("ALTER ROLE {handler}_{old} NOLOGIN"));
+    }
+    execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename <> 'postgres'");
 }
 
 pub(super) fn write_database_urls(run: &Run<'_>) {
