@@ -29,6 +29,7 @@ mod capacity;
 mod carryover;
 mod clock;
 mod context;
+mod handover;
 mod health;
 mod hold;
 mod lanes;
@@ -57,6 +58,7 @@ mod status;
 mod tail;
 
 pub use clock::SystemClock;
+pub use handover::Handover;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};

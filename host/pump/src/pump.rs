@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::carryover::Carryover;
 use crate::context::Context;
+use crate::handover::Handover;
 use crate::process::Processor;
 use crate::receiver::Receiver;
 use crate::redrive::{Recipients, RedriveError, redrive};
@@ -116,17 +117,26 @@ impl Pump {
         Self::start_with(subscription, Arc::default())
     }
 
-    /// Starts the pump that replaces this retired one, for example after a change of settings.
+    /// What [`Pump::start_replacement`] needs of this pump.
+    #[must_use]
+    pub fn handover(&self) -> Handover {
+        Handover::new(&self.context)
+    }
+
+    /// Starts the pump that replaces a retired one, for example after a change of settings.
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
     /// with the slots that the old one doesn't use. Together, they stay within the new
     /// `concurrency`. A hold continues, and so do the counts and the problems in the status.
     #[must_use]
-    pub fn start_replacement(&self, subscription: Subscription, is_paused: bool) -> Self {
-        let Context { carryover, progress, .. } = &*self.context;
-        let new = Self::start_with(subscription, carryover.clone());
+    pub fn start_replacement(
+        handover: Handover,
+        subscription: Subscription,
+        is_paused: bool,
+    ) -> Self {
+        let Handover { carryover, progress: old, .. } = handover;
+        let new = Self::start_with(subscription, carryover);
 
-        let old = progress.clone();
         let mut withheld = new.receiver.withhold(old.in_flight());
         tokio::spawn(async move {
             while !withheld.is_empty() {

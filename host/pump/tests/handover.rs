@@ -19,7 +19,7 @@ fn replace(old: &Pump, setup: &Setup, concurrency: usize) -> Pump {
     let mut subscription = setup.subscription.clone();
     subscription.settings.concurrency = concurrency;
     old.retire();
-    old.start_replacement(subscription, false)
+    Pump::start_replacement(old.handover(), subscription, false)
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use pumphouse_config::Binding;
 use pumphouse_contract::ports::{BindingStatus, Condition, Source, SubscriptionStatus};
 use pumphouse_contract::timeline::Counts;
-use pumphouse_pump::{Pump, Stopped, Subscription};
+use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
 enum Phase {
@@ -27,8 +27,8 @@ pub(crate) struct SubscriptionState {
     /// Whether this reload or an earlier one has removed or changed one of several bindings.
     has_lost_binding: bool,
     phase: Mutex<Phase>,
-    /// The pump from before a reload, until this subscription has its own.
-    predecessor: Mutex<Option<Arc<Pump>>>,
+    /// What the pump from before a reload has left, until this subscription has its own.
+    predecessor: Mutex<Option<Handover>>,
     /// How its source or destinations have come to differ from the configuration since it started.
     broker_problem: Mutex<Option<String>>,
     /// The last measured depth of a source that isn't embedded.
@@ -43,7 +43,9 @@ pub(crate) struct SubscriptionState {
 
 impl SubscriptionState {
     pub(crate) fn new(config: &pumphouse_config::Subscription, replaces: Option<&Self>) -> Self {
-        let predecessor = replaces.and_then(|old| old.pump().or_else(|| old.take_predecessor()));
+        let predecessor = replaces.and_then(|old| {
+            old.pump().map(|pump| pump.handover()).or_else(|| old.take_predecessor())
+        });
         let has_lost_binding = replaces.is_some_and(|old| {
             let is_lost = |binding| !config.bindings.contains(binding);
             old.has_lost_binding || (old.bindings.len() > 1 && old.bindings.iter().any(is_lost))
@@ -68,7 +70,7 @@ impl SubscriptionState {
         self.phase.lock()
     }
 
-    fn take_predecessor(&self) -> Option<Arc<Pump>> {
+    fn take_predecessor(&self) -> Option<Handover> {
         self.predecessor.lock().take()
     }
 
@@ -110,7 +112,7 @@ impl SubscriptionState {
             let source = subscription.source.clone();
             let is_paused = self.is_paused.load(Ordering::Relaxed);
             let pump = match self.take_predecessor() {
-                Some(predecessor) => predecessor.start_replacement(subscription, is_paused),
+                Some(handover) => Pump::start_replacement(handover, subscription, is_paused),
                 None if is_paused => Pump::start_paused(subscription),
                 None => Pump::start(subscription),
             };
@@ -243,7 +245,7 @@ impl SubscriptionState {
         };
 
         // The counts from before a reload continue when the new pump starts.
-        let earlier = self.predecessor.lock().as_ref().map(|pump| pump.status());
+        let earlier = self.predecessor.lock().as_ref().map(Handover::status);
         let binding_status = |Binding { handler, .. }: &Binding| {
             let mut bindings = earlier.iter().flat_map(|status| &status.bindings);
             let activity = bindings.find(|it| it.handler == *handler).map(|it| it.activity.clone());

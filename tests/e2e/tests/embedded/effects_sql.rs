@@ -1,4 +1,4 @@
-//! `invoke`, `test`, `dev` and a stopping host with a database.
+//! `invoke`, `test`, `dev`, a reload and a stopping host with a database.
 
 use std::fs;
 
@@ -12,6 +12,7 @@ use crate::effects::{invoke, publishing};
 
 pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
+    a_reload_passes_the_role_and_its_only_connection_to_the_new_pool,
     dev_commits_and_shows_why_a_commit_fails,
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
 }
@@ -99,6 +100,36 @@ fn dev_commits_and_shows_why_a_commit_fails() {
 
     assert!(text.contains("#1 sql\n  ✓ ack"), "{text}");
     assert!(text.contains("the transaction can't be committed: duplicate key"), "{text}");
+}
+
+fn a_reload_passes_the_role_and_its_only_connection_to_the_new_pool() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let role = "CREATE ROLE single LOGIN PASSWORD 'a' CONNECTION LIMIT 1";
+    runtime.block_on(database.batch_execute(role)).unwrap();
+
+    let grant = "grants.database = { url.env = 'URL', max_connections = 1 }\ngrants.publish";
+    let config = publishing().replace("grants.publish", grant);
+    let mut env = TestEnv::new(&config);
+    env.set_var("URL", &url.replace("postgres@", "single:a@"));
+    let host = env.start();
+
+    let new_deadline = config.replace("60s", "50s");
+    let renamed = config.replace("handlers.work", "handlers.new").replace("acme/work", "acme/new");
+    for (round, config) in [(1, new_deadline), (2, renamed)] {
+        env.configure(&config);
+        host.wait_until(TIMEOUT, "the reload", || {
+            host.log.with_message("configuration reloaded").len() == round
+        });
+
+        let _ = publish_to(&env.admin(), "work", &sql("SELECT 1", &[], &json!({ "do": "ack" })));
+        host.wait_until(TIMEOUT, "the new pump", || {
+            let status = host.status_of("subscriptions", "work");
+            status["condition"] == "running" && status["handled"] == round
+        });
+    }
 }
 
 fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {

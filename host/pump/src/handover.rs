@@ -1,0 +1,51 @@
+//! What a retired pump passes to its replacement.
+
+use std::sync::Arc;
+
+use pumphouse_contract::ports::{Activity, SubscriptionStatus};
+use pumphouse_contract::timeline::Counts;
+
+use crate::activity::ActivityRecorder;
+use crate::carryover::Carryover;
+use crate::context::Context;
+use crate::progress::Progress;
+use crate::status;
+
+/// What a retired pump passes to its replacement. It doesn't keep the old handlers or their
+/// databases, because the replacement may need their roles and connections before it can start.
+pub struct Handover {
+    pub(crate) carryover: Arc<Carryover>,
+    pub(crate) progress: Arc<Progress>,
+    unmatched: Arc<ActivityRecorder>,
+    last_status: SubscriptionStatus,
+}
+
+impl Handover {
+    pub(crate) fn new(context: &Context) -> Self {
+        Self {
+            carryover: context.carryover.clone(),
+            progress: context.progress.clone(),
+            unmatched: context.unmatched.clone(),
+            last_status: status::current(context),
+        }
+    }
+
+    /// The pump's status at the handover, with the current counts.
+    #[must_use]
+    pub fn status(&self) -> SubscriptionStatus {
+        let mut status = self.last_status.clone();
+        status.unmatched = self.unmatched.counts().total();
+        set_counts(&mut status.activity, self.carryover.totals());
+
+        for binding in &mut status.bindings {
+            let recorder = self.carryover.activity_of(&binding.handler.as_str().into());
+            set_counts(&mut binding.activity, recorder.counts());
+        }
+        status
+    }
+}
+
+fn set_counts(activity: &mut Activity, Counts { handled, deferred, failed, rejected }: Counts) {
+    let last_error = activity.last_error.take();
+    *activity = Activity { handled, deferred, failed, rejected, last_error };
+}
