@@ -152,6 +152,9 @@ pub struct HistoryEntry {
     /// Why a canary was rolled back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// Whether this change or a later one has rolled the version back.
+    #[serde(default)]
+    pub is_rolled_back: bool,
 }
 
 /// What a [`HistoryEntry`] records.
@@ -181,6 +184,10 @@ impl ChangeKind {
             Self::CanaryPromoted => "canary promoted",
             Self::CanaryRolledBack => "canary rolled back",
         }
+    }
+
+    fn is_rollback(self) -> bool {
+        matches!(self, Self::Rollback | Self::CanaryRolledBack)
     }
 
     fn activates(self) -> bool {
@@ -220,8 +227,20 @@ pub enum ChangeError {
     #[error("several versions begin with {0:?}; give more digits")]
     AmbiguousVersion(String),
     /// A rollback has no version to return to.
-    #[error("the handler has no earlier version")]
+    #[error("the handler has no earlier version that wasn't rolled back")]
     NoEarlierVersion,
+    /// Another rollback would undo a second change, perhaps by accident.
+    #[error(
+        "the latest change was already a rollback, and version {} is active; to go further back, name a version from `pumphouse history`",
+        .0.short()
+    )]
+    AlreadyRolledBack(Digest),
+    /// A version that was rolled back returns only if the caller insists.
+    #[error(
+        "version {} was rolled back; see `pumphouse history`, and add --force to run it again",
+        .0.short()
+    )]
+    RolledBackVersion(Digest),
     /// A canary needs a version to be compared with.
     #[error("the handler has no version yet, so the first one can't be a canary")]
     NoActiveVersion,
@@ -275,6 +294,7 @@ impl History {
             }
         };
 
+        let running = [self.desired.active.clone(), self.canary_digest().ok()];
         let number = self.desired.number + 1;
         let active =
             if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
@@ -282,7 +302,18 @@ impl History {
         self.desired = DesiredState { number, active, canary, canary_error };
 
         let author = author.to_owned();
-        self.entries.push(HistoryEntry { number, kind, digest, at: now, author, error });
+        self.entries.push(HistoryEntry {
+            number,
+            kind,
+            digest,
+            at: now,
+            author,
+            error,
+            is_rolled_back: false,
+        });
+        if kind.is_rollback() {
+            running.iter().flatten().for_each(|digest| self.mark_unless_active(digest));
+        }
         self.forget_old_entries();
         Ok(())
     }
@@ -305,17 +336,34 @@ impl History {
         }
     }
 
-    /// The version that a rollback returns to by default: the one that was active before. During a
-    /// canary, that is the active one.
+    /// The version that a rollback returns to by default: the last one that was active before and
+    /// wasn't rolled back. During a canary, that is the active one.
     ///
     /// # Errors
-    /// No other version was ever active.
+    /// There is no such version, or the latest change was already a rollback.
     pub fn previous(&self) -> Result<Digest, ChangeError> {
-        let digest = match self.desired.canary {
-            Some(_) => self.desired.active.as_ref(),
-            None => self.previous_activation().map(|entry| &entry.digest),
-        };
-        digest.cloned().ok_or(ChangeError::NoEarlierVersion)
+        let active = self.desired.active.clone().ok_or(ChangeError::NoEarlierVersion)?;
+        if self.desired.canary.is_some() {
+            return Ok(active);
+        }
+        if self.entries.last().is_some_and(|entry| entry.kind.is_rollback()) {
+            return Err(ChangeError::AlreadyRolledBack(active));
+        }
+
+        let entry = self.previous_activation().ok_or(ChangeError::NoEarlierVersion)?;
+        Ok(entry.digest.clone())
+    }
+
+    /// Checks that a version may run without the caller insisting.
+    ///
+    /// # Errors
+    /// It was rolled back the last time that it ran.
+    pub fn check_not_rolled_back(&self, digest: &Digest) -> Result<(), ChangeError> {
+        let latest = self.entries.iter().rfind(|entry| entry.digest == *digest);
+        if latest.is_some_and(|entry| entry.is_rolled_back) {
+            return Err(ChangeError::RolledBackVersion(digest.clone()));
+        }
+        Ok(())
     }
 
     /// The components that the store must keep.
@@ -332,7 +380,15 @@ impl History {
 
     fn previous_activation(&self) -> Option<&HistoryEntry> {
         let active = self.desired.active.as_ref()?;
-        self.entries.iter().rfind(|entry| entry.kind.activates() && entry.digest != *active)
+        let mut activations = self.entries.iter().filter(|entry| entry.kind.activates());
+        activations.rfind(|entry| entry.digest != *active && !entry.is_rolled_back)
+    }
+
+    fn mark_unless_active(&mut self, digest: &Digest) {
+        if self.desired.active.as_ref() != Some(digest) {
+            let entries = self.entries.iter_mut().filter(|entry| entry.digest == *digest);
+            entries.for_each(|entry| entry.is_rolled_back = true);
+        }
     }
 
     fn canary_digest(&self) -> Result<Digest, ChangeError> {

@@ -43,6 +43,9 @@ pub(crate) struct DeployQuery {
     min_seconds: Option<u64>,
     /// How many messages the canary must handle to be promoted. The default is 100.
     min_messages: Option<u64>,
+    /// Allows a version that was rolled back.
+    #[serde(default)]
+    force: bool,
 }
 
 impl DeployQuery {
@@ -69,8 +72,11 @@ impl DeployQuery {
 #[serde(deny_unknown_fields)]
 pub struct RollbackRequest {
     /// A number from the history, or the first six or more digits of a digest. The default is the
-    /// version that was active before.
+    /// version that was active before. There is no default if the latest change was a rollback.
     pub version: Option<String>,
+    /// Allows a version that was rolled back.
+    #[serde(default)]
+    pub force: bool,
 }
 
 /// Show a handler's recent deployments and rollbacks
@@ -101,7 +107,8 @@ pub(crate) async fn deploy(
     let upload = Upload::new(query.digest, body);
 
     connection.begin_deployment();
-    let entry = ports.deployments.deploy(&handler, upload, canary, Author::of(&caller)).await?;
+    let author = Author::of(&caller);
+    let entry = ports.deployments.deploy(&handler, upload, canary, query.force, author).await?;
     Ok(json_response(StatusCode::OK, entry))
 }
 
@@ -118,11 +125,11 @@ pub(crate) async fn roll_back(
     request: Result<Json<RollbackRequest>, JsonRejection>,
 ) -> ApiResult {
     let (ports, handler) = caller.handler(Role::Deploy, &path)?;
-    let Json(RollbackRequest { version }) = request?;
+    let Json(RollbackRequest { version, force }) = request?;
 
     connection.begin_deployment();
-    let entry =
-        ports.deployments.roll_back(&handler, version.as_deref(), Author::of(&caller)).await?;
+    let author = Author::of(&caller);
+    let entry = ports.deployments.roll_back(&handler, version.as_deref(), force, author).await?;
     Ok(json_response(StatusCode::OK, entry))
 }
 

@@ -20,12 +20,13 @@ pub trait Deployments: Send + Sync {
     fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;
 
     /// Receives a component and checks it. Then makes it the active version for all hosts, or their
-    /// canary.
+    /// canary. Without `force`, refuses a version that was rolled back.
     fn deploy<'a>(
         &'a self,
         handler: &'a str,
         upload: Upload,
         canary: Option<CanaryPlan>,
+        force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 
@@ -34,6 +35,7 @@ pub trait Deployments: Send + Sync {
         &'a self,
         handler: &'a str,
         version: Option<&'a str>,
+        force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 

@@ -265,6 +265,7 @@ impl Deployments for FakeHost {
         _: &'a str,
         _: Upload,
         _: Option<CanaryPlan>,
+        _: bool,
         _: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(pending())
@@ -274,6 +275,7 @@ impl Deployments for FakeHost {
         &'a self,
         _: &'a str,
         _: Option<&'a str>,
+        _: bool,
         _: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(pending())

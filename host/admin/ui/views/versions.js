@@ -195,14 +195,15 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
 function RollbackDialog({ name, digest, history: { desired, entries }, onClose }) {
   const [{ isBusy, isDone, error }, setState] = useState({});
   const [endsCanary] = useState(digest === desired.active);
-  const lastError = entries.findLast((entry) => entry.digest === digest)?.error;
+  const latest = entries.findLast((entry) => entry.digest === digest);
+  const force = latest?.is_rolled_back;
   const failure = error?.isTemporary ? "Not confirmed; check the versions" : "The host refused it";
   const verb = endsCanary ? "End canary" : "Roll back";
 
   async function send() {
     setState({ isBusy: true });
     try {
-      const options = { body: { version: digest }, timeoutMs: ROLLBACK_TIMEOUT_MS };
+      const options = { body: { version: digest, force }, timeoutMs: ROLLBACK_TIMEOUT_MS };
       await request("POST", `${handlerPath(name)}/rollback`, options);
       setState({ isDone: true });
     } catch (error) {
@@ -234,14 +235,18 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
       ${" Running calls finish first. Settings and secrets stay the same."}
     </p>
     ${
-      lastError &&
+      force &&
       html`<${Notice} level="warning">
-        This version failed as a canary: <${Text} value=${lastError} max=${300} />
+        ${
+          latest.error
+            ? html`This version failed as a canary: <${Text} value=${latest.error} max=${300} />`
+            : "This version was rolled back before."
+        }
       <//>`
     }
     <${ErrorNotice} error=${error} title=${failure} />
     ${isBusy && html`<p role="status">The host checks the version…</p>`}
-    <${Command} text=${command("rollback", { handler: name }, [shortDigest(digest)])} />
+    <${Command} text=${command("rollback", { handler: name, force }, [shortDigest(digest)])} />
     <div class="dialog-actions">
       <${Button} onClick=${onClose}>${isBusy ? "Close" : "Cancel"}<//>
       <${Button} kind="primary" isDisabled=${isBusy} onClick=${send}>${verb}<//>

@@ -14,6 +14,9 @@ pub(crate) struct Deploy {
     /// The function to call in Python or JavaScript, as for `build`
     #[arg(long, value_name = "MODULE.FUNCTION", conflicts_with = "file")]
     pub(crate) entry: Option<String>,
+    /// Deploy the version even if it was rolled back before
+    #[arg(long)]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) canary: CanaryOptions,
     #[command(flatten)]
@@ -48,9 +51,12 @@ pub(crate) struct History {
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
     /// A number from `pumphouse history`, or the first six or more digits of a version [default:
-    /// the version that ran before]
+    /// the version that ran before, unless the latest change was a rollback]
     #[arg(value_name = "VERSION")]
     pub(crate) to: Option<String>,
+    /// Return to VERSION even if it was rolled back before
+    #[arg(long, requires = "to")]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) handler: HandlerOptions,
     #[command(flatten)]

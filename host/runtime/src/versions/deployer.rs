@@ -117,6 +117,7 @@ impl Deployments for Deployer {
         name: &'a str,
         mut upload: Upload,
         canary: Option<CanaryPlan>,
+        force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(async move {
@@ -127,6 +128,9 @@ impl Deployments for Deployer {
             let expected = history.desired.number;
 
             let digest = upload.digest().clone();
+            if !force {
+                history.check_not_rolled_back(&digest)?;
+            }
             let change = match canary {
                 Some(plan) => {
                     // Before the upload, so that the store gets no component that nothing names.
@@ -149,6 +153,7 @@ impl Deployments for Deployer {
         &'a self,
         name: &'a str,
         version: Option<&'a str>,
+        force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(async move {
@@ -157,6 +162,10 @@ impl Deployments for Deployer {
             let history = self.read_history(name).await?;
 
             let digest = version.map_or_else(|| history.previous(), |it| history.find(it))?;
+            if !force {
+                history.check_not_rolled_back(&digest)?;
+            }
+
             let component = self.services.followers.folder(name).component(&digest);
             component.fetch().await.map_err(|error| describe(&error))?;
             self.update_values(name).await;

@@ -69,14 +69,14 @@ fn every_host_gets_the_active_version_from_postgres() {
     assert!(runs(&host_a, ONE) && runs(&host_b, ONE));
 
     postgres.crash();
-    assert_eq!(deploy(&a, TWO, &[]).code, 1);
+    assert_eq!(deploy(&a, TWO, &["--force"]).code, 1);
     assert!(runs(&host_a, ONE));
     host_b.kill();
     let host_b = b.spawn();
     host_b.wait_until(TIMEOUT, "the version on the disk", || runs(&host_b, ONE));
 
     block_on(postgres.restart()).unwrap();
-    host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &[]).code == 0);
+    host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &["--force"]).code == 0);
     host_b.wait_until(TIMEOUT, "the new version", || runs(&host_b, TWO));
 
     // As after restoring a backup from before the first deployment.

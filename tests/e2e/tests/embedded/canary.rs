@@ -97,8 +97,13 @@ fn a_bad_canary_is_rolled_back_with_its_error_and_makes_no_dead_letter() {
         assert!(output.stdout.contains(ERROR), "{output:#?}");
     }
 
+    assert_fails(&env.for_handler(ORDERS, &["rollback"]), "already a rollback");
+    for options in ["", "--canary 100%"] {
+        assert_fails(&deploy(&env, "secrets", options), "add --force");
+    }
+
     // The next canary starts with new counts, although it has the same digest.
-    let output = deploy(&env, "secrets", "--canary 100% --min-time 1s --min-messages 0");
+    let output = deploy(&env, "secrets", "--canary 100% --min-time 1s --min-messages 0 --force");
     assert!(output.ok().stdout.contains("promoted"));
     assert!(handler(&host)["canary_error"].is_null());
 }

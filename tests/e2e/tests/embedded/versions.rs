@@ -156,12 +156,15 @@ fn a_tenant_deploys_and_rolls_back() {
     for (arguments, version) in [
         (&["deploy", two().to_str().unwrap()][..], 2),
         (&["rollback"], 1),
-        (&["rollback", "2"], 2),
-        (&["rollback", &digest(&one())[..8]], 1),
+        (&["rollback", "2", "--force"], 2),
+        (&["rollback", &digest(&one())[..8], "--force"], 1),
     ] {
         let _ = setup.run(arguments).ok();
         setup.wait_until_handled(&setup.publish(), version);
     }
+    assert_fails(&setup.run(&["rollback"]), "already a rollback");
+    assert_fails(&setup.run(&["rollback", "2"]), "add --force");
+    assert_fails(&setup.deploy(&two()), "add --force");
     assert_fails(&setup.run(&["rollback", "99"]), "no version \"99\"");
     setup.wait_for_only_file(&one());
 
@@ -175,7 +178,7 @@ fn a_tenant_deploys_and_rolls_back() {
     // A reload replaces the handler.
     setup.env.configure(&config("limits.deadline = \"20s\""));
     setup.host.wait_for_line("configuration reloaded");
-    let _ = setup.run(&["rollback"]).ok();
+    let _ = setup.run(&["rollback", "2", "--force"]).ok();
     setup.wait_until_handled(&setup.publish(), 2);
 
     // A damaged file is fetched again.

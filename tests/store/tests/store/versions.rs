@@ -14,6 +14,8 @@ use crate::common::Hosts;
 
 on_every_store![
     every_host_sees_deployments_and_rollbacks,
+    a_plain_rollback_undoes_one_change_and_skips_versions_that_were_rolled_back,
+    a_canary_that_was_rolled_back_stays_so_until_it_runs_again,
     of_concurrent_changes_one_succeeds,
     a_component_belongs_to_its_handler,
     old_components_are_removed,
@@ -79,6 +81,37 @@ async fn every_host_sees_deployments_and_rollbacks(hosts: Hosts) {
     // The second one is how the digest of "one" begins.
     for unknown in ["", "7", "5"] {
         assert_eq!(history.find(unknown), Err(ChangeError::UnknownVersion(unknown.into())));
+    }
+}
+
+async fn a_plain_rollback_undoes_one_change_and_skips_versions_that_were_rolled_back(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let (one, two) = (deploy(a, b"one").await, deploy(a, b"two").await);
+    let bad = deploy(a, b"bad").await;
+
+    change(a, Rollback(history(a).await.previous().unwrap())).await.unwrap();
+    assert_eq!(history(b).await.previous(), Err(ChangeError::AlreadyRolledBack(two)));
+    assert!(history(b).await.check_not_rolled_back(&bad).is_err());
+
+    deploy(a, b"two").await;
+    assert_eq!(history(b).await.previous(), Ok(one));
+}
+
+async fn a_canary_that_was_rolled_back_stays_so_until_it_runs_again(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    deploy(a, b"old").await;
+    let good = deploy(a, b"good").await;
+    let bad = put(a, ORDERS, b"bad").await;
+
+    for end in [RollBackCanary("failed".into()), Rollback(good.clone())] {
+        change(a, StartCanary(bad.clone(), PLAN)).await.unwrap();
+        assert_eq!(history(b).await.check_not_rolled_back(&bad), Ok(()));
+        change(a, end).await.unwrap();
+
+        let history = history(b).await;
+        assert_eq!(history.previous(), Err(ChangeError::AlreadyRolledBack(good.clone())));
+        assert_eq!(history.check_not_rolled_back(&good), Ok(()));
+        assert!(history.check_not_rolled_back(&bad).is_err());
     }
 }
 
@@ -195,7 +228,7 @@ async fn failed_canaries_never_remove_the_last_two_active_versions(hosts: Hosts)
     }
 
     assert_eq!(history(store).await.digests().len(), MAX_COMPONENTS);
-    assert_eq!(history(store).await.previous(), Ok(one.clone()));
+    assert_eq!(history(store).await.find("1"), Ok(one.clone()));
     assert_eq!(get(store, ORDERS, &one).await, b"one");
     assert_eq!(get(store, ORDERS, &two).await, b"two");
 }

@@ -11,7 +11,7 @@ use super::canary::wait_for_verdict;
 use super::rollout::wait_for_hosts;
 use super::spinner;
 use crate::args::Build;
-use crate::args::versions::{CanaryOptions, Deploy, Rollback};
+use crate::args::versions::{Deploy, Rollback};
 use crate::commands::build::build_component;
 use crate::commands::handler_name::connect;
 use crate::commands::read;
@@ -29,7 +29,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let file = arguments.file.clone().map_or_else(|| build_component(&project), Ok)?;
     let component = read(&file)?;
 
-    let path = format!("{path}?{}", query(&Digest::of(&component), &arguments.canary));
+    let path = format!("{path}?{}", query(&Digest::of(&component), arguments));
     let size = component.len();
     if history.entries.is_empty() {
         note("the host compiles a handler's first version completely, which can take a minute");
@@ -51,9 +51,10 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     }
 }
 
-fn query(digest: &Digest, canary: &CanaryOptions) -> String {
+fn query(digest: &Digest, Deploy { canary, force, .. }: &Deploy) -> String {
     let parameters = [
         Some(format!("digest={digest}")),
+        force.then(|| "force=true".to_owned()),
         canary.percent.map(|percent| format!("canary={percent}")),
         canary.min_time.map(|time| format!("min_seconds={}", time.as_secs())),
         canary.min_messages.map(|messages| format!("min_messages={messages}")),
@@ -64,7 +65,8 @@ fn query(digest: &Digest, canary: &CanaryOptions) -> String {
 pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
     let path = format!("/v1/handlers/{handler}/rollback");
-    let request = serde_json::to_vec(&RollbackRequest { version: arguments.to.clone() })?;
+    let request = RollbackRequest { version: arguments.to.clone(), force: arguments.force };
+    let request = serde_json::to_vec(&request)?;
 
     let spinner = spinner(CHECKING);
     let entry: HistoryEntry =

@@ -40,6 +40,7 @@ fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
             format!("gets {}% of the messages", canary.plan.percent)
         }
         _ if history.last_activation() == Some(entry) => "active".to_owned(),
+        _ if entry.is_rolled_back => "rolled back".to_owned(),
         _ => String::new(),
     };
 
