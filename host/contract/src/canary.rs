@@ -16,7 +16,7 @@ use crate::Message;
 use crate::ports::Version;
 use crate::versions::CanaryPlan;
 
-/// A canary is rolled back when it has failed this many messages that the active version handled.
+/// A canary is rolled back when it has failed this many messages.
 pub const MAX_FAILURES: u64 = 3;
 
 /// Whether a canary with this share gets a message. The answer is the same on all hosts and in all
@@ -58,7 +58,7 @@ pub fn verdict(counts: &CanaryCounts, age: Duration, plan: CanaryPlan) -> Verdic
 pub struct CanaryCounts {
     /// The canary acknowledged them.
     pub succeeded: u64,
-    /// The canary didn't acknowledge them, and the active version did.
+    /// Only the active version acknowledged them, or the canary committed and couldn't publish.
     pub failed: u64,
     /// The canary didn't acknowledge them, but may not be the cause, as in an outage.
     pub inconclusive: u64,
@@ -127,7 +127,7 @@ impl CanaryRecorder {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a message that only the active version acknowledged.
+    /// Counts a message that the canary has failed.
     pub fn record_failure(&self, failure: CanaryFailure) {
         self.first_failure.get_or_init(|| failure);
         self.failed.fetch_add(1, Ordering::Release);

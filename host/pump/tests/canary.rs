@@ -7,10 +7,11 @@ mod common;
 use std::sync::Arc;
 use std::time::Duration;
 
+use common::ledger::{Has, Ledger, Publish, redriven};
 use common::{CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop};
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::canary::{CanaryFailure, RunningCanary, is_chosen};
-use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Handler, Version};
+use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Condition, Handler, Version};
 use pumphouse_contract::settings::{CircuitBreaker, Rate};
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
 use pumphouse_pump::RateLimiter;
@@ -282,4 +283,83 @@ async fn retries_suspects_and_redrives_skip_the_canary() {
             assert!(setup.handler.calls().iter().any(|(called, _)| called == id), "{id}");
         }
     }
+}
+
+/// A canary that gets every message and publishes. The active version publishes nothing.
+fn with_new_destination(has: Has) -> (Ledger, Setup, Arc<RunningCanary>) {
+    let mut ledger = Ledger::default();
+    let canary = ledger.add_canary();
+    let mut setup = ledger.setup(has);
+    setup.subscription.settings.concurrency = 1;
+    setup.binding().handler = Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
+    (ledger, setup, canary)
+}
+
+fn dead_letters(setup: &Setup) -> usize {
+    setup.dead_letter.copies.lock().unwrap().len()
+}
+
+#[tokio::test(start_paused = true)]
+async fn p_7_a_canary_fails_if_its_new_destination_does_not_work_and_other_messages_go_on() {
+    for (has, commits) in [(Has::Nothing, 0), (Has::Database, 3), (Has::MarksInDatabase, 3)] {
+        for answer in [Publish::Refused, Publish::Unavailable] {
+            let (ledger, setup, canary) = with_new_destination(has);
+            ledger.records().publishes.extend([answer; 1_000]);
+            publish(&setup, 10);
+
+            let pump = setup.start();
+            eventually("all removed", || setup.source.left() == 0).await;
+
+            assert_eq!(counts(&canary), (0, 3, 0), "{has:?} {answer:?}");
+            assert_eq!((ledger.records().rows.len(), dead_letters(&setup)), (commits, commits));
+            assert_eq!(setup.handler.calls().len(), 10 - commits);
+            assert!(pump.status().is_healthy());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p_7_the_mark_of_a_canary_stops_nothing_after_a_restart_or_in_a_redrive() {
+    let (ledger, mut setup, _) = with_new_destination(Has::MarksInDatabase);
+    setup.subscription.settings.concurrency = 2;
+    ledger.records().is_destination_away = true;
+    setup.source.publish("a", None);
+    let pump = setup.start();
+    sleep(Duration::from_millis(500)).await;
+
+    // The canary commits nothing more while it waits.
+    setup.source.publish("b", None);
+    eventually("the active version gets it", || setup.handler.calls().len() == 1).await;
+    stop(&pump).await;
+    assert_eq!((setup.source.left(), dead_letters(&setup)), (1, 0));
+
+    let mut restarted = ledger.setup(Has::MarksInDatabase);
+    restarted.binding().handler = Arc::new(always(Outcome::Ack));
+    restarted.source.publish("a", None);
+    let pump = restarted.start();
+    eventually("rejected", || dead_letters(&restarted) == 1).await;
+    pump.redrive(redriven("a"), Unfinished).await.unwrap_err();
+    assert!(pump.status().is_healthy());
+
+    ledger.records().is_destination_away = false;
+    pump.redrive(redriven("a"), Unfinished).await.unwrap();
+    assert_eq!(ledger.records().rows, [0]);
+    assert_eq!(ledger.records().bodies(), ["0 0", "0 1", "0 2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn p_7_a_canary_waits_for_a_destination_that_has_worked() {
+    let (ledger, setup, canary) = with_new_destination(Has::MarksInDatabase);
+    setup.source.publish("a", None);
+    let pump = setup.start();
+    eventually("handled", || setup.source.left() == 0).await;
+
+    ledger.records().is_destination_away = true;
+    setup.source.publish("b", None);
+    sleep(Duration::from_mins(1)).await;
+    assert_eq!(pump.status().condition, Condition::Waiting);
+
+    ledger.records().is_destination_away = false;
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_eq!((counts(&canary), dead_letters(&setup)), ((2, 0, 0), 0));
 }

@@ -101,9 +101,16 @@ impl World {
         for copy in setup.dead_letter.copies.lock().unwrap().iter() {
             let rejection = copy.rejection.clone().unwrap();
             let is_outage = ["away", "cut off"].iter().any(|it| rejection.message.contains(it));
-            assert!(!is_outage, "{rejection:?}");
+            assert!(!is_outage || self.may_fail_a_canary(), "{rejection:?}");
             self.rejected.insert(rejection.original_message_id);
         }
+    }
+
+    /// A canary gives up on a new destination after six tries.
+    fn may_fail_a_canary(&self) -> bool {
+        let publishes = self.case.publishes.iter();
+        let outages = publishes.filter(|it| !matches!(it, Publish::Confirmed | Publish::Refused));
+        self.case.has_canary && self.has_database() && outages.count() >= 6
     }
 
     /// A message is removed only if its work is complete, or it has a dead letter (P-2).

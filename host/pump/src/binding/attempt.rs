@@ -22,6 +22,8 @@ pub(crate) struct Attempt {
     pub(super) version: Option<Arc<dyn Version>>,
     /// Set until the call starts, if the handler has a canary.
     pub(super) trial: Option<Trial>,
+    /// Whether the messages that it publishes now come from a canary.
+    pub(super) is_canary: bool,
     pub(super) call: Option<CallRecord>,
     /// The handler's messages that their destinations have confirmed.
     pub(super) published: Box<[PublishedMessage]>,
@@ -44,6 +46,7 @@ impl Attempt {
             slot,
             version: None,
             trial: None,
+            is_canary: false,
             call: None,
             published: Box::default(),
             suspect_lock: None,

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use bytes::{Buf, Bytes};
 use futures_util::future::OptionFuture;
 use pumphouse_contract::canary::{CanaryFailure, RunningCanary};
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{RetryCause, Version};
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
 
+use super::effects::DatabaseDetour;
 use super::{Attempt, Binding, Detour, Input, PreparedCall, TimedReport};
 use crate::log::{self, short_id};
 use crate::rate_limiter::CallPermit;
@@ -15,6 +17,13 @@ use crate::rate_limiter::CallPermit;
 // A failure travels in each heartbeat, so it must be small.
 const MAX_ERROR_BYTES: usize = 700;
 const MAX_BACKTRACE_LINES: usize = 6;
+
+/// How often a canary's message is sent again to a destination that has never worked.
+pub(super) const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
+
+/// Precedes a canary's messages in a mark, so that they don't stop the subscription after a restart
+/// or in a redrive either. No format of stored messages has this version.
+const CANARY_PREFIX: &[u8] = &[0xff];
 
 /// The part that a message plays in the trial of a canary.
 pub(super) struct Trial {
@@ -34,7 +43,9 @@ impl Binding {
         let handler = &self.settings.handler;
         attempt.trial = candidate.and_then(|message| {
             let canary = handler.canary()?;
-            Some(Trial { is_chosen: canary.accepts(message), canary })
+            // While its messages can't leave, each further commit may become a dead letter.
+            let is_chosen = canary.accepts(message) && self.waiting_canary_calls.is_empty();
+            Some(Trial { is_chosen, canary })
         });
 
         attempt.version.insert(match &attempt.trial {
@@ -44,7 +55,7 @@ impl Binding {
     }
 
     /// Runs the calls of a message while its handler has a canary. Returns the one that counts.
-    /// A detour says nothing about the canary, and the next try goes to the current version.
+    /// After a detour, the next try goes to the current version.
     pub(super) async fn run_in_trial(
         &self,
         Trial { canary, is_chosen }: Trial,
@@ -55,7 +66,19 @@ impl Binding {
         let recorder = &canary.recorder;
         let began_in_outage = recorder.is_current_failing();
 
-        let (report, took) = self.run(instance, input, attempt).await?;
+        attempt.is_canary = is_chosen;
+        let first = self.run(instance, input, attempt).await;
+        attempt.is_canary = false;
+
+        if is_chosen
+            && let Err(Detour::Database(detour)) = &first
+            && let DatabaseDetour::Unpublishable(why) = &**detour
+        {
+            // The current version can't take over, because it would repeat the transaction.
+            recorder.record_failure(describe_unpublished(why, input.message()));
+        }
+
+        let (report, took) = first?;
         if !is_chosen {
             recorder.record_current(is_ack(&report));
             return Ok((report, took));
@@ -111,6 +134,29 @@ impl Binding {
         let instance = input.wait_during_call(ready).await??;
 
         self.run(instance, input, attempt).await
+    }
+}
+
+/// A mark without messages stays empty.
+pub(super) fn add_canary_prefix(stored: Bytes) -> Bytes {
+    if stored.is_empty() { stored } else { [CANARY_PREFIX, &stored].concat().into() }
+}
+
+/// Returns whether a canary has stored these messages.
+pub(super) fn strip_canary_prefix(stored: &mut Bytes) -> bool {
+    let is_canary = stored.starts_with(CANARY_PREFIX);
+    if is_canary {
+        stored.advance(CANARY_PREFIX.len());
+    }
+    is_canary
+}
+
+fn describe_unpublished(why: &str, message: &Message) -> CanaryFailure {
+    let error = format!("its transaction is committed, but not all messages were published: {why}");
+    CanaryFailure {
+        message_id: short_id(message),
+        error: shorten(&error, MAX_ERROR_BYTES),
+        backtrace: Vec::new(),
     }
 }
 

@@ -21,6 +21,7 @@ use pumphouse_contract::{
 };
 use tokio::time::{sleep, timeout};
 
+use super::canary::{MAX_NEW_DESTINATION_RETRIES, add_canary_prefix, strip_canary_prefix};
 use super::database::OpenTransaction;
 use super::publisher::{PendingMessages, PublishFailure};
 use super::{
@@ -153,6 +154,7 @@ impl Binding {
         if let (Some(database), Some(transaction)) = (&self.database, transaction) {
             let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
             let span = input.delivery_span().start_child(Operation::Commit);
+            let stored = if attempt.is_canary { add_canary_prefix(stored) } else { stored };
 
             match wait_with_grace(input, transaction.commit(stored, span)).await? {
                 Ok(()) => database.record_commit(),
@@ -275,10 +277,11 @@ impl Binding {
     /// Finishes the work of an earlier call, without calling the handler (T-2).
     async fn publish_stored(
         &self,
-        stored: Bytes,
+        mut stored: Bytes,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
+        attempt.is_canary = strip_canary_prefix(&mut stored);
         let outbox = self.new_outbox(input);
         let published = match outbox.restore(stored) {
             Ok(()) => self.publish(PendingMessages::new(outbox.take()), input, attempt).await?,
@@ -293,7 +296,8 @@ impl Binding {
     }
 
     /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
-    /// (P-7). The inner error says why a destination refuses a message.
+    /// (P-7). The inner error says why a destination refuses a message, or why a canary's new
+    /// destination doesn't work.
     async fn publish(
         &self,
         pending: PendingMessages,
@@ -309,6 +313,11 @@ impl Binding {
         input.start_span(&self.name);
         let span = input.delivery_span().get().cloned();
 
+        if !attempt.is_canary {
+            self.publisher.require_destinations(&pending);
+        }
+
+        let mut waiting_canary = None;
         let mut failures = Count(0);
         loop {
             let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
@@ -318,6 +327,12 @@ impl Binding {
                 Ok(()) => return Ok(Ok(())),
                 Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
                 Err(PublishFailure::Outage) => {}
+                Err(PublishFailure::NewDestination(why)) => {
+                    if failures.0 >= MAX_NEW_DESTINATION_RETRIES {
+                        return Ok(Err(why));
+                    }
+                    waiting_canary.get_or_insert_with(|| self.waiting_canary_calls.token());
+                }
             }
 
             // Other subscriptions must not wait for this outage.

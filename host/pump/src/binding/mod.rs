@@ -32,6 +32,7 @@ use pumphouse_contract::{
     Admission, CallReport, Decision, Fault, JitterSample, Outcome, admit, decide,
 };
 use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
 
 pub(crate) use self::attempt::Attempt;
 use self::breaker::Breaker;
@@ -98,6 +99,8 @@ pub(crate) struct Binding {
     store: StateStore,
     database: Option<HandlerDatabase>,
     publisher: Publisher,
+    /// Counts a canary's calls whose messages wait for a new destination.
+    waiting_canary_calls: TaskTracker,
     activity: Arc<ActivityRecorder>,
     carryover: Arc<Carryover>,
     warned_dead_letter: AtomicBool,
@@ -445,6 +448,7 @@ impl Binding {
             store: StateStore::new(subscription, settings, health.clone()),
             database: HandlerDatabase::new(subscription, settings, health),
             publisher: Publisher::new(subscription, settings, health),
+            waiting_canary_calls: TaskTracker::new(),
             activity: carryover.activity_of(&name),
             carryover: carryover.clone(),
             warned_dead_letter: AtomicBool::new(false),

@@ -1,7 +1,7 @@
 //! Publishes the messages of a binding's handler. While a destination is unavailable, the
-//! subscription receives nothing (P-7).
+//! subscription receives nothing (P-7), unless it is a new one that only a canary needs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -28,6 +28,8 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) enum PublishFailure {
     /// A destination is unavailable, missing or full.
     Outage,
+    /// The same for a canary's message, if the destination is new. It may never work.
+    NewDestination(String),
     /// A destination refuses a message, although the message has passed its check.
     Refused(String),
 }
@@ -79,6 +81,8 @@ pub(super) struct Publisher {
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
+    /// The destinations that have confirmed no message, and that the active version hasn't used.
+    new_destinations: Mutex<BTreeSet<Arc<str>>>,
 }
 
 impl Publisher {
@@ -96,6 +100,7 @@ impl Publisher {
             destinations: Arc::new(binding.grants.destinations.clone()),
             health: health.clone(),
             failed: Mutex::default(),
+            new_destinations: Mutex::new(binding.grants.destinations.keys().cloned().collect()),
         }
     }
 
@@ -105,6 +110,13 @@ impl Publisher {
 
     pub(super) fn new_outbox(&self, incoming: Arc<Message>, identity: &str) -> CallOutbox {
         CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
+    }
+
+    /// Records that the active version needs the destinations of these messages.
+    pub(super) fn require_destinations(&self, pending: &PendingMessages) {
+        let is_used =
+            |name: &Arc<str>| pending.0.iter().any(|it| it.addressed.destination == *name);
+        self.new_destinations.lock().retain(|name| !is_used(name));
     }
 
     /// Tries each unconfirmed message once. If there is both an outage and a refusal, returns the
@@ -174,6 +186,7 @@ impl Publisher {
         });
 
         let Err(error) = result else {
+            self.new_destinations.lock().remove(destination);
             self.end_outage(&addressed.destination);
             return Ok(());
         };
@@ -184,6 +197,9 @@ impl Publisher {
                 Err(PublishFailure::Refused(problem))
             }
             PublishError::Unavailable(..) | PublishError::Missing(..) | PublishError::Full(..) => {
+                if self.new_destinations.lock().contains(destination) {
+                    return Err(PublishFailure::NewDestination(problem));
+                }
                 self.record_outage(addressed, &problem);
                 Err(PublishFailure::Outage)
             }

@@ -328,7 +328,7 @@ impl Transaction for FakeTransaction {
     fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
             sleep(STEP).await;
-            let ending = self.ending().unwrap();
+            let ending = self.ending().unwrap_or(Ending::Ack);
             let fails = matches!(ending, Ending::CommitRefused | Ending::CommitLost);
             self.end((!fails).then_some(messages));
 

@@ -75,7 +75,7 @@ fn explain(counts: &CanaryCounts) -> String {
     let mut lines = vec![failure.error];
     lines.extend(failure.backtrace.iter().map(|line| format!("    {line}")));
     lines.push(format!(
-        "The canary succeeded on {succeeded} messages and failed on {failed}, for example {}. The active version has handled those, and stays.",
+        "The canary succeeded on {succeeded} messages and failed on {failed}, for example {}. The active version stays.",
         failure.message_id
     ));
     lines.join("\n")
