@@ -24,6 +24,8 @@ impl ValuesApi {
         handler: &str,
         change: impl Fn(&mut Document) -> Result<(), ValueError>,
     ) -> Result<(), ValueError> {
+        // Restores a lost document first. A new one would lack the other values.
+        self.values.refresh().await?;
         self.values.edit(handler, change).await?;
         let _ = self.values.refresh().await;
         Ok(())

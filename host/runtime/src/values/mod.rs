@@ -1,5 +1,6 @@
 //! The settings and secrets that tenants set. A host keeps a decrypted copy of all of them, and
-//! `rotation.rs` passes it to the handlers. If the store fails, the copy stays. See ADR 49.
+//! `rotation.rs` passes it to the handlers. If the store fails, the copy stays. If the store loses
+//! values, the host writes them back. See ADR 49.
 
 mod api;
 mod document;
@@ -32,8 +33,11 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Keeps each request short when a host starts.
 const MAX_DOCUMENTS_PER_READ: usize = 100;
 /// The names of the handlers that have values, one on each line. With it, the others can start
-/// while the store is unavailable.
+/// while the store is unavailable, and a store that has lost values isn't taken for a new one.
 const CACHE_FILE: &str = "last-known-values";
+
+const LOST: &str = "the store has lost the tenant's settings and secrets; restore it, or pause the \
+                    handler's subscriptions and set all values again";
 
 /// The values of all handlers, as far as this host knows.
 pub(crate) struct TenantValues {
@@ -59,7 +63,7 @@ struct Known {
 
 struct KnownHandler {
     /// `None` if the values don't come from a document in the store.
-    revision: Option<i64>,
+    stored: Option<StoredValues>,
     values: Arc<HandlerValues>,
 }
 
@@ -115,6 +119,7 @@ impl TenantValues {
     pub(crate) async fn refresh(&self) -> std::result::Result<(), StateError> {
         let _refreshing = self.refreshing.lock().await;
         let revisions = self.store.revisions().await?;
+        self.restore_lost(&revisions).await?;
 
         let outdated = self.known.lock().outdated(&revisions);
         let mut changes = Vec::new();
@@ -124,8 +129,9 @@ impl TenantValues {
         }
 
         let mut known = self.known.lock();
-        changes.extend(known.removed(&revisions));
-        if known.has_store_answered && changes.is_empty() {
+        if !known.has_store_answered {
+            changes.extend(self.lost_before_start(&revisions));
+        } else if changes.is_empty() {
             return Ok(());
         }
 
@@ -141,9 +147,37 @@ impl TenantValues {
         Ok(())
     }
 
+    /// No command removes a document, so one that is missing was lost. The write never replaces a
+    /// document that another host has added meanwhile.
+    async fn restore_lost(
+        &self,
+        revisions: &BTreeMap<String, i64>,
+    ) -> std::result::Result<(), StateError> {
+        let lost = self.known.lock().lost(revisions);
+        for StoredValues { handler, document, .. } in lost {
+            if self.store.write(handler.clone(), None, document).await? {
+                tracing::warn!(handler, "lost settings and secrets restored in the store");
+            }
+        }
+        Ok(())
+    }
+
+    /// Blocks the handlers that had values when this host last ran, but have no document now.
+    fn lost_before_start(&self, revisions: &BTreeMap<String, i64>) -> Vec<(String, KnownHandler)> {
+        let values = Arc::new(HandlerValues::missing(LOST.to_owned()));
+        let names = fs::read_to_string(&self.cache).unwrap_or_default();
+
+        let mut lost = Vec::new();
+        for handler in names.lines().filter(|name| !revisions.contains_key(*name)) {
+            tracing::error!(handler, problem = LOST, "secret or setting not readable");
+            lost.push((handler.to_owned(), KnownHandler { stored: None, values: values.clone() }));
+        }
+        lost
+    }
+
     fn decrypt(&self, stored: StoredValues) -> (String, KnownHandler) {
-        let StoredValues { handler, revision, document } = stored;
-        let values = match serde_json::from_str(&document) {
+        let handler = stored.handler.clone();
+        let values = match serde_json::from_str(&stored.document) {
             Ok(document) => HandlerValues::decrypt(&handler, &document, self.key.as_ref()),
             Err(_) => HandlerValues::missing(DAMAGED.to_owned()),
         };
@@ -151,7 +185,7 @@ impl TenantValues {
         if let Some(problem) = &values.problem {
             tracing::error!(handler, problem, "secret or setting not readable");
         }
-        (handler, KnownHandler { revision: Some(revision), values: Arc::new(values) })
+        (handler, KnownHandler { stored: Some(stored), values: Arc::new(values) })
     }
 
     fn mark_as_unknown(&self, error: &StateError) {
@@ -162,7 +196,7 @@ impl TenantValues {
         let mut known = self.known.lock();
         match fs::read_to_string(&self.cache) {
             Ok(names) => known.handlers.extend(names.lines().map(|name| {
-                (name.to_owned(), KnownHandler { revision: None, values: values.clone() })
+                (name.to_owned(), KnownHandler { stored: None, values: values.clone() })
             })),
             Err(_) => known.others = Some(values),
         }
@@ -189,17 +223,15 @@ impl TenantValues {
 impl Known {
     /// The handlers whose documents must be read.
     fn outdated(&self, revisions: &BTreeMap<String, i64>) -> Vec<String> {
-        let known_revision = |name: &str| self.handlers.get(name).and_then(|it| it.revision);
+        let known_revision = |name: &str| Some(self.handlers.get(name)?.stored.as_ref()?.revision);
         let outdated = revisions.iter().filter(|(name, new)| known_revision(name) != Some(**new));
         outdated.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Empty values for the handlers whose documents are gone, for example after a backup was
-    /// restored.
-    fn removed(&self, revisions: &BTreeMap<String, i64>) -> Vec<(String, KnownHandler)> {
-        let with_values = self.handlers.iter().filter(|(_, it)| !it.values.is_empty());
-        let removed = with_values.filter(|(name, _)| !revisions.contains_key(*name));
-        let empty = || KnownHandler { revision: None, values: Arc::default() };
-        removed.map(|(name, _)| (name.clone(), empty())).collect()
+    /// The documents with values that the store no longer has.
+    fn lost(&self, revisions: &BTreeMap<String, i64>) -> Vec<StoredValues> {
+        let with_values = self.handlers.values().filter(|it| !it.values.is_empty());
+        let documents = with_values.filter_map(|it| it.stored.as_ref());
+        documents.filter(|it| !revisions.contains_key(&it.handler)).cloned().collect()
     }
 }

@@ -19,7 +19,7 @@ const ATTEMPTS_UNTIL_FAILED: u32 = 3;
 
 /// For example, after a backup was restored.
 const LOST_HISTORY: &str =
-    "the store has lost the version that runs, so new hosts can't get it; deploy it again";
+    "the store has lost the deployed version, so new hosts can't get it; deploy it again";
 
 /// A handler's desired state. It outlasts a reload.
 pub(super) struct Wanted {
@@ -94,7 +94,7 @@ impl Follower {
     async fn follow(&mut self, wanted: &Wanted) {
         self.handler.stop_canary();
         let Some(component) = &wanted.active else {
-            let is_lost = self.handler.current().is_some();
+            let is_lost = self.handler.current().is_some() || self.folder.last_run().is_some();
             return self.handler.set_problem(is_lost.then(|| LOST_HISTORY.to_owned()));
         };
         let digest = &component.digest;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use pumphouse_e2e::script::{done, handler};
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get};
+use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get};
 use pumphouse_test_brokers::Postgres;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ pumphouse_e2e::tests! {
     the_last_hour_includes_a_host_that_has_stopped_on_postgres,
     pauses_and_holds_reach_all_hosts_on_postgres,
     only_work_that_needs_postgres_waits_for_it,
-    secrets_and_logs_are_shared_and_survive_an_outage_of_postgres,
+    secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres,
     check_reports_an_unusable_url_of_postgres,
 }
 
@@ -197,7 +197,7 @@ fn only_work_that_needs_postgres_waits_for_it() {
     assert_eq!(restarted.readiness(), 200);
 }
 
-fn secrets_and_logs_are_shared_and_survive_an_outage_of_postgres() {
+fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {
     const CONFIG: &str = r#"
         [tenants.acme.handlers.orders]
         component = "{guests}/secrets.wasm"
@@ -254,6 +254,23 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_of_postgres() {
 
     block_on(postgres.restart()).unwrap();
     wait_for_call(&restarted, &waiting);
+    assert!(restarted.log.with_message("handler failed").is_empty());
+
+    // The store loses the secret. Only the frozen host still has it.
+    wrong_host.kill();
+    restarted.kill();
+    host_b.signal(Signal::STOP);
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    block_on(database.batch_execute("DELETE FROM pumphouse.handler_values")).unwrap();
+    let restarted = a.spawn();
+    restarted.wait_until(TIMEOUT, "the loss", || {
+        restarted.status_of("subscriptions", "orders")["problem"].to_string().contains("has lost")
+    });
+    let waiting = a.publish("orders", &json!("log"));
+
+    host_b.signal(Signal::CONT);
+    wait_for_call(&restarted, &waiting);
+    wait_for_call(&host_b, &b.publish("orders", &json!("log")));
     assert!(restarted.log.with_message("handler failed").is_empty());
 }
 

@@ -82,9 +82,12 @@ fn every_host_gets_the_active_version_from_postgres() {
     // As after restoring a backup from before the first deployment.
     let database = block_on(Postgres::connect(&url)).unwrap();
     block_on(database.batch_execute("DELETE FROM pumphouse.histories")).unwrap();
-    host_a.wait_until(TIMEOUT, "the problem", || {
-        host_a.status_of("handlers", ORDERS)["problem"].to_string().contains("deploy it again")
-    });
+    host_b.kill();
+    for host in [&host_a, &start(&b)] {
+        host.wait_until(TIMEOUT, "the problem", || {
+            host.status_of("handlers", ORDERS)["problem"].to_string().contains("deploy it again")
+        });
+    }
 
     // The store fails in the last step.
     block_on(database.batch_execute("ALTER TABLE pumphouse.histories ADD CHECK (false)")).unwrap();
