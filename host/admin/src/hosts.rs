@@ -100,8 +100,13 @@ impl Reports {
 
     /// Whether [`Self::living`] has every host that can reach the store.
     pub(crate) fn is_complete(&self) -> bool {
+        self.is_readable() && !self.had_outage
+    }
+
+    /// Whether the store has answered, and this host understands the reports of all living hosts.
+    pub(crate) fn is_readable(&self) -> bool {
         let is_readable = self.others.iter().all(|(it, age)| it.is_some() || *age > HOST_TIMEOUT);
-        is_readable && self.store_problem.is_none() && !self.had_outage
+        is_readable && self.store_problem.is_none()
     }
 
     /// The last reports of the hosts that have become silent, unless they have started again.

@@ -33,6 +33,7 @@ mod last_error;
 mod logs;
 mod message;
 mod openapi;
+mod pauses;
 mod queues;
 mod report;
 mod routes;
@@ -58,6 +59,7 @@ pub use hosts::{Hosts, Reports};
 pub use jobs::{JobList, MAX_IDS_PER_JOB, RunningJob};
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
+pub use pauses::UnconfirmedPause;
 pub use report::HostReport;
 pub use server::{
     CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,

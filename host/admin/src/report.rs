@@ -23,6 +23,7 @@ const MAX_TEXT_BYTES: usize = 500;
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostReport {
+    /// Must stay the first field, because the store reads it.
     pub(crate) name: String,
     pub(crate) version: String,
     pub(crate) configuration_digest: String,
@@ -38,6 +39,9 @@ pub(crate) struct SubscriptionReport {
     pub(crate) handler: String,
     pub(crate) condition: String,
     pub(crate) healthy: bool,
+    /// Also true if the condition says something else, because the subscription hasn't started.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_paused: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) problem: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -126,6 +130,15 @@ impl HostReport {
         }
     }
 
+    /// Adds which subscriptions are paused on this host.
+    #[must_use]
+    pub fn with_pauses(mut self, is_paused: impl Fn(&str) -> bool) -> Self {
+        for (name, report) in &mut self.subscriptions {
+            report.is_paused = is_paused(name);
+        }
+        self
+    }
+
     /// Adds the outcomes per second, by subscription.
     #[must_use]
     pub fn with_rates(mut self, rates: &BTreeMap<String, f64>) -> Self {
@@ -200,6 +213,7 @@ impl SubscriptionReport {
             bindings: bindings.map(BindingCounts::from).collect(),
             unmatched: status.unmatched,
             healthy: status.is_healthy(),
+            is_paused: false,
             handler: status.handler,
             condition: status.condition.label().to_owned(),
             problem: status.problem,

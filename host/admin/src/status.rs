@@ -17,6 +17,7 @@ use crate::bindings::BindingCounts;
 use crate::caller::Caller;
 use crate::hosts::{Host, Reports};
 use crate::last_error::{self, LastError};
+use crate::pauses::{UnconfirmedPause, wait_for_hosts};
 use crate::report::HostReport;
 use crate::totals;
 use crate::versions::CanaryStatus;
@@ -242,19 +243,21 @@ pub(crate) async fn status(
 
 /// Pauses a subscription on all hosts, also across restarts
 #[utoipa::path(put, path = "/v1/subscriptions/{name}/pause",
-    responses((status = NO_CONTENT, description = "Paused"), Problem))]
-pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult<StatusCode> {
+    responses((status = NO_CONTENT, description = "Paused"),
+        (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]
+pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult {
     set_paused(&caller, &name, true).await
 }
 
 /// Resumes a subscription, and closes its circuit breaker
 #[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
-    responses((status = NO_CONTENT, description = "Resumed"), Problem))]
-pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResult<StatusCode> {
+    responses((status = NO_CONTENT, description = "Resumed"),
+        (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]
+pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResult {
     set_paused(&caller, &name, false).await
 }
 
-async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult<StatusCode> {
+async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult {
     let ports = caller.ports(Role::Operate)?;
     if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
         let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
@@ -269,7 +272,13 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
         );
         ApiError(StatusCode::SERVICE_UNAVAILABLE, error)
     })?;
-    Ok(StatusCode::NO_CONTENT)
+
+    if let Some(hosts) = &ports.hosts
+        && let Some(unconfirmed) = wait_for_hosts(&**hosts, subscription, is_paused).await
+    {
+        return Ok(json_response(StatusCode::ACCEPTED, unconfirmed));
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Returns this host's metrics for Prometheus

@@ -19,6 +19,10 @@ use crate::versions::Versions;
 /// A host counts as dead if its last heartbeat is older than this.
 pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long a host that vanished without leaving is still listed. It may only be cut off from the
+/// store, and still handle messages.
+pub const SILENT_HOST_RETENTION: Duration = Duration::from_hours(1);
+
 /// The parts of a store.
 #[derive(Clone)]
 pub struct Store {
@@ -213,9 +217,13 @@ pub struct Heartbeat {
 pub trait Cluster: Send + Sync {
     /// Records that this host is alive, with a report for the others. Returns the number of living
     /// hosts, including this one.
+    ///
+    /// A report is a JSON object that begins with `name`. The first one replaces those with the same
+    /// name, because their host has restarted.
     fn heartbeat(&self, report: String) -> StoreResult<'_, u32>;
 
-    /// The other hosts that have sent a heartbeat in the last minute, and haven't left.
+    /// The other hosts that have sent a heartbeat within [`SILENT_HOST_RETENTION`], and
+    /// haven't left.
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
 
     /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.

@@ -1,11 +1,12 @@
 //! The hosts, and the pauses and holds of their subscriptions.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::dead_letters::Jobs;
 use pumphouse_contract::store::{
-    Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, StoreResult,
+    Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, SILENT_HOST_RETENTION, StoreResult,
 };
 use pumphouse_contract::tokens::SignInCodes;
 use tokio_postgres::Row;
@@ -27,7 +28,12 @@ const HEARTBEAT: &str = "
 
 const SELECT_OTHER_HOSTS: &str = "
     SELECT report, date_part('epoch', now() - seen_at) AS age FROM pumphouse.hosts
-    WHERE id != $1 AND seen_at > now() - interval '1 minute'";
+    WHERE id != $1 AND seen_at > now() - make_interval(secs => $2)";
+
+/// A living host with the same name adds its row again with its next heartbeat.
+const REMOVE_EARLIER_RUNS: &str = r#"
+    DELETE FROM pumphouse.hosts
+    WHERE id != $1 AND starts_with(report, substring($2 FROM '^[{]"name":"[^"]*"'))"#;
 
 const LEAVE: &str = "DELETE FROM pumphouse.hosts WHERE id = $1";
 
@@ -59,6 +65,7 @@ const RESTORE_PAUSE: &str = "
 pub(crate) struct PostgresCluster {
     database: Arc<Database>,
     host_id: i64,
+    has_joined: AtomicBool,
     jobs: PostgresJobs,
     sign_in_codes: Arc<PostgresSignInCodes>,
 }
@@ -69,7 +76,13 @@ impl PostgresCluster {
         jobs: PostgresJobs,
         codes: PostgresSignInCodes,
     ) -> Self {
-        Self { database, host_id: rand::random(), jobs, sign_in_codes: Arc::new(codes) }
+        Self {
+            database,
+            host_id: rand::random(),
+            has_joined: AtomicBool::new(false),
+            jobs,
+            sign_in_codes: Arc::new(codes),
+        }
     }
 
     fn read_pause(&self, row: &Row) -> Result<PauseState> {
@@ -106,14 +119,20 @@ impl Cluster for PostgresCluster {
 
             let row = database.query_one(HEARTBEAT, &parameters).await?;
             database.connector().set_schema_version(database.get(&row, "schema_version")?);
+            if !self.has_joined.load(Ordering::Relaxed) {
+                let [id, report, _] = parameters;
+                database.query(REMOVE_EARLIER_RUNS, &[id, report]).await?;
+                self.has_joined.store(true, Ordering::Relaxed);
+            }
             Ok(u32::try_from(database.get::<i64>(&row, "others")? + 1).unwrap_or(u32::MAX))
         })
     }
 
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
         Box::pin(async {
-            let rows =
-                self.database.query(SELECT_OTHER_HOSTS, &[(&self.host_id, Type::INT8)]).await?;
+            let seconds = SILENT_HOST_RETENTION.as_secs_f64();
+            let parameters = [(&self.host_id as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
+            let rows = self.database.query(SELECT_OTHER_HOSTS, &parameters).await?;
             rows.iter().map(|row| self.read_heartbeat(row)).collect()
         })
     }

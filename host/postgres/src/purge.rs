@@ -13,7 +13,8 @@ const INTERVAL: Duration = Duration::from_secs(30);
 /// Keeps each statement short.
 const MAX_ROWS: i64 = 5_000;
 
-/// Returns the number of deleted keys. The other tables are small.
+/// Returns the number of deleted keys. The other tables are small. Hosts stay for
+/// `SILENT_HOST_RETENTION`.
 const PURGE: &str = "
     WITH keys AS (
         DELETE FROM pumphouse.keys WHERE key = ANY (ARRAY(
@@ -33,7 +34,7 @@ const PURGE: &str = "
         )
     ), hosts AS (
         DELETE FROM pumphouse.hosts WHERE id IN (
-            SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 minute'
+            SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 hour'
             FOR UPDATE SKIP LOCKED
         )
     )

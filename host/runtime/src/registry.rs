@@ -148,6 +148,10 @@ impl Registry {
         subscriptions.values().chain(self.retired.lock().iter()).cloned().collect()
     }
 
+    pub(crate) fn is_paused(&self, subscription: &str) -> bool {
+        self.pauses.lock().is_paused(subscription)
+    }
+
     /// Whether this host has ever learned which subscriptions are paused.
     pub(crate) fn knows_pauses(&self) -> bool {
         self.pauses.lock().is_known()

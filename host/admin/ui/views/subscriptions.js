@@ -139,6 +139,12 @@ function State({ subscription }) {
     }`;
 }
 
+function describeUnconfirmed({ unconfirmed_hosts }) {
+  const hosts = unconfirmed_hosts.join(", ") || "the other hosts";
+  const error = new Error(`the change is saved, but ${hosts} may go on as before`);
+  return { error, title: "Not confirmed by all hosts" };
+}
+
 /** Pauses or resumes. Both are easy to undo, so it doesn't ask first. */
 export function PauseButton({ subscription }) {
   const [{ isBusy, failure }, setState] = useState({});
@@ -150,8 +156,8 @@ export function PauseButton({ subscription }) {
   async function send() {
     setState({ isBusy: true });
     try {
-      await request(method, path`v1/subscriptions/${name}/pause`);
-      setState({});
+      const unconfirmed = await request(method, path`v1/subscriptions/${name}/pause`);
+      setState({ failure: unconfirmed && { ...describeUnconfirmed(unconfirmed), equivalent } });
     } catch (error) {
       setState({ failure: { error, title: `Can't ${verb} ${name}`, equivalent } });
     }

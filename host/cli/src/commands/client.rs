@@ -108,6 +108,16 @@ impl Client {
         read(self.request(method, path, "")?).map(drop)
     }
 
+    /// Sends a request that has no body and may get one.
+    pub(crate) fn send_for_optional<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<Option<T>> {
+        let body = read(self.request(method, path, "")?)?;
+        (!body.is_empty()).then(|| parse(&body)).transpose()
+    }
+
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
         let request = self.begin(method, path, "application/json").body(body)?;
         self.agent.run(request).map_err(|error| self.explain(error))

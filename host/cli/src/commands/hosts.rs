@@ -1,6 +1,9 @@
 //! What the commands say if several hosts share a store.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
+use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
 use crate::commands::client::Client;
@@ -18,6 +21,16 @@ and the circuit breaker apply to each host.";
 /// Whether the host shares its store.
 pub(super) fn is_shared(client: &Client) -> Result<bool> {
     Ok(!list(&client.get(LOCAL_STATUS)?, "hosts").is_empty())
+}
+
+/// Names the hosts that haven't confirmed a change.
+pub(super) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
+    let names: Vec<_> = hosts.iter().map(|name| Escaped(name).to_string()).collect();
+    let names = if names.is_empty() { "the other hosts".to_owned() } else { names.join(", ") };
+    format!(
+        "the change is saved, but {names} did not confirm it; a host that can't reach the store \
+         goes on as before, so stop it if it still runs"
+    )
 }
 
 /// A table of the hosts in a status, and one of their problems if they have any.

@@ -1,31 +1,39 @@
 //! `pumphouse pause` and `pumphouse resume`.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
+use pumphouse_admin::UnconfirmedPause;
 use ureq::http::Method;
 
 use crate::args::Pause;
 use crate::commands::check_name;
 use crate::commands::client::Client;
-use crate::commands::hosts::is_shared;
-use crate::exit::{Exit, print};
+use crate::commands::hosts::{describe_unconfirmed, is_shared};
+use crate::exit::{Exit, note, print};
 
 pub(crate) fn pause(Pause { subscription: name, host }: &Pause) -> Result<Exit> {
     check_name("subscription", name)?;
     let client = Client::find(host)?;
     let hosts = if is_shared(&client)? { "all hosts" } else { "this host" };
 
-    client.send(Method::PUT, &path(name))?;
+    if let Some(problem) = send(&client, Method::PUT, name)? {
+        bail!(problem);
+    }
     print(format!("{name} is paused on {hosts} until `pumphouse resume {name}`"));
     Ok(Exit::Done)
 }
 
 pub(crate) fn resume(Pause { subscription: name, host }: &Pause) -> Result<Exit> {
     check_name("subscription", name)?;
-    Client::find(host)?.send(Method::DELETE, &path(name))?;
+    if let Some(problem) = send(&Client::find(host)?, Method::DELETE, name)? {
+        note(format!("warning: {problem}"));
+    }
     print(format!("{name} is resumed"));
     Ok(Exit::Done)
 }
 
-fn path(subscription: &str) -> String {
-    format!("/v1/subscriptions/{subscription}/pause")
+/// Returns the problem if some hosts haven't confirmed the change.
+fn send(client: &Client, method: Method, subscription: &str) -> Result<Option<String>> {
+    let path = format!("/v1/subscriptions/{subscription}/pause");
+    let answer: Option<UnconfirmedPause> = client.send_for_optional(method, &path)?;
+    Ok(answer.map(|it| describe_unconfirmed(&it.unconfirmed_hosts)))
 }

@@ -139,7 +139,7 @@ fn pauses_and_holds_reach_all_hosts_on_postgres() {
     let (host_a, host_b) = (a.start(), b.start());
 
     assert!(run(&a, "pause", &[PLAIN]).contains("paused on all hosts"));
-    wait_for_condition(&host_b, PLAIN, "paused");
+    assert_eq!(host_b.status_of("subscriptions", PLAIN)["condition"], "paused");
 
     // Only one host gets the message.
     let hold = json!({ "do": "hold", "ms": 600_000, "then": done() });

@@ -14,7 +14,7 @@ use crate::common::block_on;
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version,
-    deploy_names_the_hosts_on_postgres_that_do_not_follow_it,
+    commands_name_the_hosts_on_postgres_that_do_not_follow_them,
     a_client_that_disconnects_leaves_no_unused_component_in_postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
 }
@@ -132,7 +132,7 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
     });
 }
 
-fn deploy_names_the_hosts_on_postgres_that_do_not_follow_it() {
+fn commands_name_the_hosts_on_postgres_that_do_not_follow_them() {
     let mut postgres = block_on(Postgres::start()).unwrap();
     let url = block_on(postgres.create_database()).unwrap();
     let (a, b) = (machine(&url, ""), machine(&url, "component = \"{guests}/version_one.wasm\""));
@@ -148,13 +148,22 @@ fn deploy_names_the_hosts_on_postgres_that_do_not_follow_it() {
     host_a.wait_for_line("shared store unavailable");
     block_on(postgres.restart()).unwrap();
     let database = block_on(Postgres::connect(&url)).unwrap();
-    let make_silent = "UPDATE pumphouse.hosts SET seen_at = now() - interval '11 seconds'";
+    let make_silent = "UPDATE pumphouse.hosts SET seen_at = now() - interval '10 minutes'";
     block_on(database.batch_execute(make_silent)).unwrap();
     host_a.wait_for_line("shared store available again");
 
     let output = deploy(&a, TWO, &[]).ok();
     assert!(crashed.elapsed() >= HOST_TIMEOUT, "it didn't wait for the other host: {output:#?}");
-    assert!(output.stderr.contains(&format!(":{} is silent", b.port())), "{output:#?}");
+    let unconfirmed = format!(":{} did not confirm", b.port());
+    assert!(output.stderr.contains(&unconfirmed), "{output:#?}");
+
+    for output in [a.for_handler(ORDERS, &["rollback"]), a.command("pause", &["orders"])] {
+        assert!(output.code == 1 && output.stderr.contains(&unconfirmed), "{output:#?}");
+    }
+    assert!(runs(&host_a, ONE));
+
+    host_b.signal(Signal::CONT);
+    host_a.wait_until(TIMEOUT, "the confirmation", || a.command("pause", &["orders"]).code == 0);
 }
 
 fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {

@@ -57,6 +57,21 @@ async fn a_host_lives_until_it_leaves_or_falls_silent() {
 }
 
 #[tokio::test]
+async fn a_host_that_vanished_is_listed_until_it_starts_again() {
+    let (url, _server) = database().await;
+    let (web_1, web_10) = (r#"{"name":"web-1"}"#, r#"{"name":"web-10"}"#);
+    for report in [web_1, web_10] {
+        heartbeat(&open(&url).await, report).await;
+    }
+    execute(&url, "UPDATE pumphouse.hosts SET seen_at = seen_at - interval '50 minutes'").await;
+
+    let restarted = open(&url).await;
+    heartbeat(&restarted, r#"{"name":"web-1","version":"2"}"#).await;
+    let others = restarted.cluster.as_ref().unwrap().other_hosts().await.unwrap();
+    assert_eq!(others.iter().map(|it| &it.report).collect::<Vec<_>>(), [web_10]);
+}
+
+#[tokio::test]
 async fn the_longest_hold_applies_until_a_resume() {
     let hosts = Hosts::on_postgres().await;
     let orders = async || hosts.b.pauses.list().await.unwrap().pop().unwrap();

@@ -33,7 +33,7 @@ pub(super) fn wait_for_verdict(
     match history.entries.iter().find(|entry| entry.number == start.number + 1) {
         Some(HistoryEntry { kind: ChangeKind::CanaryPromoted, .. }) => {
             print("the canary was promoted");
-            wait_for_hosts(client, handler, &start.digest, timeout)
+            wait_for_hosts(client, handler, start, timeout)
         }
         Some(HistoryEntry { kind: ChangeKind::CanaryRolledBack, error: Some(error), .. }) => {
             let lines: Vec<_> = error.lines().map(|line| Escaped(line).to_string()).collect();

@@ -47,7 +47,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
         wait_for_verdict(&client, &handler, &entry, arguments.wait.timeout)
     } else {
         print(format!("deployed version {version} of {handler} (history entry {number})"));
-        wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+        wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         entry.digest.short(),
         entry.number
     ));
-    wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+    wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)
 }
 
 /// Shows how much of a component has been read.

@@ -3,14 +3,15 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use pumphouse_admin::{HostRollout, Rollout, RolloutState};
-use pumphouse_contract::versions::Digest;
+use pumphouse_contract::versions::{ChangeKind, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 use serde::de::DeserializeOwned;
 
 use super::spinner;
 use crate::commands::client::Client;
+use crate::commands::hosts::describe_unconfirmed;
 use crate::commands::render::count;
 use crate::exit::{Exit, note, print};
 
@@ -18,15 +19,16 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Long enough for a load balancer to drop a dead host.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 
-const IF_IT_LIVES: &str = "if it still works, it keeps its version until it reaches the store";
-const STAYS_ACTIVE: &str =
-    "The version stays active; `pumphouse rollback` returns to the previous one.";
+const STAYS_ACTIVE: &str = "The version stays active; `pumphouse history` lists the earlier ones.";
 
 /// Fails if a host can't load the version, if another one replaces it, or after `timeout`.
+///
+/// A rollback also fails if a host is silent, because that may still run the bad version. A
+/// deployment only warns, so that a crashed host doesn't fail every pipeline.
 pub(super) fn wait_for_hosts(
     client: &Client,
     handler: &str,
-    version: &Digest,
+    change: &HistoryEntry,
     timeout: Duration,
 ) -> Result<Exit> {
     let (started, spinner) = (Instant::now(), spinner("waiting for the hosts"));
@@ -35,7 +37,7 @@ pub(super) fn wait_for_hosts(
         let rollout: Rollout = get_patiently(client, &format!("/v1/handlers/{handler}/rollout"))
             .context("the version is active, but its rollout is unknown")?;
         let Rollout { desired, hosts, silent_hosts, .. } = &rollout;
-        if desired.active.as_ref() != Some(version) {
+        if desired.active.as_ref() != Some(&change.digest) {
             bail!(
                 "another deployment or rollback has replaced this version; see `pumphouse history`"
             );
@@ -46,8 +48,10 @@ pub(super) fn wait_for_hosts(
         if rollout.is_finished() {
             drop(spinner);
             print(format!("it runs on {all}"));
-            for name in silent_hosts {
-                note(format!("warning: {} is silent; {IF_IT_LIVES}", Escaped(name)));
+            if !silent_hosts.is_empty() {
+                let problem = describe_unconfirmed(silent_hosts);
+                ensure!(change.kind != ChangeKind::Rollback, problem);
+                note(format!("warning: {problem}"));
             }
             return Ok(Exit::Done);
         }
