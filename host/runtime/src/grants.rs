@@ -1,14 +1,25 @@
 //! Resolves the secrets in a handler's grants, and adds the values that its tenant has set.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
+use std::time::Duration;
 
 use pumphouse_config::{HandlerConfig, Secret, SecretError, Setting};
 use pumphouse_contract::ports::AwsRole;
 use pumphouse_contract::with_causes;
-use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
+use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, LoadedHandler, SecretText};
 
 use crate::error::{Error, Result};
 use crate::values::HandlerValues;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Waits until a handler has its secrets and keys, or is dropped.
+pub(crate) async fn wait_for_grants(handler: &Weak<LoadedHandler>) {
+    while handler.upgrade().is_some_and(|handler| !handler.has_grants()) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
 
 /// The grants of a handler, including the values of its secrets. Reads files, so don't call it in
 /// async code.

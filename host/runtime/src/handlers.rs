@@ -133,7 +133,8 @@ async fn load_one(
     Ok(loaded)
 }
 
-/// Loads the handler's file, or keeps the version that was uploaded before the reload.
+/// Loads the handler's file, or keeps the version that was uploaded before the reload. If that
+/// starts too slowly, its follower loads it.
 async fn load_first_version(
     handler: &Arc<LoadedHandler>,
     watcher: &ComponentWatcher,
@@ -143,7 +144,7 @@ async fn load_first_version(
     if handler.component_file().is_some() {
         watcher.watch(handler, fallback).await;
     } else if let Some(version) = fallback.version
-        && let Err(error) = handler.inherit(&version).await
+        && let Ok(Err(error)) = timeout_at(deadline.into(), handler.inherit(&version)).await
     {
         handler.set_problem(Some(format!("with the new settings, the deployed component {error}")));
     }

@@ -238,6 +238,33 @@ async fn a_file_that_does_not_start_keeps_the_old_version() {
 }
 
 #[tokio::test]
+async fn a_first_file_that_does_not_start_is_not_used() {
+    let fixture = Fixture::new("first", |dir| {
+        let path = dir.join("handler.wasm");
+        fs::write(&path, starting_with("unreachable")).unwrap();
+        path
+    })
+    .await;
+    assert!(!fixture.handler.is_callable());
+    assert!(fixture.problem().unwrap().contains("does not start"));
+
+    fs::write(fixture.path("handler.wasm"), version(2)).unwrap();
+    fixture.wait_for_version(2).await;
+}
+
+/// As after a reload that has removed a secret which the component reads at its start.
+#[tokio::test]
+async fn a_reload_does_not_keep_a_version_that_no_longer_starts() {
+    let (sandbox, path) = (common::small(), common::file(&starting_with("unreachable")));
+    let old = sandbox.load(common::spec("no-longer", &path)).await.unwrap();
+
+    let reloaded = sandbox.create(common::spec("no-longer", &path)).unwrap();
+    let fallback = Fallback { timeout: Duration::MAX, version: old.current() };
+    ComponentWatcher::start(SCAN_INTERVAL).watch(&reloaded, fallback).await;
+    assert!(!reloaded.is_callable());
+}
+
+#[tokio::test]
 async fn replacing_the_file_cancels_its_compilation() {
     let worker = CompileWorker {
         program: "/bin/sh".into(),

@@ -96,6 +96,9 @@ pub enum ComponentError {
     /// An instance failed before it could take a message.
     #[error("does not start: {}", .0.detail)]
     NotStarted(Box<Fault>),
+    /// The handler's secrets or keys are missing, so a correct component might not start either.
+    #[error("can't be loaded: {0}")]
+    MissingGrants(String),
     /// The pool for this kind of component can't be reserved.
     #[error("can't be loaded: {0}")]
     NoPool(SandboxError),
@@ -130,6 +133,7 @@ impl ComponentError {
             Self::Read(_)
             | Self::FileChanged
             | Self::CompilerBusy(_)
+            | Self::MissingGrants(_)
             | Self::NoPool(_)
             | Self::MemoryLimitTooHigh(_)
             | Self::ShutDown
@@ -137,16 +141,20 @@ impl ComponentError {
         }
     }
 
-    /// How long to wait before trying the same file again. `None` if only a different file can
-    /// help.
+    /// How long to wait before trying the same file again, after this many failures. `None` if only
+    /// a different file can help.
     #[must_use]
-    pub fn retry_after(&self) -> Option<Duration> {
+    pub fn retry_after(&self, failures: u32) -> Option<Duration> {
         match self {
             Self::NotAComponent(_) | Self::Invalid(_) | Self::Incompatible(_) => None,
             // Compiling is expensive. Another attempt helps only if the machine was overloaded.
             Self::Compiler(_) => Some(Duration::from_secs(600)),
             // It may have needed a secret or a service that is available later.
-            Self::NotStarted(_) => Some(Duration::from_secs(60)),
+            Self::NotStarted(_) => {
+                Some(Duration::from_secs(2_u64.saturating_pow(failures).min(60)))
+            }
+            // Callers also wait until the handler has its grants.
+            Self::MissingGrants(_) => Some(Duration::from_millis(100)),
             _ => Some(Duration::from_secs(5)),
         }
     }

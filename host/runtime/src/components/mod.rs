@@ -11,8 +11,12 @@ use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
+use crate::grants::wait_for_grants;
 use crate::watch::RepeatCounter;
 use scan::{FileState, Scanner};
+
+/// How much longer a reload waits for the earlier version to start, if the file loads slowly.
+const FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keeps handlers up to date with their `component` files. A file that can't be used changes
 /// nothing, and the handler's status says why.
@@ -51,7 +55,9 @@ impl ComponentWatcher {
         tokio::spawn(file.follow(fallback.version.clone(), tried));
         if timeout(fallback.timeout, first_attempt).await.is_err() {
             tracing::debug!(handler = handler.name(), "handler still loading");
-            fall_back(handler, fallback.version).await;
+            let handler = handler.clone();
+            let task = tokio::spawn(async move { fall_back(&handler, fallback.version).await });
+            let _ = timeout(FALLBACK_TIMEOUT, task).await;
         }
     }
 }
@@ -74,8 +80,10 @@ impl WatchedFile {
         tried: oneshot::Sender<()>,
     ) {
         let mut tried = Some(tried);
+        let mut failures = 0_u32;
         while let Some(handler) = self.handler.upgrade().filter(|handler| !handler.is_unloaded()) {
-            let retry_after = self.attempt(&handler, fallback.take()).await;
+            let retry_after = self.attempt(&handler, fallback.take(), failures).await;
+            failures = if retry_after.is_some() { failures.saturating_add(1) } else { 0 };
             drop((handler, tried.take()));
 
             if self.wait_for_next_attempt(retry_after).await.is_none() {
@@ -89,14 +97,18 @@ impl WatchedFile {
         &self,
         handler: &LoadedHandler,
         fallback: Option<Arc<LoadedVersion>>,
+        failures: u32,
     ) -> Option<Duration> {
         let error = self.deploy(handler, fallback.as_deref()).await.err()?;
         fall_back(handler, fallback).await;
 
-        let retry_after = error.retry_after();
-        // That is no problem: the file is deployed when it no longer changes.
-        if !matches!(error, ComponentError::FileChanged) {
-            handler.set_problem(Some(error.with_path(&self.path).to_string()));
+        let retry_after = error.retry_after(failures);
+        match error {
+            // That is no problem: the file is deployed when it no longer changes.
+            ComponentError::FileChanged => {}
+            // The status already shows the problem of the grants.
+            ComponentError::MissingGrants(_) => handler.set_problem(None),
+            error => handler.set_problem(Some(error.with_path(&self.path).to_string())),
         }
         retry_after
     }
@@ -117,9 +129,8 @@ impl WatchedFile {
             return Ok(());
         }
 
-        let replaces_version = previous.is_some() && previous != digest.as_deref();
         tokio::select! {
-            result = activate(handler, &self.path, replaces_version) => result,
+            version = handler.prepare(&self.path) => handler.activate(version?),
             Some(()) = self.clone().wait_until_replaced(handler, digest) => {
                 Err(ComponentError::FileChanged)
             }
@@ -143,9 +154,10 @@ impl WatchedFile {
 
     /// Returns `None` if the file is no longer watched.
     async fn wait_for_next_attempt(&mut self, retry_after: Option<Duration>) -> Option<()> {
-        let states = self.states.clone();
+        let (states, handler) = (self.states.clone(), self.handler.clone());
         let retry = async {
             sleep(retry_after?).await;
+            wait_for_grants(&handler).await;
             (*states.borrow() != FileState::Resized).then_some(())
         };
 
@@ -172,21 +184,6 @@ impl WatchedFile {
             }
         }
     }
-}
-
-/// A component must start before it replaces another. Testing every component would make a host's
-/// start slow.
-async fn activate(
-    handler: &LoadedHandler,
-    path: &Path,
-    replaces_version: bool,
-) -> Result<(), ComponentError> {
-    let version = if replaces_version {
-        handler.prepare(path).await?
-    } else {
-        handler.prepare_without_start(path).await?
-    };
-    handler.activate(version)
 }
 
 async fn fall_back(handler: &LoadedHandler, version: Option<Arc<LoadedVersion>>) {

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::folder::{Component, Folder};
+use crate::grants::wait_for_grants;
 
 /// After this many attempts, the host reports the rollout as failed, but keeps trying.
 const ATTEMPTS_UNTIL_FAILED: u32 = 3;
@@ -101,7 +102,10 @@ impl Follower {
 
         for attempt in 1..u32::MAX {
             let (subject, error) = if let Err(error) = self.load(digest).await {
-                self.fall_back_from(digest).await;
+                // A service may be away briefly, and the earlier version may have been rolled back.
+                if !matches!(error, ComponentError::NotStarted(_)) {
+                    self.fall_back_from(digest).await;
+                }
                 (format!("version {}", digest.short()), error)
             } else if let Err(error) = self.start_canary(wanted).await {
                 ("the canary".to_owned(), error)
@@ -115,7 +119,7 @@ impl Follower {
                 self.progress.failed.store(wanted.desired.number, Ordering::Relaxed);
             }
 
-            let Some(delay) = error.retry_after() else { return };
+            let Some(delay) = error.retry_after(attempt) else { return };
             sleep(delay).await;
         }
     }
@@ -142,13 +146,19 @@ impl Follower {
         }
     }
 
-    /// Doesn't start an instance. The host that accepted the version has done that, and a service
-    /// that is unavailable now must not leave the hosts on different versions.
+    /// Starts an instance only if the handler has no version yet, because its settings may have
+    /// changed since the deployment. Otherwise another host has just done that, and a service that
+    /// is unavailable now must not leave the hosts on different versions.
     async fn load(&mut self, digest: &Digest) -> Result<(), ComponentError> {
         let component = self.folder.component(digest);
         if self.handler.current().is_none_or(|version| version.digest() != digest.as_str()) {
             component.fetch().await?;
-            let version = self.handler.prepare_without_start(component.path()).await?;
+            let version = if self.handler.current().is_some() {
+                self.handler.prepare_without_start(component.path()).await?
+            } else {
+                wait_for_grants(&Arc::downgrade(&self.handler)).await;
+                self.handler.prepare(component.path()).await?
+            };
             self.handler.activate(version)?;
         }
 

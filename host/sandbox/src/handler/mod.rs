@@ -127,13 +127,19 @@ impl LoadedHandler {
     /// See [`ComponentError::is_permanent`] for who is to blame.
     pub async fn prepare(&self, file: &Path) -> Result<PreparedVersion, ComponentError> {
         let version = self.prepare_without_start(file).await?;
+        self.check_start(version).await
+    }
 
+    async fn check_start(
+        &self,
+        version: PreparedVersion,
+    ) -> Result<PreparedVersion, ComponentError> {
         // Without its secrets, a correct component may fail to start.
         self.wait_for_aws_keys().await;
         if !self.has_grants() {
             let problem = self.grants_problem();
             let problem = problem.unwrap_or_else(|| "its AWS role has no keys yet".to_owned());
-            return Err(ComponentError::Host(problem));
+            return Err(ComponentError::MissingGrants(problem));
         }
 
         let spec = self.grants.lock().spec.clone();
@@ -141,8 +147,8 @@ impl LoadedHandler {
         Ok(version)
     }
 
-    /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that was
-    /// accepted earlier, so that a restart is fast and depends on no other service.
+    /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that
+    /// another host has just started.
     ///
     /// # Errors
     /// See [`ComponentError::is_permanent`] for who is to blame.
@@ -302,7 +308,9 @@ impl LoadedHandler {
         self.grants.lock().spec.grants.blocked_by.is_some()
     }
 
-    fn has_grants(&self) -> bool {
+    /// Whether it has the secrets and keys that [`Self::prepare`] needs.
+    #[must_use]
+    pub fn has_grants(&self) -> bool {
         let state = self.grants.lock();
         let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
         let is_blocked = state.spec.grants.blocked_by.is_some();
@@ -331,14 +339,14 @@ impl LoadedHandler {
     /// Does nothing if this handler already has a version.
     ///
     /// # Errors
-    /// The component doesn't fit these limits or grants.
+    /// The component doesn't fit these limits or grants, or doesn't start with them.
     pub async fn inherit(&self, previous: &LoadedVersion) -> Result<(), ComponentError> {
         if self.current().is_some() {
             return Ok(());
         }
 
         let component = deploy::from_previous(&self.context, previous).await?;
-        self.set_first_version(PreparedVersion(component))
+        self.set_first_version(self.check_start(PreparedVersion(component)).await?)
     }
 
     /// Logs nothing, and never replaces a version.
