@@ -35,12 +35,14 @@ pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
 /// Says whether the host can work. Must not block.
 pub type ReadinessCheck = Arc<dyn Fn() -> Readiness + Send + Sync>;
 
-/// Whether the host can work. No subscription, handler or reload affects it.
+/// Whether the host can work. No broken subscription, handler or reload affects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Readiness {
     /// The host has started, and its state store and embedded broker work.
     Ready,
+    /// The host is still loading its handlers for the first time.
+    Starting,
     /// The host is shutting down.
     Stopping,
     /// The state store can't be read or written.

@@ -47,9 +47,10 @@ pub(crate) async fn readiness(Extension(check): Extension<ReadinessCheck>) -> Re
     let status = check();
     let code = match status {
         Readiness::Ready => StatusCode::OK,
-        Readiness::Stopping | Readiness::StateStoreFailed | Readiness::EmbeddedBrokerFailed => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        Readiness::Starting
+        | Readiness::Stopping
+        | Readiness::StateStoreFailed
+        | Readiness::EmbeddedBrokerFailed => StatusCode::SERVICE_UNAVAILABLE,
     };
     json_response(code, ReadinessStatus { status })
 }

@@ -1,11 +1,27 @@
 //! What `/readyz` says about a running host.
 
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    clippy::unwrap_used,
+    reason = "a panic in a helper fails the test"
+)]
+
+#[allow(dead_code, reason = "shared with the tests of the sandbox")]
+#[path = "../../sandbox/tests/sandbox/common.rs"]
+mod common;
+
 use std::error::Error;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
+use std::time::Duration;
 
+use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
 use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_sandbox::CompileWorker;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -18,15 +34,14 @@ async fn get_readiness(address: SocketAddr) -> std::io::Result<String> {
     Ok(response)
 }
 
-#[tokio::test]
-async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Box<dyn Error>> {
-    let directory = tempfile::tempdir()?;
+/// A configuration whose handler runs `orders.wasm`, and the address of its admin API.
+fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    fs::write(directory.path().join("token"), "0123456789abcdef0123456789abcdef")?;
+    fs::write(directory.join("token"), "0123456789abcdef0123456789abcdef")?;
     let text = format!(
         r#"
         host.admin = {{ listen = "{address}", token.file = "token" }}
-        tenants.shop.handlers.orders.component = "missing.wasm"
+        tenants.shop.handlers.orders.component = "orders.wasm"
 
         [subscriptions.orders]
         source.embedded.queue = "orders"
@@ -34,8 +49,45 @@ async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Bo
         "#
     );
     let transports = Transports::new().with(EmbeddedTransport::default());
-    let loaded = pumphouse_config::parse(&text, &directory.path().join("p.toml"), &transports);
-    let config = loaded.unwrap().config;
+    let loaded = pumphouse_config::parse(&text, &directory.join("p.toml"), &transports);
+    Ok((loaded.unwrap().config, address))
+}
+
+#[tokio::test]
+async fn a_host_waits_up_to_five_minutes_for_its_first_compilation() -> Result<(), Box<dyn Error>> {
+    let directory = tempfile::tempdir()?;
+    let (config, address) = configure(directory.path())?;
+    fs::write(directory.path().join("orders.wasm"), common::version(1))?;
+    let slow_worker = CompileWorker {
+        program: "/bin/sh".into(),
+        arguments: ["-c", "exec sleep 120"].map(Into::into).into(),
+        ..CompileWorker::this_program("")
+    };
+
+    let host = Host::builder(config).compile_worker(slow_worker).start().await?;
+    let response = get_readiness(address).await?;
+    assert!(response.starts_with("HTTP/1.1 503") && response.contains("starting"), "{response}");
+
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_mins(5)).await;
+    tokio::time::resume();
+
+    // The jump in time can fail a check of the store, until the next one.
+    common::within_a_minute(async {
+        while !get_readiness(address).await.unwrap().starts_with("HTTP/1.1 200") {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    })
+    .await;
+
+    host.stop().await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Box<dyn Error>> {
+    let directory = tempfile::tempdir()?;
+    let (config, address) = configure(directory.path())?;
     let store = EmbeddedTransport::directory(&config.host.state).join("broker.sqlite");
 
     let host = Host::builder(config).start().await?;

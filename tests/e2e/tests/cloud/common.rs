@@ -97,7 +97,7 @@ pub(crate) trait Broker {
                 status["condition"] == "waiting" && status["problem"].is_string()
             });
         }
-        assert_eq!(host.readiness(), 200);
+        host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     }
 }
 

@@ -85,7 +85,7 @@ fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("subscriptions", name)["problem"].to_string().contains(&file)
     });
-    assert_eq!(host.readiness(), 200);
+    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     let problem = host.status_of("subscriptions", name)["problem"].to_string();
     assert!(problem.contains(&file) && problem.contains(&format!("{name}/{name}")), "{problem}");
     let status = env.command("status", &[]).ok().stdout;

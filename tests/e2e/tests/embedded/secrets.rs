@@ -55,7 +55,7 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     });
     env.publish("beta", &json!("length"));
     host.wait_until_done(3 * TIMEOUT, &[env.publish("work", &done())]);
-    assert_eq!(host.readiness(), 200);
+    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     let exit_code = |name| env.command("status", &["--ready", "--subscription", name]).code;
     assert_eq!(["work", "beta", "unknown"].map(exit_code), [0, 1, 1]);
     let tables = env.command("status", &["--subscription", "work"]).ok().stdout;

@@ -129,7 +129,7 @@ fn status_ready_names_what_is_not_ready() {
     assert_eq!(env.command("status", &["--ready"]).ok().stdout, "ready\n");
     env.configure("[subscriptions.work]\nsorce = 1\n");
     host.wait_until(TIMEOUT, "the rejected reload", || !host.is_working());
-    assert_eq!(host.readiness(), 200);
+    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     let output = env.command("status", &["--ready"]);
     assert!(output.code == 1 && output.stderr.contains("sorce"), "{output:#?}");
     assert_eq!(host.stop(), 0);
