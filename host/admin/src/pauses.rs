@@ -29,7 +29,7 @@ pub(crate) async fn wait_for_hosts(
 ) -> Option<UnconfirmedPause> {
     let deadline = Instant::now() + MAX_WAIT;
     let is_behind = |host: &&HostReport| {
-        host.subscriptions.get(subscription).is_some_and(|it| it.is_paused != is_paused)
+        host.subscriptions.get(subscription).map_or(host.is_joining, |it| it.is_paused != is_paused)
     };
 
     loop {

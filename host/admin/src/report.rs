@@ -29,6 +29,9 @@ pub struct HostReport {
     pub(crate) configuration_digest: String,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_configuration_rejected: bool,
+    /// Whether this is the host's first report, which doesn't list its subscriptions yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_joining: bool,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
     pub(crate) handlers: BTreeMap<String, HandlerReport>,
 }
@@ -125,9 +128,16 @@ impl HostReport {
             version: version.to_owned(),
             configuration_digest: short_digest(configuration_digest).to_owned(),
             is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
+            is_joining: false,
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
+    }
+
+    /// Marks the report that a host sends before it starts its subscriptions.
+    #[must_use]
+    pub fn joining(self) -> Self {
+        Self { is_joining: true, ..self }
     }
 
     /// Adds which subscriptions are paused on this host.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::{join as join_both, join_all};
 use parking_lot::Mutex;
+use pumphouse_admin::HostReport;
 use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
 use pumphouse_telemetry::SharedStoreStatus;
 use tokio::sync::Notify;
@@ -130,7 +131,7 @@ impl Membership {
 /// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
 pub(crate) async fn join(services: &Services, registry: &Registry) {
     if let Some(cluster) = &services.store.cluster {
-        exchange(&**cluster, services, registry).await;
+        exchange(&**cluster, own_report(services, registry).joining(), services, registry).await;
     }
 }
 
@@ -140,7 +141,7 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
     let exchanges = async {
         loop {
             sleep(INTERVAL).await;
-            exchange(cluster, &services, &registry).await;
+            exchange(cluster, own_report(&services, &registry), &services, &registry).await;
         }
     };
 
@@ -149,11 +150,15 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 }
 
 /// Two requests, because a store that is full or read-only can still report the pauses.
-async fn exchange(cluster: &dyn Cluster, services: &Services, registry: &Registry) {
+async fn exchange(
+    cluster: &dyn Cluster,
+    report: HostReport,
+    services: &Services,
+    registry: &Registry,
+) {
     let membership = &services.membership;
-    let report = own_report(services, registry).encode();
     let pauses = registry.refresh_pauses(cluster);
-    let (hosts, pauses) = join_both(cluster.heartbeat(report), pauses).await;
+    let (hosts, pauses) = join_both(cluster.heartbeat(report.encode()), pauses).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
     membership.record(pauses.and(hosts).err(), registry.knows_pauses());
