@@ -23,11 +23,15 @@ const MAX_TEXT_BYTES: usize = 500;
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostReport {
+    /// Must stay the first field, because the store reads it.
     pub(crate) name: String,
     pub(crate) version: String,
     pub(crate) configuration_digest: String,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_configuration_rejected: bool,
+    /// Whether this is the host's first report, which doesn't list its subscriptions yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_joining: bool,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
     pub(crate) handlers: BTreeMap<String, HandlerReport>,
 }
@@ -38,6 +42,9 @@ pub(crate) struct SubscriptionReport {
     pub(crate) handler: String,
     pub(crate) condition: String,
     pub(crate) healthy: bool,
+    /// Also true if the condition says something else, because the subscription hasn't started.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_paused: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) problem: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -121,9 +128,25 @@ impl HostReport {
             version: version.to_owned(),
             configuration_digest: short_digest(configuration_digest).to_owned(),
             is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
+            is_joining: false,
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
+    }
+
+    /// Marks the report that a host sends before it starts its subscriptions.
+    #[must_use]
+    pub fn joining(self) -> Self {
+        Self { is_joining: true, ..self }
+    }
+
+    /// Adds which subscriptions are paused on this host.
+    #[must_use]
+    pub fn with_pauses(mut self, is_paused: impl Fn(&str) -> bool) -> Self {
+        for (name, report) in &mut self.subscriptions {
+            report.is_paused = is_paused(name);
+        }
+        self
     }
 
     /// Adds the outcomes per second, by subscription.
@@ -200,6 +223,7 @@ impl SubscriptionReport {
             bindings: bindings.map(BindingCounts::from).collect(),
             unmatched: status.unmatched,
             healthy: status.is_healthy(),
+            is_paused: false,
             handler: status.handler,
             condition: status.condition.label().to_owned(),
             problem: status.problem,

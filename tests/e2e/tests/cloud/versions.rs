@@ -14,7 +14,7 @@ use crate::common::block_on;
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version,
-    deploy_names_the_hosts_on_postgres_that_do_not_follow_it,
+    commands_name_the_hosts_on_postgres_that_do_not_follow_them,
     a_client_that_disconnects_leaves_no_unused_component_in_postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
 }
@@ -69,22 +69,25 @@ fn every_host_gets_the_active_version_from_postgres() {
     assert!(runs(&host_a, ONE) && runs(&host_b, ONE));
 
     postgres.crash();
-    assert_eq!(deploy(&a, TWO, &[]).code, 1);
+    assert_eq!(deploy(&a, TWO, &["--force"]).code, 1);
     assert!(runs(&host_a, ONE));
     host_b.kill();
     let host_b = b.spawn();
     host_b.wait_until(TIMEOUT, "the version on the disk", || runs(&host_b, ONE));
 
     block_on(postgres.restart()).unwrap();
-    host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &[]).code == 0);
+    host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &["--force"]).code == 0);
     host_b.wait_until(TIMEOUT, "the new version", || runs(&host_b, TWO));
 
     // As after restoring a backup from before the first deployment.
     let database = block_on(Postgres::connect(&url)).unwrap();
     block_on(database.batch_execute("DELETE FROM pumphouse.histories")).unwrap();
-    host_a.wait_until(TIMEOUT, "the problem", || {
-        host_a.status_of("handlers", ORDERS)["problem"].to_string().contains("deploy it again")
-    });
+    host_b.kill();
+    for host in [&host_a, &start(&b)] {
+        host.wait_until(TIMEOUT, "the problem", || {
+            host.status_of("handlers", ORDERS)["problem"].to_string().contains("deploy it again")
+        });
+    }
 
     // The store fails in the last step.
     block_on(database.batch_execute("ALTER TABLE pumphouse.histories ADD CHECK (false)")).unwrap();
@@ -129,7 +132,7 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
     });
 }
 
-fn deploy_names_the_hosts_on_postgres_that_do_not_follow_it() {
+fn commands_name_the_hosts_on_postgres_that_do_not_follow_them() {
     let mut postgres = block_on(Postgres::start()).unwrap();
     let url = block_on(postgres.create_database()).unwrap();
     let (a, b) = (machine(&url, ""), machine(&url, "component = \"{guests}/version_one.wasm\""));
@@ -145,13 +148,22 @@ fn deploy_names_the_hosts_on_postgres_that_do_not_follow_it() {
     host_a.wait_for_line("shared store unavailable");
     block_on(postgres.restart()).unwrap();
     let database = block_on(Postgres::connect(&url)).unwrap();
-    let make_silent = "UPDATE pumphouse.hosts SET seen_at = now() - interval '11 seconds'";
+    let make_silent = "UPDATE pumphouse.hosts SET seen_at = now() - interval '10 minutes'";
     block_on(database.batch_execute(make_silent)).unwrap();
     host_a.wait_for_line("shared store available again");
 
     let output = deploy(&a, TWO, &[]).ok();
     assert!(crashed.elapsed() >= HOST_TIMEOUT, "it didn't wait for the other host: {output:#?}");
-    assert!(output.stderr.contains(&format!(":{} is silent", b.port())), "{output:#?}");
+    let unconfirmed = format!(":{} did not confirm", b.port());
+    assert!(output.stderr.contains(&unconfirmed), "{output:#?}");
+
+    for output in [a.for_handler(ORDERS, &["rollback"]), a.command("pause", &["orders"])] {
+        assert!(output.code == 1 && output.stderr.contains(&unconfirmed), "{output:#?}");
+    }
+    assert!(runs(&host_a, ONE));
+
+    host_b.signal(Signal::CONT);
+    host_a.wait_until(TIMEOUT, "the confirmation", || a.command("pause", &["orders"]).code == 0);
 }
 
 fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
