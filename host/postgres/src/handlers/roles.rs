@@ -10,11 +10,16 @@ use tokio::time::{Instant, timeout};
 use super::address::ANSWER_TIMEOUT;
 use super::backend::{Backend, Identity};
 use super::login::Server;
+use super::reply::Reply;
 use super::wire::WireError;
 use crate::connect::{MAX_CONNECTION_AGE, read_settings};
 
 const FIND_DANGER: &str = include_str!("roles.sql");
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+const FIND_NAMES: &str = "
+    SELECT FROM pg_roles WHERE rolname = $1::text
+    UNION ALL SELECT FROM pg_database WHERE datname = $2::text";
+/// A silent store delays a new connection, so it isn't asked for each one.
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// What all pools of a host know about roles.
 pub(super) struct Roles {
@@ -47,14 +52,8 @@ impl Roles {
         handler: &str,
         backend: &mut Backend,
     ) -> Result<Arc<RoleGuard>, DatabaseUnavailable> {
-        let store = self.store().await.map_err(DatabaseUnavailable::Other)?;
-        let store = store.filter(|store| store.system == backend.identity.system);
-        let (role, database) = store.map(|it| (it.role, it.database)).unwrap_or_default();
-
-        backend.wire.execute_in_catalog(FIND_DANGER, &[role.as_bytes(), database.as_bytes()]);
-        let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
-        let reply = reply.unwrap_or(Err(WireError::Unresponsive));
-        let reply = reply.map_err(|error| DatabaseUnavailable::Other(error.to_string()))?;
+        let (role, database) = self.store_on_server(backend).await?.unwrap_or_default();
+        let reply = query(backend, FIND_DANGER, &role, &database).await?;
         let is_superuser = reply.value(1) == [1];
 
         let admitted = if reply.rows.is_empty() {
@@ -95,10 +94,29 @@ impl Roles {
         }
     }
 
+    /// The role and the database of the host's store, if that may be on the backend's server.
+    async fn store_on_server(
+        &self,
+        backend: &mut Backend,
+    ) -> Result<Option<(String, String)>, DatabaseUnavailable> {
+        let Some(read_url) = &self.store_url else { return Ok(None) };
+        if let Some(Identity { system, role, database }) = self.store(read_url).await {
+            return Ok((system == backend.identity.system).then_some((role, database)));
+        }
+
+        // The store has never answered, so it may be on any server that knows one of its names.
+        let (role, database) = names_in_url(read_url.clone()).await.ok_or_else(|| {
+            // The reason is left out, because tenants can read this error.
+            let text = "can't check the role while `host.store` is unavailable";
+            DatabaseUnavailable::Other(text.to_owned())
+        })?;
+        let found = query(backend, FIND_NAMES, &role, &database).await?;
+        Ok((!found.rows.is_empty()).then_some((role, database)))
+    }
+
     /// The identity of the host's store. While the store is unavailable, returns the last known
     /// one.
-    async fn store(&self) -> Result<Option<Identity>, String> {
-        let Some(read_url) = &self.store_url else { return Ok(None) };
+    async fn store(&self, read_url: &ReadUrl) -> Option<Identity> {
         let mut store = self.store.lock().await;
 
         if store.valid_until.is_none_or(|time| time <= Instant::now()) {
@@ -108,11 +126,27 @@ impl Roles {
             let delay = if store.identity.is_some() { MAX_CONNECTION_AGE } else { RETRY_DELAY };
             store.valid_until = Some(Instant::now() + delay);
         }
-
-        // The reason is left out, because tenants can read this error.
-        let unknown = || "can't check the role while `host.store` is unavailable".to_owned();
-        store.identity.clone().map(Some).ok_or_else(unknown)
+        store.identity.clone()
     }
+}
+
+async fn query(
+    backend: &mut Backend,
+    text: &str,
+    role: &str,
+    database: &str,
+) -> Result<Reply, DatabaseUnavailable> {
+    backend.wire.execute_in_catalog(text, &[role.as_bytes(), database.as_bytes()]);
+    let reply = timeout(ANSWER_TIMEOUT, backend.wire.run()).await;
+    let reply = reply.unwrap_or(Err(WireError::Unresponsive));
+    reply.map_err(|error| DatabaseUnavailable::Other(error.to_string()))
+}
+
+/// The role and the database.
+async fn names_in_url(read_url: ReadUrl) -> Option<(String, String)> {
+    let (url, _) = read_settings(read_url).await.ok()?;
+    let role = url.config.get_user()?;
+    Some((role.to_owned(), url.config.get_dbname().unwrap_or(role).to_owned()))
 }
 
 async fn identify(read_url: ReadUrl) -> Option<Identity> {

@@ -69,13 +69,18 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
 }
 
 #[tokio::test]
-async fn a_role_is_not_accepted_before_the_store_has_answered() {
-    let role = Role::new().await;
-    let host = databases(Some(read_url(&role.url.replace(PASSWORD, "wrong"))));
+async fn roles_are_checked_before_the_store_has_answered() {
+    let (store, role) = (Role::new().await, Role::new().await);
+    let check = async |store_url: &str| {
+        open(&*databases(Some(read_url(store_url))), "acme/ledger", &role.url, 1).check(false).await
+    };
+    let on_this_server = store.url.replace(PASSWORD, "wrong");
+    check(&on_this_server).await.unwrap();
 
-    let error =
-        open(&*host, "acme/ledger", &role.url, 1).check(false).await.unwrap_err().to_string();
-    assert!(error.contains("`host.store` is unavailable"), "{error}");
+    role.admin("GRANT pg_read_all_data TO @role").await;
+    let error = check(&on_this_server).await.unwrap_err().to_string();
+    assert!(error.contains("can reach the host's store"), "{error}");
+    check("postgres://elsewhere@127.0.0.1:1/elsewhere").await.unwrap();
 }
 
 #[tokio::test]
