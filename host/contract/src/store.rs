@@ -7,6 +7,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sha2::{Digest, Sha256};
+
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 use crate::logs::Logs;
@@ -77,6 +79,18 @@ pub enum KeyKind {
     Suspect,
     /// A destination of dead letters that a job reads, by its name.
     Destination,
+}
+
+/// The hash of a message's id. It distinguishes messages with the same deduplication key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct IdHash(pub i64);
+
+impl IdHash {
+    /// Part of the schema: after a change, no message would recognize its mark.
+    #[must_use]
+    pub fn of(id: &str) -> Self {
+        Self(i64::from_be_bytes(Sha256::digest(id).first_chunk().copied().unwrap_or_default()))
+    }
 }
 
 /// The answer to [`State::lease`].
@@ -161,6 +175,10 @@ pub trait State: Send + Sync {
 
     /// Stores a change, unless the lease has ended. It is safe to repeat after an error.
     fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult>;
+
+    /// Returns the first message that has published with this key (P-3). If there is none, records
+    /// `id` for `ttl`. Call it with the key's lease. It is safe to repeat after an error.
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash>;
 
     /// The number of calls for a message that began and never ended, because the host was killed
     /// (C-17).

@@ -26,6 +26,7 @@ mod cluster;
 mod connect;
 mod database;
 mod dead_letters;
+mod first_ids;
 mod handlers;
 mod jobs;
 mod logs;

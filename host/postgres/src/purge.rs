@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
-use crate::{binding_states, jobs};
+use crate::{binding_states, first_ids, jobs};
 
 const INTERVAL: Duration = Duration::from_secs(30);
 /// Keeps each statement short.
@@ -53,6 +53,7 @@ pub(crate) async fn run(database: Weak<Database>) {
 
 async fn purge(database: &Database) -> Result<()> {
     delete_in_steps(database, PURGE).await?;
+    delete_in_steps(database, first_ids::PURGE).await?;
     delete_in_steps(database, binding_states::PURGE).await?;
     delete_in_steps(database, jobs::PURGE).await
 }

@@ -17,6 +17,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/10_running_jobs.sql"),
     include_str!("../migrations/11_dead_letters_by_destination.sql"),
     include_str!("../migrations/12_binding_states.sql"),
+    include_str!("../migrations/13_first_ids.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
 };
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
@@ -22,6 +22,7 @@ use tokio_postgres::types::Type;
 use crate::batch::Batcher;
 use crate::binding_states::PostgresBindingStates;
 use crate::database::{Database, Result};
+use crate::first_ids::{self, FirstId};
 
 /// How long the keys of a dead or frozen host stay blocked.
 const LEASE_TTL: Duration = Duration::from_secs(15);
@@ -133,6 +134,7 @@ pub(crate) struct PostgresState {
     held: Arc<HeldLeases>,
     leases: Batcher<Key, LeaseResult>,
     updates: Batcher<Update, CommitResult>,
+    first_ids: Batcher<FirstId, IdHash>,
 }
 
 impl PostgresState {
@@ -149,8 +151,10 @@ impl PostgresState {
         let granter =
             Granter { database: database.clone(), held: held.clone(), updates: updates.clone() };
         let leases = Batcher::spawn(move |keys| granter.clone().lease(keys));
+        let for_ids = database.clone();
+        let first_ids = Batcher::spawn(move |ids| first_ids::record(for_ids.clone(), ids));
 
-        Self { database, for_suspects, binding_states, held, leases, updates }
+        Self { database, for_suspects, binding_states, held, leases, updates, first_ids }
     }
 
     async fn mark(&self, lease: &KeyLease, ttl: Duration) -> Result<CommitResult> {
@@ -190,6 +194,13 @@ impl State for PostgresState {
             Change::UnfinishedCalls(calls) => Box::pin(self.set_calls(lease, calls)),
             Change::Renew => Box::pin(self.update(lease, UpdateKind::Renew)),
         }
+    }
+
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
+        let request = FirstId { key: hash(key), id, ttl: ttl.min(MAX_TTL) };
+        Box::pin(async {
+            self.first_ids.request(request).await.ok_or_else(|| self.database.stopping())?
+        })
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {

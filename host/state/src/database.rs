@@ -34,7 +34,7 @@ const MAX_WAL_BYTES: i64 = 16 * 1024 * 1024;
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: [&str; 3] = [VERSION_1, VERSION_2, VERSION_3];
+const MIGRATIONS: [&str; 4] = [VERSION_1, VERSION_2, VERSION_3, VERSION_4];
 
 const VERSION_1: &str = "
     CREATE TABLE marks (
@@ -70,6 +70,16 @@ const VERSION_3: &str = "
     ) STRICT, WITHOUT ROWID;
     CREATE INDEX binding_states_by_handler ON binding_states (scope, handler, until);
     CREATE INDEX binding_states_by_until ON binding_states (until);";
+
+const VERSION_4: &str = "
+    CREATE TABLE first_ids (
+        scope TEXT NOT NULL,
+        key TEXT NOT NULL,
+        id_hash INTEGER NOT NULL,
+        until INTEGER NOT NULL,
+        PRIMARY KEY (scope, key)
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX first_ids_by_until ON first_ids (until);";
 
 /// Why the store couldn't be opened.
 #[derive(Debug, thiserror::Error)]

@@ -9,7 +9,8 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyKind, KeyLease, LeaseResult, State, StateError,
+    StoreResult,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -134,6 +135,20 @@ impl State for SqliteState {
                 self.leases.release(lease.key(), lease.token());
             }
             Ok(CommitResult::Stored)
+        })
+    }
+
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
+        Box::pin(async move {
+            let now = after(Duration::ZERO);
+            if let Some(first) =
+                self.send(|reply| Request::FirstId(key.clone(), now, reply)).await?
+            {
+                return Ok(first);
+            }
+
+            let write = Write::FirstId(key.clone(), id, after(ttl));
+            self.send(|reply| Request::Write(write, reply)).await.map(|()| id)
         })
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::routing::MessageKey;
-use pumphouse_contract::store::{Key, KeyKind, StateError};
+use pumphouse_contract::store::{IdHash, Key, KeyKind, StateError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
@@ -33,6 +33,16 @@ const PURGE_MARKS: &str = "
 
 const DELETE_MARK: &str = "DELETE FROM marks WHERE scope = ?1 AND key = ?2";
 
+const SELECT_FIRST_ID: &str =
+    "SELECT id_hash FROM first_ids WHERE scope = ?1 AND key = ?2 AND until > ?3";
+
+const SET_FIRST_ID: &str =
+    "INSERT OR REPLACE INTO first_ids (scope, key, id_hash, until) VALUES (?1, ?2, ?3, ?4)";
+
+const PURGE_FIRST_IDS: &str = "
+    DELETE FROM first_ids WHERE (scope, key) IN
+        (SELECT scope, key FROM first_ids WHERE until <= ?1 ORDER BY until LIMIT ?2)";
+
 /// Records expire after 14 days, the longest time that SQS keeps a message.
 const UNFINISHED_CALLS: &str = "
     SELECT count FROM unfinished_calls
@@ -52,6 +62,7 @@ const PURGE_CALLS: &str =
 pub(crate) enum Write {
     /// The message counts as handled until this time.
     Mark(Key, Timestamp),
+    FirstId(Key, IdHash, Timestamp),
     UnfinishedCalls(Key, u32),
     BindingState(SavedState),
     /// Removes the binding states of a message.
@@ -137,6 +148,18 @@ impl Store {
         let until: Option<i64> =
             self.with_connection(|connection| select(connection, SELECT_MARK, key))?;
         Ok(until.is_some_and(|until| until > to_sql(now)))
+    }
+
+    pub(crate) fn first_id(
+        &mut self,
+        key: &Key,
+        now: Timestamp,
+    ) -> Result<Option<IdHash>, StateError> {
+        let parameters = params![&*key.scope, key.name, to_sql(now)];
+        self.with_connection(|connection| {
+            let mut statement = connection.prepare_cached(SELECT_FIRST_ID)?;
+            statement.query_row(parameters, |row| row.get(0).map(IdHash)).optional()
+        })
     }
 
     /// The number of calls for the message that began but never ended.
@@ -244,7 +267,8 @@ fn select<T: FromSql>(
 fn purge(connection: &Connection, now: Timestamp, max: usize) -> rusqlite::Result<usize> {
     let max = i64::try_from(max).unwrap_or(i64::MAX);
     let marks = connection.prepare_cached(PURGE_MARKS)?.execute(params![to_sql(now), max])?;
-    Ok(marks + binding_states::purge(connection, max)?)
+    let ids = connection.prepare_cached(PURGE_FIRST_IDS)?.execute(params![to_sql(now), max])?;
+    Ok(marks + ids + binding_states::purge(connection, max)?)
 }
 
 impl Write {
@@ -253,6 +277,10 @@ impl Write {
             Self::Mark(key, until) => {
                 let parameters = params![&*key.scope, key.name, to_sql(*until)];
                 transaction.prepare_cached(UPSERT_MARK)?.execute(parameters)?;
+            }
+            Self::FirstId(key, id, until) => {
+                let parameters = params![&*key.scope, key.name, id.0, to_sql(*until)];
+                transaction.prepare_cached(SET_FIRST_ID)?.execute(parameters)?;
             }
             Self::UnfinishedCalls(key, 0) => {
                 transaction

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::routing::MessageKey;
-use pumphouse_contract::store::{Key, StateError};
+use pumphouse_contract::store::{IdHash, Key, StateError};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::binding_states::States;
@@ -26,6 +26,8 @@ pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
 pub(crate) enum Request {
     /// Whether a message was handled.
     Seen(Key, Timestamp, Reply<bool>),
+    /// The first message that has published with a key.
+    FirstId(Key, Timestamp, Reply<Option<IdHash>>),
     /// The number of calls for a message that never ended.
     UnfinishedCalls(Key, Reply<u32>),
     BindingStates(MessageKey, Reply<States>),
@@ -73,6 +75,7 @@ fn answer_reads(
     for request in batch {
         match request {
             Request::Seen(key, now, reply) => _ = reply.send(store.seen(&key, now)),
+            Request::FirstId(key, now, reply) => _ = reply.send(store.first_id(&key, now)),
             Request::UnfinishedCalls(key, reply) => _ = reply.send(store.unfinished_calls(&key)),
             Request::BindingStates(key, reply) => _ = reply.send(store.binding_states(&key)),
             Request::Handlers(scope, reply) => _ = reply.send(store.handlers(&scope)),

@@ -170,7 +170,7 @@ fn a_store_of_a_later_version_is_refused_and_left_alone() {
     connect_directly(directory.path()).pragma_update(None, "user_version", 7).unwrap();
     let error = SqliteState::open(Some(directory.path())).unwrap_err();
     let text = error.to_string();
-    assert!(matches!(error, StateOpenError::Newer { found: 7, supported: 3, .. }), "{text}");
+    assert!(matches!(error, StateOpenError::Newer { found: 7, supported: 4, .. }), "{text}");
     assert!(text.contains("schema version 7") && text.contains(DATABASE_FILE), "{text}");
     let version: i64 = connect_directly(directory.path())
         .pragma_query_value(None, "user_version", |row| row.get(0))

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 
 use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, NotRemoved};
 use pumphouse_contract::dead_letters::EntryState::{Resolved, Waiting};
 use pumphouse_contract::dead_letters::{DeadLetterResult, EntryState, Operation, Redrive, Via};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
 };
 
 use crate::host::{Host, job};
@@ -44,6 +45,10 @@ impl State for ExpiringState {
             Ok(_) => self.inner.commit(lease, change),
             Err(_) => Box::pin(async { Ok(CommitResult::LeaseLost) }),
         }
+    }
+
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
+        self.inner.first_id(key, id, ttl)
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {

@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
 };
 use tokio::time::Instant;
 
 #[derive(Default)]
 pub struct FakeState {
     pub handled: Mutex<Vec<String>>,
+    pub first_ids: Mutex<BTreeMap<String, (IdHash, Instant)>>,
     pub unfinished: Mutex<BTreeMap<String, u32>>,
     /// The token of each lease.
     pub leases: Arc<Mutex<HashMap<Key, i64>>>,
@@ -71,6 +73,16 @@ impl State for FakeState {
                 Change::Mark(_) => self.handled.lock().unwrap().push(name),
             }
             self.write().map(|()| CommitResult::Stored)
+        })
+    }
+
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
+        let new = (id, Instant::now() + ttl);
+        Box::pin(async move {
+            self.write()?;
+            let mut first_ids = self.first_ids.lock().unwrap();
+            first_ids.retain(|_, (_, until)| *until > Instant::now());
+            Ok(first_ids.entry(key.name.clone()).or_insert(new).0)
         })
     }
 

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
 };
 use pumphouse_contract::{Headers, Outgoing};
 use pumphouse_state::SqliteState;
@@ -83,6 +84,10 @@ impl State for FaultyState {
             return Box::pin(std::future::ready(Err(error)));
         }
         self.inner.commit(lease, change)
+    }
+
+    fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
+        self.inner.first_id(key, id, ttl)
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, Store};
+use pumphouse_contract::store::{Change, CommitResult, IdHash, Key, KeyKind, KeyLease, Store};
 
 use crate::common::{
     HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lease, suspect, wait_for,
@@ -18,6 +18,7 @@ on_every_store![
     s_5_of_many_duplicates_on_two_hosts_one_is_handled,
     keys_differ_in_kind_scope_and_every_byte,
     c_17_unfinished_calls_are_known_to_every_host,
+    p_3_a_key_keeps_its_first_id_until_that_expires,
 ];
 
 async fn a_key_has_one_lease_at_a_time(hosts: Hosts) {
@@ -134,4 +135,16 @@ async fn c_17_unfinished_calls_are_known_to_every_host(hosts: Hosts) {
         assert_eq!(hosts.b.state.unfinished_calls(&suspect("m-1")).await, Ok(calls));
         assert_eq!(hosts.b.state.unfinished_calls(&suspect("m-2")).await, Ok(0));
     }
+}
+
+async fn p_3_a_key_keeps_its_first_id_until_that_expires(hosts: Hosts) {
+    let first_id = async |store: &Store, name, id, ttl| {
+        store.state.first_id(&key(name), IdHash(id), ttl).await.unwrap().0
+    };
+    let Hosts { a, b, .. } = &hosts;
+
+    let short = Duration::from_millis(100);
+    assert_eq!(tokio::join!(first_id(a, "m", 1, HOUR), first_id(a, "n", 2, short)), (1, 2));
+    eventually("expiry", async || (first_id(b, "n", 3, HOUR).await == 3).then_some(())).await;
+    assert_eq!(tokio::join!(first_id(b, "m", 4, HOUR), first_id(b, "n", 5, HOUR)), (1, 3));
 }

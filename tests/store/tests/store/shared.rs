@@ -149,6 +149,7 @@ async fn expired_rows_are_deleted() {
     let old_rows = "
         INSERT INTO pumphouse.keys SELECT int4send(n), NULL, now() FROM generate_series(1, 12000) n;
         INSERT INTO pumphouse.unfinished_calls VALUES ('old', 1, now());
+        INSERT INTO pumphouse.first_ids VALUES ('old', 1, now());
         INSERT INTO pumphouse.binding_states VALUES ('old', 'h', 's', NULL, now());
         INSERT INTO pumphouse.sign_in_codes VALUES ('old', 'operator', '', now());
         INSERT INTO pumphouse.hosts VALUES (1, '', now() - interval '1 hour')";
@@ -156,6 +157,7 @@ async fn expired_rows_are_deleted() {
 
     let store = try_open(&url).await.unwrap();
     let rows = "(SELECT FROM pumphouse.keys UNION ALL SELECT FROM pumphouse.unfinished_calls
+        UNION ALL SELECT FROM pumphouse.first_ids
         UNION ALL SELECT FROM pumphouse.binding_states
         UNION ALL SELECT FROM pumphouse.sign_in_codes
         UNION ALL SELECT FROM pumphouse.hosts) AS all_rows";
