@@ -94,6 +94,9 @@ pub(crate) struct RedriveRequest {
     to: Option<String>,
     /// A corrected body. The filter must have exactly one id.
     body_base64: Option<String>,
+    /// Call the handler even if that repeats a committed transaction.
+    #[serde(default)]
+    force: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -169,7 +172,7 @@ pub(crate) async fn redrive(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
+    let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64, force } = parse(body)?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
         return Err(invalid("a corrected body needs exactly one id".into()));
@@ -188,7 +191,8 @@ pub(crate) async fn redrive(
     let body =
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
     let via = via.unwrap_or_default();
-    let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
+    let operation =
+        Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into), force });
     start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
 }
 

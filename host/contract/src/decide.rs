@@ -111,6 +111,11 @@ pub enum RejectionCause {
 /// not only a text: the metadata has no other sign that the body needs correcting (D-5).
 pub(crate) const UNDECODABLE_MARKER: &str = "the message could not be decoded: ";
 
+/// Says that the original of a dead letter has changed its handler's database (T-6). It is part of
+/// the format of dead letters too: a redrive must not repeat that transaction (T-7).
+pub const COMMITTED_MARKER: &str =
+    "the transaction is committed, but not all messages were published: ";
+
 impl RejectionCause {
     /// Finds the fault's own text in the text of a cause. `None` if the cause has no fault.
     pub(crate) fn fault_in(text: &str) -> Option<&str> {

@@ -41,6 +41,8 @@ pub enum Event<'a> {
     ReleasedWithoutCall,
     /// A duplicate was acknowledged without calling the handler (S-5).
     Duplicate,
+    /// A message lacks the header that `deduplicate.key` names.
+    KeyMissing,
     /// No binding wants a message (S-4).
     Unmatched,
     /// A handler asked for a longer delay than the broker supports (S-2).

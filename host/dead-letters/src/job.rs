@@ -110,6 +110,7 @@ impl Job {
             operation,
             caller = self.request.started_by,
             replaces_body = self.request.redrive().is_some_and(|redrive| redrive.body.is_some()),
+            is_forced = self.request.redrive().is_some_and(|redrive| redrive.force),
             "dead-letter job started"
         );
     }

@@ -65,6 +65,7 @@ impl<'a> Redriver<'a> {
     ) -> Result<Resolution, String> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(|error| error.to_string())?.ok_or(NO_ROOM)?;
+        let is_committed = letter.entry.is_committed();
 
         let subscription = self.subscription_for(&letter.entry)?.to_owned();
         let target = self.check_target(&letter, &subscription, owners).await?;
@@ -72,6 +73,9 @@ impl<'a> Redriver<'a> {
 
         let to = recipients(entry, &letter.message);
         let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
+        if is_committed {
+            self.check_mark(pump, &message, to).await?;
+        }
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
             Via::Handler => self.call_handlers(entry, pump, message, to).await,
@@ -151,6 +155,25 @@ impl<'a> Redriver<'a> {
             check_metadata(letter, name, &target)?;
         }
         Ok(target)
+    }
+
+    /// Fails if the redrive would repeat a committed transaction, or ignore the new body (T-7).
+    async fn check_mark(
+        &self,
+        pump: &Pump,
+        message: &Message,
+        to: Recipients<'_>,
+    ) -> Result<(), &'static str> {
+        match pump.has_mark(message, to).await {
+            Some(true) if self.options.body.is_some() => Err(
+                "its transaction is committed, so the handler won't be called; redrive it without --with-body",
+            ),
+            Some(false) if !self.options.force => Err(
+                "its transaction is committed and has no mark now, so a redrive would apply it twice; discard it, or add --force",
+            ),
+            Some(_) => Ok(()),
+            None => Err("the handler's database is busy or unavailable; try again"),
+        }
     }
 
     /// Decodes the message with the subscription's current settings, which may have been wrong when

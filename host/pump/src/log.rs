@@ -129,6 +129,18 @@ pub(crate) fn unexpected_dead_letter(subscription: &str) {
     );
 }
 
+pub(crate) fn missing_key(subscription: &str, header: &str, message: &Message) {
+    let mut names = message.headers.iter().map(|(name, _)| name);
+    let similar_header = names.find(|name| *name != header && name.eq_ignore_ascii_case(header));
+    tracing::warn!(
+        subscription,
+        message_id = short_id(message),
+        header,
+        similar_header,
+        "message lacks the header of deduplicate.key; only its redeliveries count as duplicates"
+    );
+}
+
 pub(crate) fn possible_loop(subscription: &str, message: &Message) {
     tracing::warn!(
         subscription,

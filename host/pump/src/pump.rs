@@ -16,7 +16,7 @@ use crate::carryover::Carryover;
 use crate::context::Context;
 use crate::process::Processor;
 use crate::receiver::Receiver;
-use crate::redrive::{Recipients, RedriveError, redrive};
+use crate::redrive::{Recipients, RedriveError, has_mark, redrive};
 use crate::settings::Subscription;
 use crate::settle::Settler;
 use crate::{log, status};
@@ -189,6 +189,12 @@ impl Pump {
     /// Unless there is a recipient, and each acknowledges the message (D-4).
     pub async fn redrive(&self, message: Message, to: Recipients<'_>) -> Result<(), RedriveError> {
         redrive(&self.context, message, to).await
+    }
+
+    /// Whether a redrive would find a mark in its handler's database, and so repeat no transaction
+    /// (T-7). Finding a mark delays its removal. `None` if the database doesn't answer.
+    pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
+        has_mark(&self.context, message, to).await
     }
 
     /// The subscription that the pump was started with.

@@ -21,7 +21,6 @@ use crate::context::Context;
 use crate::limits::Slot;
 use crate::log;
 use crate::router::{Route, route};
-use crate::settings::DeduplicationKey;
 use crate::spans::DeliverySpan;
 use crate::tail::rejection;
 
@@ -175,6 +174,25 @@ async fn redrive_to(
     result.unwrap_or_else(|_| Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }))
 }
 
+/// If the recipient isn't known, any handler with a database may have committed, so each needs a mark.
+pub(crate) async fn has_mark(
+    context: &Context,
+    message: &Message,
+    to: Recipients<'_>,
+) -> Option<bool> {
+    let (message, span) = (Arc::new(message.clone()), DeliverySpan::default());
+    let redriven = Redriven { context, message, started: context.now(), span };
+
+    let mut found = Vec::new();
+    for binding in &context.bindings {
+        let is_excluded = matches!(to, Recipients::Handler(name) if name != binding.name());
+        if !is_excluded && binding.settings().grants.database.is_some() {
+            found.push(timeout(MIN_TIME_LIMIT, binding.has_mark(&redriven)).await.ok()??);
+        }
+    }
+    Some(!found.is_empty() && !found.contains(&false))
+}
+
 /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
 async fn wait_for_turn(context: &Context, binding: &Binding, key: Option<&str>) -> Slot {
     context.limits.wait_for_rate().await;
@@ -211,9 +229,7 @@ async fn handle(
 
     let result = match attempt.call() {
         Some(call) => result_of_call(call, &decision),
-        // It has found its mark, and published the messages in it.
-        None if decision == Decision::Ack && attempt.has_published() => Ok(Finished::Handled),
-        None => result_without_call(binding, &decision),
+        None => result_without_call(&attempt, &decision),
     };
     let is_handled = matches!(result, Ok(Finished::Handled));
     if is_handled {
@@ -242,14 +258,13 @@ fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<Finished, Re
     Err(RedriveError::Handler(error))
 }
 
-fn result_without_call(binding: &Binding, decision: &Decision) -> Result<Finished, RedriveError> {
-    let key = binding.settings().deduplicate.as_ref().map(|settings| &settings.key);
-    match (decision, key) {
+fn result_without_call(attempt: &Attempt, decision: &Decision) -> Result<Finished, RedriveError> {
+    match decision {
+        Decision::Ack if attempt.is_duplicate() => Ok(Finished::Duplicate),
         // An earlier call has handled this very message.
-        (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(Finished::Handled),
-        (Decision::Ack, _) => Ok(Finished::Duplicate),
-        (Decision::Release { .. }, _) => Err(ABORTED),
-        (Decision::Reject(..), _) => Err(STOPPING),
+        Decision::Ack => Ok(Finished::Handled),
+        Decision::Release { .. } => Err(ABORTED),
+        Decision::Reject(..) => Err(STOPPING),
     }
 }
 

@@ -73,6 +73,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 
     let stuck = context.stalls().stuck_message(context.now());
     let stuck = first_problem(Binding::suspect_problem).or(stuck);
+    let stuck = first_problem(Binding::lock_problem).or(stuck);
     let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
     match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.

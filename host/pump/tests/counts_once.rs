@@ -96,12 +96,18 @@ impl World {
         self.check_effects();
     }
 
-    /// Only the handler or a refusal leads to a dead letter, never an outage (P-7, T-4).
+    /// An outage leads to no dead letter, unless one message keeps losing its connection (P-7, T-4).
     fn check_rejections(&mut self, setup: &Setup) {
         for copy in setup.dead_letter.copies.lock().unwrap().iter() {
             let rejection = copy.rejection.clone().unwrap();
-            let is_outage = ["away", "cut off"].iter().any(|it| rejection.message.contains(it));
-            assert!(!is_outage, "{rejection:?}");
+            assert!(!rejection.message.contains("away"), "{rejection:?}");
+            if rejection.message.contains("cut off") {
+                let records = self.ledger.records();
+                let calls = records.calls.iter().filter(|it| it.0 == rejection.original_message_id);
+                let lost =
+                    calls.filter(|it| matches!(it.1, Ending::CommitLost | Ending::AnswerLost));
+                assert!(lost.count() >= 3, "{rejection:?}");
+            }
             self.rejected.insert(rejection.original_message_id);
         }
     }

@@ -3,6 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test's helpers")]
 
 mod common;
+#[path = "effects/interruptions.rs"]
+mod interruptions;
+#[path = "effects/keys.rs"]
+mod keys;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -338,8 +342,8 @@ async fn t_4_a_subscription_waits_for_its_database_at_the_start_and_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn t_4_lost_connections_release_a_message_but_neither_reject_it_nor_open_the_breaker() {
-    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 7]);
+async fn t_4_a_full_disk_releases_a_message_but_neither_rejects_it_nor_opens_the_breaker() {
+    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::DiskFull; 7]);
     let breaker = CircuitBreaker { failures: 1, probe_interval: OUTAGE };
     setup.subscription.settings.circuit_breaker = Some(breaker);
     setup.source.publish("a", None);
@@ -354,12 +358,12 @@ async fn t_4_lost_connections_release_a_message_but_neither_reject_it_nor_open_t
 
 #[tokio::test(start_paused = true)]
 async fn t_4_if_every_transaction_fails_the_status_says_why_and_few_messages_are_received() {
-    let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 1_000]);
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::DiskFull; 1_000]);
     (0..20).for_each(|n| setup.source.publish(&n.to_string(), None));
 
     let pump = setup.start();
     sleep(Duration::from_secs(40)).await;
-    assert_waits(&pump, "the handler's database fails in transactions: cut off");
+    assert_waits(&pump, "the handler's database fails in transactions: full");
     assert!(setup.source.settled.lock().unwrap().is_empty());
 
     ledger.records().endings.clear();

@@ -111,6 +111,9 @@ pub(crate) struct RedriveOptions {
     /// Call the handler that failed, or publish to the source of a subscription with one handler
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
+    /// Call the handler even if that repeats a committed transaction
+    #[arg(long)]
+    pub(crate) force: bool,
     /// The subscription for dead letters that name none, such as those that the broker moved
     #[arg(long, value_name = "SUBSCRIPTION")]
     pub(crate) to: Option<String>,

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use crate::copy::{clean, is_dead_letter, names, shorten};
-use crate::decide::UNDECODABLE_MARKER;
+use crate::decide::{COMMITTED_MARKER, UNDECODABLE_MARKER};
 use crate::routing::is_all_handlers;
 use crate::{HeaderValue, Message, Reason, Timestamp};
 
@@ -74,6 +74,12 @@ pub enum EntryState {
 }
 
 impl Entry {
+    /// Whether its delivery or its last redrive has committed a transaction (T-6).
+    #[must_use]
+    pub fn is_committed(&self) -> bool {
+        self.redrive_error.iter().chain([&self.error]).any(|it| it.contains(COMMITTED_MARKER))
+    }
+
     /// Whether a transport couldn't decode the message. Its body is then not the one that the
     /// sender meant.
     #[must_use]

@@ -114,6 +114,8 @@ pub struct Redrive {
     pub to: Option<String>,
     /// Replaces the body.
     pub body: Option<Bytes>,
+    /// Calls the handler even if that repeats a committed transaction (T-7).
+    pub force: bool,
 }
 
 impl Redrive {

@@ -3,12 +3,14 @@
 //! Values are in PostgreSQL's text format, which loses nothing. The SDKs convert them, so the host
 //! needs to know no types.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::future::BoxFuture;
+use crate::store::IdHash;
 
 /// Reads a database's URL, or says why it can't. May block. The error never contains the URL.
 pub type ReadUrl = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
@@ -56,17 +58,29 @@ pub struct Mark {
     pub scope: Arc<str>,
     /// What the message shares with its duplicates. The sender may choose it: any length, any text.
     pub key: String,
-    /// The mark lasts at least this long after it was written or last found.
+    /// The message. A redriven one counts as its original.
+    pub id: IdHash,
+    /// How long the mark stops other messages. It stops its own until it is removed, which is at
+    /// least this long after it was last found.
     pub ttl: Duration,
+}
+
+/// A mark that an earlier transaction has committed. The handler can write to the table of marks, so
+/// don't trust it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredMark {
+    /// The message that wrote it.
+    pub id: IdHash,
+    /// The outgoing messages of its call.
+    pub messages: Bytes,
 }
 
 /// The result of [`Database::begin`].
 pub enum Begun {
     /// The handler can be called.
     Open(Arc<dyn Transaction>),
-    /// An earlier transaction has committed the mark, with these outgoing messages. The handler can
-    /// write to the table of marks, so don't trust them.
-    Handled(Bytes),
+    /// The message has a mark, or a duplicate has one that hasn't expired.
+    Handled(StoredMark),
 }
 
 /// The database of one handler.
@@ -83,6 +97,11 @@ pub trait Database: Send + Sync {
     /// # Errors
     /// The database is unavailable.
     fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>>;
+
+    /// A long wait for a lock that any transaction has had in the last few seconds.
+    fn lock_wait(&self) -> Option<LockWait> {
+        None
+    }
 }
 
 /// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
@@ -99,6 +118,11 @@ pub trait Transaction: Send + Sync {
     /// Why the call may have failed through no fault of the handler, if there was such an event.
     fn interruption(&self) -> Option<Interruption>;
 
+    /// The long wait for a lock of a statement that is running or was abandoned.
+    fn lock_wait(&self) -> Option<LockWait> {
+        None
+    }
+
     /// Stores the outgoing messages in the mark, if there is one, and commits. If the future is
     /// dropped, the transaction may have been committed.
     ///
@@ -110,14 +134,30 @@ pub trait Transaction: Send + Sync {
     fn roll_back(&self);
 }
 
+/// A statement waits for a lock of another transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LockWait {
+    /// The id of the server's process that holds the lock.
+    pub holder: u32,
+}
+
+impl fmt::Display for LockWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { holder } = self;
+        write!(f, "waited for a lock held by database process {holder}; see `pg_stat_activity`")
+    }
+}
+
 /// Why a transaction failed, if calling the handler again may help. The texts are for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Interruption {
     /// The server found a deadlock or a serialization failure.
     Conflict(String),
-    /// The connection was lost, or the server can't write now. During a commit, this means that the
+    /// The connection was lost, or the server is read-only. During a commit, this means that the
     /// transaction may have been committed.
     Outage(String),
+    /// The server's disk is full or broken. [`Database::check`] may pass nevertheless.
+    Disk(String),
 }
 
 /// Why a commit failed.

@@ -37,7 +37,7 @@ pub(super) struct Backend {
     pub(super) server: Arc<Server>,
     pub(super) identity: Identity,
     pub(super) is_read_only: bool,
-    id: String,
+    pub(super) id: Arc<str>,
     cancel_token: CancelToken,
 }
 
@@ -49,14 +49,14 @@ impl Backend {
 
         let identity = Identity { system: row.text(1), role: row.text(2), database: row.text(3) };
         let is_read_only = row.value(4) == b"on";
-        Ok(Self { wire, server, identity, is_read_only, id: row.text(0), cancel_token })
+        Ok(Self { wire, server, identity, is_read_only, id: row.text(0).into(), cancel_token })
     }
 
     /// Returns when the process is gone, or the server is unreachable.
     ///
     /// A statement can catch a cancellation, so it may take a second connection to end it. The lock
-    /// `terminating` allows only one such connection at a time.
-    pub(super) async fn stop(mut self, terminating: &Mutex<()>) {
+    /// `extra_connection` allows only one such connection at a time.
+    pub(super) async fn stop(mut self, extra_connection: &Mutex<()>) {
         self.wire.request_close().await;
         if self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await {
             return;
@@ -67,7 +67,7 @@ impl Backend {
                 return;
             }
 
-            let guard = terminating.lock().await;
+            let guard = extra_connection.lock().await;
             if timeout(ANSWER_TIMEOUT, self.terminate()).await == Ok(Some(false)) {
                 return;
             }
@@ -78,12 +78,7 @@ impl Backend {
 
     /// Returns whether the process still existed, if the server said so.
     async fn terminate(&self) -> Option<bool> {
-        let (mut wire, _) = self.server.log_in().await.ok()?;
-        wire.execute_in_catalog(TERMINATE, &[self.id.as_bytes()]);
-        let reply = wire.run().await;
-
-        wire.request_close().await;
-        wire.is_closed().await;
-        Some(!reply.ok()?.rows.is_empty())
+        let reply = self.server.query(TERMINATE, &[self.id.as_bytes()]).await?;
+        Some(!reply.rows.is_empty())
     }
 }

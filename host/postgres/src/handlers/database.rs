@@ -4,10 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
-use pumphouse_contract::ports::{Begun, BoxFuture, Database, DatabaseUnavailable, Mark};
+use pumphouse_contract::ports::{
+    Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, StoredMark,
+};
+use pumphouse_contract::store::IdHash;
 use tokio::time::{Instant, sleep};
 
+use super::locks::LockWatcher;
 use super::marks::{self, MarkRow};
 use super::pool::{Pool, PooledConnection};
 use super::transaction::PostgresTransaction;
@@ -24,7 +27,7 @@ impl Database for PostgresDatabase {
         Box::pin(async move {
             let mark = mark.map(MarkRow::new);
             Ok(match self.begin_with_retries(mark.as_ref()).await? {
-                (_, Some(messages)) => Begun::Handled(messages),
+                (_, Some(found)) => Begun::Handled(found),
                 (pooled, None) => Begun::Open(Arc::new(PostgresTransaction::new(pooled, mark))),
             })
         })
@@ -34,25 +37,35 @@ impl Database for PostgresDatabase {
         Box::pin(async move {
             let mark = needs_marks.then(|| {
                 let key = rand::random::<u64>().to_string();
-                MarkRow::new(Mark { scope: "check".into(), key, ttl: Duration::ZERO })
+                MarkRow::new(Mark {
+                    scope: "check".into(),
+                    key,
+                    id: IdHash(0),
+                    ttl: Duration::ZERO,
+                })
             });
             self.begin_with_retries(mark.as_ref()).await.map(drop)
         })
     }
+
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.0.lock_waits.recent()
+    }
 }
 
 impl PostgresDatabase {
-    /// Also returns the messages of the mark, if it existed. Then the transaction has ended.
+    /// Also returns the mark that stops the message, if any. Then the transaction has ended.
     async fn begin_with_retries(
         &self,
         mark: Option<&MarkRow>,
-    ) -> Result<(PooledConnection, Option<Bytes>), DatabaseUnavailable> {
+    ) -> Result<(PooledConnection, Option<StoredMark>), DatabaseUnavailable> {
         let mut first_attempt = None;
         loop {
             let mut pooled = self.0.acquire().await?;
             let start = *first_attempt.get_or_insert_with(Instant::now);
-            let error = match begin(&mut pooled, mark).await {
-                Ok(messages) => return Ok((pooled, messages)),
+            let watcher = LockWatcher::new(&pooled);
+            let error = match watcher.run(begin(&mut pooled, mark), |_| {}).await {
+                Ok(found) => return Ok((pooled, found)),
                 Err(error) => error,
             };
 
@@ -86,7 +99,7 @@ impl PostgresDatabase {
 async fn begin(
     pooled: &mut PooledConnection,
     mark: Option<&MarkRow>,
-) -> Result<Option<Bytes>, WireError> {
+) -> Result<Option<StoredMark>, WireError> {
     let cache_generation = pooled.pool.cache_generation.load(Ordering::Relaxed);
     let Some(mark) = mark else {
         pooled.begin(cache_generation);
@@ -95,10 +108,10 @@ async fn begin(
 
     let statements = marks::prepare(pooled).await?;
     pooled.begin(cache_generation);
-    let messages = statements.insert(pooled, mark).await?;
-    if messages.is_some() {
-        // Commits the mark's extended expiry.
+    let found = statements.insert(pooled, mark).await?;
+    if found.is_some() {
+        // Commits the mark's new `kept_until`.
         pooled.commit(None).await?;
     }
-    Ok(messages)
+    Ok(found)
 }

@@ -18,6 +18,7 @@ use tokio_postgres::{CancelToken, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::address::{ANSWER_TIMEOUT, Address, Stream};
+use super::reply::Reply;
 use super::wire::{Wire, WireError};
 use crate::connect::{describe, with_advice};
 
@@ -81,6 +82,17 @@ impl Server {
             .map(|(client, _)| client.cancel_token())
             .map_err(|error| describe(&error))?;
         Ok((Wire::new(stream), token))
+    }
+
+    /// Runs one of the host's statements on a new connection, and closes that.
+    pub(super) async fn query(&self, text: &str, values: &[&[u8]]) -> Option<Reply> {
+        let (mut wire, _) = self.log_in().await.ok()?;
+        wire.execute_in_catalog(text, values);
+        let reply = wire.run().await;
+
+        wire.request_close().await;
+        wire.is_closed().await;
+        reply.ok()
     }
 
     /// Asks the server to cancel a statement. Returns whether the server was reachable.

@@ -1,4 +1,8 @@
-//! The table `pumphouse_marks` in the handler's database.
+//! Writes, finds and removes the marks in the handler's database.
+//!
+//! A key has one row, which is also the lock against duplicates. If a new message takes over an
+//! expired row, the old mark moves to a separate row that only its own message finds. That row is
+//! removed no later than the key's, so a new key needs no second lookup.
 //!
 //! The prepared statements schema-qualify every name, because the server resolves their names again
 //! when the handler changes its `search_path`.
@@ -7,11 +11,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::Mark;
+use pumphouse_contract::ports::{Mark, StoredMark};
+use pumphouse_contract::store::IdHash;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
 use super::connection::{Connection, HostStatement};
+use super::marks_table::{self, MarksTable};
 use super::pool::{Pool, PooledConnection};
 use super::reply::Reply;
 use super::wire::{MAX_REPLY_BYTES, WireError};
@@ -22,6 +28,12 @@ const MAX_PLAIN_KEY_BYTES: usize = 200;
 const HASH_PREFIX: &str = "sha256:";
 const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 
+const EXPIRY: &str = "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
+const HAS_KEY: &str = "scope OPERATOR(pg_catalog.=) $1::pg_catalog.text
+    AND key OPERATOR(pg_catalog.=) $2::pg_catalog.text";
+
+/// However short the `ttl` is, a message that returns after a crash must find its unsent messages.
+const KEPT_AFTER_EXPIRY: Duration = Duration::from_hours(1);
 const MAX_PURGE_DELAY: Duration = Duration::from_mins(5);
 const MIN_PURGE_DELAY: Duration = Duration::from_secs(1);
 /// Keeps each statement short.
@@ -30,35 +42,26 @@ const MAX_PURGED_ROWS: u64 = 1_000;
 /// so this is the longest that SQS or Pub/Sub keeps a message.
 const ABANDONED_AFTER: Duration = Duration::from_hours(31 * 24);
 
-const INSUFFICIENT_PRIVILEGE: &str = "42501";
-const DUPLICATE_TABLE: &str = "42P07";
-
-const SESSION: &str = "
-    SELECT pg_catalog.current_schemas(false),
-        pg_catalog.quote_ident(COALESCE(pg_catalog.current_schema(), 'public')),
-        pg_catalog.quote_ident(current_user)";
-/// Ignores a table that another handler may own: its triggers would run with this role.
-const FIND: &str = "
-    SELECT quote_ident(nspname) FROM pg_class
-    JOIN pg_namespace ON pg_namespace.oid = relnamespace JOIN pg_roles ON pg_roles.oid = relowner
-    WHERE relname = 'pumphouse_marks' AND nspname = ANY ($1::name[])
-        AND (rolsuper OR rolcreaterole OR pg_has_role(session_user, relowner, 'MEMBER'))
-    ORDER BY array_position($1::name[], nspname) LIMIT 1";
-
 /// A mark as the table has it.
 pub(super) struct MarkRow {
     scope: Arc<str>,
     key: String,
+    id: IdHash,
     ttl: Duration,
 }
 
 impl MarkRow {
-    pub(super) fn new(Mark { scope, key, ttl }: Mark) -> Self {
+    pub(super) fn new(Mark { scope, key, id, ttl }: Mark) -> Self {
         // Index keys have a size limit, and `text` can't contain zero bytes.
         let is_plain = key.len() <= MAX_PLAIN_KEY_BYTES
             && key.bytes().all(|byte| byte.is_ascii_graphic())
             && !key.starts_with(HASH_PREFIX);
-        Self { scope, key: if is_plain { key } else { hash(&key) }, ttl }
+        Self { scope, key: if is_plain { key } else { hash(&key) }, id, ttl }
+    }
+
+    /// The key of the row that keeps a replaced mark. No other key contains a space.
+    fn replaced_key(&self, id: IdHash) -> String {
+        format!("{} {}", self.key, id.0)
     }
 }
 
@@ -73,47 +76,101 @@ fn to_interval(duration: Duration) -> [u8; 16] {
 
 /// The statements for the table that a connection has found.
 pub(super) struct MarkStatements {
-    table: String,
-    role: String,
+    table: MarksTable,
     insert: String,
     store: String,
 }
 
 impl MarkStatements {
-    fn new(schema: &str, role: &str) -> Self {
-        let table = format!("{schema}.pumphouse_marks");
-        let expiry = "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
+    fn new(table: MarksTable) -> Self {
+        let name = &table.name;
         let insert = format!(
-            "INSERT INTO {table} AS mark (scope, key, expires_at) VALUES ($1, $2, {expiry})
-             ON CONFLICT (scope, key) DO UPDATE
-             SET was_repeated = true, expires_at = GREATEST(mark.expires_at, {expiry})
-             RETURNING was_repeated, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES})"
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash) VALUES ($1, $2, {EXPIRY}, $4)
+             ON CONFLICT (scope, key) DO UPDATE SET kept_until = GREATEST(mark.kept_until, {EXPIRY})
+             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
+                kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
         );
         // An `UPDATE` would search the index, which makes serializable transactions conflict.
         let store = format!(
-            "INSERT INTO {table} (scope, key, expires_at, messages) VALUES ($1, $2, {expiry}, $4)
+            "INSERT INTO {name} (scope, key, expires_at, id_hash, messages) VALUES ($1, $2, {EXPIRY}, $4, $5)
              ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages"
         );
-        Self { table, role: role.to_owned(), insert, store }
+        Self { table, insert, store }
     }
 
     pub(super) fn all(&self) -> [HostStatement<'_>; 2] {
         [("pumphouse_insert_mark", &self.insert), ("pumphouse_store_messages", &self.store)]
     }
 
-    /// Inserts the mark. If it exists, extends its life and returns its messages.
+    /// Inserts the mark. If an earlier one stops the message, returns it and delays its removal.
     pub(super) async fn insert(
         &self,
         connection: &mut Connection,
         mark: &MarkRow,
-    ) -> Result<Option<Bytes>, WireError> {
+    ) -> Result<Option<StoredMark>, WireError> {
         let [insert, _] = self.all();
-        let ttl = to_interval(mark.ttl);
-        connection.execute(insert, &[mark.scope.as_bytes(), mark.key.as_bytes(), &ttl]);
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        connection.execute(insert, &[mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id]);
 
         let reply = connection.run(MAX_MESSAGES_BYTES + MAX_REPLY_BYTES).await;
-        let reply = reply.map_err(|it| advise(it, INSUFFICIENT_PRIVILEGE, || self.grant()))?;
-        Ok((reply.value(0) == [1]).then(|| Bytes::copy_from_slice(reply.value(1))))
+        let reply = reply.map_err(|error| self.table.advise(error))?;
+        let (is_new, is_expired) = (reply.value(2) == [1], reply.value(3) == [1]);
+        if is_new {
+            return Ok(None);
+        }
+
+        let found = to_stored(&reply);
+        if found.id == mark.id {
+            return Ok(Some(found));
+        }
+        if let Some(own) = Box::pin(self.find_replaced(connection, mark)).await? {
+            return Ok(Some(own));
+        }
+        if !is_expired {
+            return Ok(Some(found));
+        }
+        Box::pin(self.replace(connection, found.id, mark)).await.map(|()| None)
+    }
+
+    async fn find_replaced(
+        &self,
+        connection: &mut Connection,
+        mark: &MarkRow,
+    ) -> Result<Option<StoredMark>, WireError> {
+        let table = &self.table.name;
+        let text = format!(
+            "UPDATE {table} SET kept_until = GREATEST(kept_until, {EXPIRY}) WHERE {HAS_KEY}
+             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES})"
+        );
+
+        let (key, ttl) = (mark.replaced_key(mark.id), to_interval(mark.ttl));
+        connection.wire().execute_once(&text, &[mark.scope.as_bytes(), key.as_bytes(), &ttl]);
+        let reply = connection.run(MAX_MESSAGES_BYTES + MAX_REPLY_BYTES).await?;
+        Ok((!reply.rows.is_empty()).then(|| to_stored(&reply)))
+    }
+
+    /// Moves the expired mark of the message `old` to a separate row, and gives its row to `mark`.
+    async fn replace(
+        &self,
+        connection: &mut Connection,
+        old: IdHash,
+        mark: &MarkRow,
+    ) -> Result<(), WireError> {
+        let table = &self.table.name;
+        let text = format!(
+            "WITH replaced AS (
+                INSERT INTO {table} (scope, key, expires_at, kept_until, id_hash, messages)
+                SELECT scope, $5::pg_catalog.text, expires_at, kept_until, id_hash, messages
+                FROM {table} WHERE {HAS_KEY} ON CONFLICT (scope, key) DO NOTHING
+            )
+            UPDATE {table} SET expires_at = {EXPIRY}, id_hash = $4, messages = '' WHERE {HAS_KEY}"
+        );
+
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        let old_key = mark.replaced_key(old);
+        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, old_key.as_bytes()];
+        connection.wire().execute_once(&text, &values);
+        connection.run(MAX_REPLY_BYTES).await.map(drop)
     }
 
     /// Stores the messages in the mark, and commits.
@@ -124,88 +181,38 @@ impl MarkStatements {
         messages: &[u8],
     ) -> Result<Reply, WireError> {
         let [_, store] = self.all();
-        let ttl = to_interval(mark.ttl);
-        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, messages];
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, messages];
         connection.commit(Some((store, &values))).await
-    }
-
-    fn definition(&self) -> [String; 2] {
-        let table = format!(
-            "CREATE TABLE {} (scope text COLLATE \"C\", key text COLLATE \"C\", \
-             expires_at timestamptz NOT NULL, was_repeated boolean NOT NULL DEFAULT false, \
-             messages bytea NOT NULL DEFAULT '', PRIMARY KEY (scope, key))",
-            self.table
-        );
-        [table, format!("CREATE INDEX ON {} (scope, expires_at)", self.table)]
-    }
-
-    fn grant(&self) -> String {
-        format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {}", self.table, self.role)
     }
 }
 
-/// If the error has this code, appends the SQL that fixes the problem.
-fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> String) -> WireError {
-    if let WireError::Refused(refusal) = &mut error
-        && refusal.error.code == code
-    {
-        let message = &mut refusal.error.message;
-        *message = format!("{message}; for `deduplicate`, let an administrator run `{}`", sql());
-    }
-    error
+/// Reads a row that starts with `id_hash` and `messages`.
+fn to_stored(reply: &Reply) -> StoredMark {
+    let id = IdHash(i64::from_be_bytes(reply.value(0).try_into().unwrap_or_default()));
+    StoredMark { id, messages: Bytes::copy_from_slice(reply.value(1)) }
 }
 
 /// Finds or creates the table and prepares its statements, once for each connection.
-pub(super) async fn prepare(connection: &mut Connection) -> Result<Arc<MarkStatements>, WireError> {
+pub(super) async fn prepare(
+    connection: &mut PooledConnection,
+) -> Result<Arc<MarkStatements>, WireError> {
     if let Some(statements) = &connection.marks {
         return Ok(statements.clone());
     }
 
-    let statements = Arc::new(Box::pin(find_or_create(connection)).await?);
+    let table = Box::pin(marks_table::find_or_create(connection)).await?;
+    let statements = Arc::new(MarkStatements::new(table));
     for (name, text) in statements.all() {
         connection.wire().prepare(name, text, &[]);
     }
-    connection.run(MAX_REPLY_BYTES).await?;
+    connection.run(MAX_REPLY_BYTES).await.map_err(|error| statements.table.advise(error))?;
     connection.marks = Some(statements.clone());
     Ok(statements)
 }
 
-async fn find_or_create(connection: &mut Connection) -> Result<MarkStatements, WireError> {
-    connection.wire().execute_once(SESSION, &[]);
-    let session = connection.run(MAX_REPLY_BYTES).await?;
-    let (search_path, role) = (session.value(0), session.text(2));
-    if let Some(schema) = find(connection, search_path).await? {
-        return Ok(MarkStatements::new(&schema, &role));
-    }
-
-    let statements = MarkStatements::new(&session.text(1), &role);
-    for text in statements.definition() {
-        connection.wire().execute_once(&text, &[]);
-    }
-    let error = match connection.run(MAX_REPLY_BYTES).await {
-        Ok(_) => return Ok(statements),
-        Err(error @ WireError::Refused(_)) => error,
-        Err(error) => return Err(error),
-    };
-
-    // Another connection may have created it in the meantime.
-    if let Some(schema) = find(connection, search_path).await? {
-        return Ok(MarkStatements::new(&schema, &role));
-    }
-    let create = || format!("{}; {}", statements.definition().join("; "), statements.grant());
-    let error = advise(error, INSUFFICIENT_PRIVILEGE, create);
-    Err(advise(error, DUPLICATE_TABLE, || format!("CREATE SCHEMA AUTHORIZATION {role}")))
-}
-
-/// Returns the schema that has the table.
-async fn find(connection: &mut Connection, path: &[u8]) -> Result<Option<String>, WireError> {
-    connection.wire().execute_in_catalog(FIND, &[path]);
-    let reply = connection.run(MAX_REPLY_BYTES).await?;
-    Ok((!reply.rows.is_empty()).then(|| reply.text(0)))
-}
-
 /// Called after a commit. A while later, removes the marks of the same subscription that had expired
-/// before that commit.
+/// [`KEPT_AFTER_EXPIRY`] before that commit.
 ///
 /// A subscription commits nothing while it is paused or waits for an outage, so its marks stay.
 /// Afterwards, the delay lets the broker deliver the messages whose marks still have something to
@@ -222,7 +229,7 @@ pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
     let delay = mark.ttl.clamp(MIN_PURGE_DELAY, MAX_PURGE_DELAY);
     tokio::spawn(async move {
         sleep(delay).await;
-        purge(&pool, &scope, || committed_at.elapsed()).await;
+        purge(&pool, &scope, || committed_at.elapsed() + KEPT_AFTER_EXPIRY).await;
         if let Some(abandoned) = find_abandoned(&pool, &scope).await {
             purge(&pool, &abandoned, || ABANDONED_AFTER).await;
         }
@@ -262,7 +269,10 @@ fn log_failure<T>(pool: &Pool, result: Result<T, WireError>) -> Option<T> {
 }
 
 /// The recursion jumps from scope to scope in the index, instead of reading all marks.
-async fn select_abandoned(connection: &mut Connection, scope: &str) -> Result<Reply, WireError> {
+async fn select_abandoned(
+    connection: &mut PooledConnection,
+    scope: &str,
+) -> Result<Reply, WireError> {
     let statements = prepare(connection).await?;
     let text = format!(
         "WITH RECURSIVE scopes (name) AS (
@@ -274,7 +284,7 @@ async fn select_abandoned(connection: &mut Connection, scope: &str) -> Result<Re
         SELECT name FROM scopes WHERE split_part(name, '/', 1) = split_part($2::text, '/', 1)
             AND (SELECT min(expires_at) FROM {table} WHERE scope = name) < now() - $1::interval
         LIMIT 1",
-        table = statements.table
+        table = statements.table.name
     );
 
     connection.wire().execute_in_catalog(&text, &[&to_interval(ABANDONED_AFTER), scope.as_bytes()]);
@@ -282,7 +292,7 @@ async fn select_abandoned(connection: &mut Connection, scope: &str) -> Result<Re
 }
 
 async fn delete(
-    connection: &mut Connection,
+    connection: &mut PooledConnection,
     scope: &str,
     min_age: impl Fn() -> Duration,
 ) -> Result<u64, WireError> {
@@ -290,11 +300,13 @@ async fn delete(
     let text = format!(
         "DELETE FROM {table} WHERE (scope, key) IN (
             SELECT scope, key FROM {table}
-            WHERE scope OPERATOR(pg_catalog.=) $2::pg_catalog.text AND expires_at OPERATOR(pg_catalog.<)
-                (pg_catalog.now() OPERATOR(pg_catalog.-) $1::pg_catalog.interval)
+            WHERE scope OPERATOR(pg_catalog.=) $2::pg_catalog.text
+                AND expires_at OPERATOR(pg_catalog.<) {cutoff}
+                AND (kept_until IS NULL OR kept_until OPERATOR(pg_catalog.<) {cutoff})
             ORDER BY expires_at LIMIT {MAX_PURGED_ROWS} FOR UPDATE SKIP LOCKED
         )",
-        table = statements.table
+        table = statements.table.name,
+        cutoff = "(pg_catalog.now() OPERATOR(pg_catalog.-) $1::pg_catalog.interval)"
     );
 
     connection.wire().execute_once("BEGIN ISOLATION LEVEL READ COMMITTED", &[]);

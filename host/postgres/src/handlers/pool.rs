@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable};
@@ -17,6 +17,7 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::connection::Connection;
+use super::locks::LockWaits;
 use super::roles::{RoleGuard, Roles};
 use crate::connect::MAX_CONNECTION_AGE;
 
@@ -38,7 +39,11 @@ pub(super) struct Pool {
     /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
     /// timeout.
     failures: watch::Sender<DatabaseUnavailable>,
-    terminating: tokio::sync::Mutex<()>,
+    /// Allows one connection without a permit, which terminates a statement or asks about locks.
+    pub(super) extra_connection: tokio::sync::Mutex<()>,
+    pub(super) lock_waits: LockWaits,
+    /// Whether a connection has found or created the table of marks.
+    pub(super) has_used_marks: AtomicBool,
 }
 
 impl Pool {
@@ -54,7 +59,9 @@ impl Pool {
             idle: Mutex::default(),
             last_outage: Mutex::default(),
             failures: watch::Sender::new(DatabaseUnavailable::Other(String::new())),
-            terminating: tokio::sync::Mutex::default(),
+            extra_connection: tokio::sync::Mutex::default(),
+            lock_waits: LockWaits::default(),
+            has_used_marks: AtomicBool::new(false),
         }
     }
 
@@ -143,7 +150,7 @@ impl Drop for PooledConnection {
             if !is_discarded && connection.reset().await {
                 pool.idle.lock().push(*connection);
             } else {
-                Box::pin(connection.backend.stop(&pool.terminating)).await;
+                Box::pin(connection.backend.stop(&pool.extra_connection)).await;
             }
             drop((permit, in_use));
         });

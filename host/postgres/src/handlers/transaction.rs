@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    BoxFuture, CommitError, Interruption, QueryResult, SqlError, Statement, Transaction,
+    BoxFuture, CommitError, Interruption, LockWait, QueryResult, SqlError, Statement, Transaction,
 };
 use tokio_util::sync::CancellationToken;
 
+use super::locks::LockWatcher;
 use super::marks::{self, MAX_MESSAGES_BYTES, MarkRow};
 use super::pool::PooledConnection;
 use super::reply::{Reply, ServerError};
@@ -35,6 +36,7 @@ struct State {
     /// cancelled.
     pooled: Option<PooledConnection>,
     interruption: Option<Interruption>,
+    lock_wait: Option<LockWait>,
     /// The error that has failed the transaction.
     failure: Option<String>,
 }
@@ -51,6 +53,10 @@ impl Transaction for PostgresTransaction {
         self.state.lock().interruption.clone()
     }
 
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.state.lock().lock_wait
+    }
+
     fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
             // A statement that is still running has the connection, so this fails immediately.
@@ -58,7 +64,7 @@ impl Transaction for PostgresTransaction {
             self.rolled_back.cancel();
             match pooled {
                 Some(pooled) if pooled.backend.wire.status == TransactionStatus::Open => {
-                    self.commit_open(pooled, &messages).await
+                    LockWatcher::new(&pooled).run(self.commit_open(pooled, &messages), |_| {}).await
                 }
                 _ => Err(self.why_failed()),
             }
@@ -86,7 +92,9 @@ impl PostgresTransaction {
         let _running = self.running.lock().await;
         let mut pooled = self.state.lock().pooled.take().ok_or_else(ended)?;
 
-        let (mut reply, was_cached) = match pooled.query(statement, kind).await {
+        let record_wait = |wait| self.state.lock().lock_wait = wait;
+        let query = LockWatcher::new(&pooled).run(pooled.query(statement, kind), record_wait);
+        let (mut reply, was_cached) = match query.await {
             Ok(answer) => answer,
             Err(error) => return Err(self.abandon(&pooled, &error)),
         };
@@ -219,14 +227,18 @@ fn to_interruption(pooled: &PooledConnection, error: &ServerError) -> Option<Int
         return Some(Interruption::Conflict(error.without_values()));
     }
 
-    let is_outage = match error.error.code.as_str() {
-        // The disk is full or broken.
-        "53100" | "58030" => true,
+    match error.error.code.as_str() {
+        _ if error.was_raised => None,
+        "53100" | "58030" => {
+            pooled.pool.expire_connections();
+            Some(Interruption::Disk(format!("{}: {}", pooled.location, error.without_values())))
+        }
         // The transaction is read-only, and neither the URL nor the handler asked for that.
-        "25006" => !pooled.backend.is_read_only && !pooled.is_modified,
-        _ => false,
-    };
-    (is_outage && !error.was_raised).then(|| outage(pooled, &error.without_values()))
+        "25006" if !pooled.backend.is_read_only && !pooled.is_modified => {
+            Some(outage(pooled, &error.without_values()))
+        }
+        _ => None,
+    }
 }
 
 fn outage(pooled: &PooledConnection, error: &impl std::fmt::Display) -> Interruption {

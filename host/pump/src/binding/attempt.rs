@@ -34,6 +34,7 @@ pub(crate) struct Attempt {
     /// Why the last one failed. The status shows it until it is dropped.
     pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
+    pub(super) is_duplicate: bool,
 }
 
 impl Attempt {
@@ -51,6 +52,7 @@ impl Attempt {
             outages: 0,
             transaction_problem: None,
             retries_after_hold: false,
+            is_duplicate: false,
         }
     }
 
@@ -64,8 +66,9 @@ impl Attempt {
         self.call.as_ref()
     }
 
-    pub(crate) fn has_published(&self) -> bool {
-        !self.published.is_empty()
+    /// Whether the mark that stopped the message may be that of another one.
+    pub(crate) fn is_duplicate(&self) -> bool {
+        self.is_duplicate
     }
 
     /// Whether the handler should get the same delivery again after its hold.

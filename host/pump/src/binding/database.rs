@@ -8,14 +8,15 @@ use bytes::Bytes;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
-    Begun, ChildSpan, CommitError, Database, DatabaseUnavailable, Event, Interruption, Mark,
-    Observer, OperationResult, Transaction,
+    Begun, ChildSpan, CommitError, Database, DatabaseUnavailable, Event, Interruption, LockWait,
+    Mark, Observer, OperationResult, Transaction,
 };
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::busy_keys::{BusyKeys, KeyGuard};
 use super::effects::DatabaseDetour;
+use super::interruptions::FailureHistory;
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
@@ -36,6 +37,7 @@ pub(super) struct HandlerDatabase {
     /// Why transactions fail although they can begin, for example on a full disk. The messages that
     /// wait own the text, so it disappears with the last of them.
     transaction_problem: parking_lot::Mutex<Weak<String>>,
+    pub(super) failures: parking_lot::Mutex<FailureHistory>,
 }
 
 impl HandlerDatabase {
@@ -54,6 +56,7 @@ impl HandlerDatabase {
             has_passed_check: Mutex::new(false),
             busy_keys: Arc::default(),
             transaction_problem: parking_lot::Mutex::default(),
+            failures: parking_lot::Mutex::default(),
         })
     }
 
@@ -78,6 +81,17 @@ impl HandlerDatabase {
             }),
             Ok(Begun::Handled(stored)) => Err(DatabaseDetour::Marked(stored)),
             Err(_) => Err(DatabaseDetour::Unavailable),
+        }
+    }
+
+    /// Whether an earlier mark stops the message. `None` if the database is unavailable. Cancel-safe.
+    pub(super) async fn has_mark(&self, mark: Mark) -> Option<bool> {
+        match self.database.begin(Some(mark)).await.ok()? {
+            Begun::Handled(_) => Some(true),
+            Begun::Open(transaction) => {
+                transaction.roll_back();
+                Some(false)
+            }
         }
     }
 
@@ -129,6 +143,7 @@ impl HandlerDatabase {
 
     pub(super) fn record_commit(&self) {
         *self.transaction_problem.lock() = Weak::new();
+        self.failures.lock().record_commit();
     }
 
     pub(super) fn transaction_problem(&self) -> Option<String> {
@@ -158,6 +173,10 @@ pub(super) struct OpenTransaction {
 impl OpenTransaction {
     pub(super) fn lend(&self) -> Arc<dyn Transaction> {
         self.transaction.clone()
+    }
+
+    pub(super) fn lock_wait(&self) -> Option<LockWait> {
+        self.transaction.lock_wait()
     }
 
     /// Rolls back. Returns the conflict or outage that may have made the handler fail, if any.
@@ -209,6 +228,6 @@ impl Drop for OpenTransaction {
 fn label(interruption: &Interruption) -> &'static str {
     match interruption {
         Interruption::Conflict(_) => "conflict",
-        Interruption::Outage(_) => "outage",
+        Interruption::Outage(_) | Interruption::Disk(_) => "outage",
     }
 }

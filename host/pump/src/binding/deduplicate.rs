@@ -1,16 +1,64 @@
 //! Recognizes duplicates (S-5).
 
 use std::borrow::Cow;
+use std::sync::atomic::Ordering;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::Message;
 use pumphouse_contract::copy::names;
-use pumphouse_contract::ports::Mark;
-use pumphouse_contract::store::{Key, KeyKind};
+use pumphouse_contract::ports::{Event, Mark};
+use pumphouse_contract::store::{IdHash, Key, KeyKind};
 
-use super::Input;
+use super::{Attempt, Binding, Input, MustRelease};
+use crate::log;
 use crate::settings::{BindingSettings, Deduplicate, DeduplicationKey};
+
+impl Binding {
+    /// Reports a message that lacks the header with its key, because its duplicates go unnoticed.
+    pub(super) fn report_missing_key(&self, input: &impl Input) {
+        let Some(settings) = &self.settings.deduplicate else { return };
+        let DeduplicationKey::Header(name) = &settings.key else { return };
+        // Only redriven messages are meant to have `firstMessageId`.
+        if name == names::FIRST_MESSAGE_ID || key_in_header(settings, input.message()).is_some() {
+            return;
+        }
+
+        if input.is_first_delivery() {
+            self.settings.observer.record(Event::KeyMissing);
+        }
+        if !self.warned_missing_key.swap(true, Ordering::Relaxed) {
+            log::missing_key(&self.subscription.name, name, input.message());
+        }
+    }
+
+    /// Returns the duplicate that has begun to publish before this message, if the marks are in the
+    /// store. Its host may have died before it could mark the key (P-3).
+    pub(super) async fn find_earlier_duplicate(
+        &self,
+        input: &mut impl Input,
+        attempt: &mut Attempt,
+    ) -> Result<Option<IdHash>, MustRelease> {
+        let Some(settings) = self.settings.deduplication_in_store() else { return Ok(None) };
+        if key_in_header(settings, input.message()).is_none() {
+            return Ok(None);
+        }
+
+        let (key, id) = (key(settings, input.message()), id_hash(input));
+        let request = self.store.retry(|| settings.state.first_id(&key, id, settings.ttl));
+        let first = self.store.after_call(input, &mut attempt.slot, request).await?;
+        Ok((first != id).then_some(first))
+    }
+
+    /// Whether a mark in the handler's database stops the message. `None` if the database is
+    /// unavailable.
+    pub(crate) async fn has_mark(&self, input: &impl Input) -> Option<bool> {
+        match self.database.as_ref().zip(mark(&self.settings, input)) {
+            Some((database, mark)) => database.has_mark(mark).await,
+            None => Some(false),
+        }
+    }
+}
 
 /// The key in the state store that a message shares with its duplicates.
 pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
@@ -21,18 +69,27 @@ pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
 /// The message's mark in the handler's database, if the subscription deduplicates.
 pub(super) fn mark(binding: &BindingSettings, input: &impl Input) -> Option<Mark> {
     let Deduplicate { scope, ttl, .. } = binding.deduplicate.as_ref()?;
-    Some(Mark { scope: scope.clone(), key: identity(binding, input).into_owned(), ttl: *ttl })
+    let key = identity(binding, input).into_owned();
+    Some(Mark { scope: scope.clone(), key, id: id_hash(input), ttl: *ttl })
 }
 
 /// What a message shares with its duplicates, its redeliveries and its redrives.
-pub(super) fn identity<'a, I: Input>(binding: &BindingSettings, input: &'a I) -> Cow<'a, str> {
-    let message = input.message();
-    let key = binding.deduplicate.as_ref().and_then(|it| key_in_header(it, message));
+pub(super) fn identity<'a>(binding: &BindingSettings, input: &'a impl Input) -> Cow<'a, str> {
+    let key = binding.deduplicate.as_ref().and_then(|it| key_in_header(it, input.message()));
+    key.unwrap_or_else(|| id_at_source(input).into())
+}
 
+/// What a message shares with its redeliveries and its redrives, but not with its duplicates.
+pub(super) fn id_hash(input: &impl Input) -> IdHash {
+    IdHash::of(id_at_source(input))
+}
+
+fn id_at_source<I: Input>(input: &I) -> &str {
     // A redrive sets this header to the id that the source delivered. On other messages, a sender
     // could have forged it. So could `firstMessageId`, which a redrive passes on.
-    let id_at_source = I::IS_REDRIVEN.then(|| message.headers.text(names::REDRIVEN_FROM));
-    key.unwrap_or_else(|| id_at_source.flatten().unwrap_or(&message.id).into())
+    let message = input.message();
+    let old_id = I::IS_REDRIVEN.then(|| message.headers.text(names::REDRIVEN_FROM));
+    old_id.flatten().unwrap_or(&message.id)
 }
 
 /// Encodes a binary value as base64, which is what the handler sees.

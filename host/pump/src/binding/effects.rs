@@ -11,10 +11,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::activity::CallRecord;
+use pumphouse_contract::decide::COMMITTED_MARKER;
 use pumphouse_contract::ports::{
     BoxFuture, CommitError, Effects, Event, Interruption, Operation, Outbox, ProcessSpan,
-    RetryCause,
+    RetryCause, StoredMark,
 };
+use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
     Backoff, CallReport, Count, Decision, Fault, FaultKind, Jitter, Outcome, Reason,
     RejectionCause, full_backoff,
@@ -30,18 +32,6 @@ use super::{
 use crate::health::OUTAGE_RETRY_DELAY;
 use crate::outbox::{self, CallOutbox};
 
-/// How often one delivery is tried again after a conflict.
-const MAX_CONFLICTS: u8 = 10;
-/// How often one delivery is tried again after an outage interrupted its transaction. This needs a
-/// limit, because a handler can end its own connection.
-const MAX_OUTAGES: u8 = 6;
-
-const CONFLICT_BACKOFF: Backoff =
-    Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
-/// A waiting message keeps its place in the subscription. So few are received, and few deliveries
-/// are used up, if every transaction fails.
-const OUTAGE_BACKOFF: Backoff =
-    Backoff { base: OUTAGE_RETRY_DELAY, max: Duration::from_secs(15), jitter: Jitter::None };
 const PUBLISH_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(5),
@@ -77,8 +67,8 @@ impl CallEffects {
 
 /// Why the database, and not the handler's answer, decides what happens next.
 pub(super) enum DatabaseDetour {
-    /// An earlier call has committed the message's mark, with these messages.
-    Marked(Bytes),
+    /// An earlier call has committed a mark that stops the message.
+    Marked(StoredMark),
     /// No transaction could begin.
     Unavailable,
     /// The transaction of this call failed, and another call may succeed.
@@ -109,7 +99,8 @@ impl Binding {
         &self,
         input: &I,
     ) -> Option<BoxFuture<'_, Result<Box<CallEffects>, Detour>>> {
-        let outbox = self.publisher.has_destinations().then(|| Arc::new(self.new_outbox(input)));
+        let new_outbox = || Arc::new(self.new_outbox(input, deduplicate::id_hash(input)));
+        let outbox = self.publisher.has_destinations().then(new_outbox);
         if outbox.is_none() && self.database.is_none() {
             return None;
         }
@@ -139,6 +130,13 @@ impl Binding {
         };
 
         if !matches!(report.result, Ok(Outcome::Ack)) {
+            if let Err(Fault { kind: FaultKind::Deadline, detail, .. }) = &mut report.result
+                && let Some(wait) = transaction.as_ref().and_then(OpenTransaction::lock_wait)
+            {
+                let deadline = self.settings.deadline;
+                *detail = format!("the deadline of {deadline:?} passed while the call {wait}");
+            }
+
             let interruption = match transaction.and_then(OpenTransaction::roll_back) {
                 Some(interruption) => Some(interruption),
                 None => self.outage_behind_deadline(&report, input).await?,
@@ -149,7 +147,13 @@ impl Binding {
             };
         }
 
-        let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
+        let mut messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
+        if !messages.is_empty()
+            && let Some(first) = self.find_earlier_duplicate(input, attempt).await?
+        {
+            self.new_outbox(input, first).replace_identities(&mut messages);
+        }
+
         if let (Some(database), Some(transaction)) = (&self.database, transaction) {
             let stored = if self.has_marks() { outbox::encode(&messages) } else { Bytes::new() };
             let span = input.delivery_span().start_child(Operation::Commit);
@@ -223,12 +227,7 @@ impl Binding {
             }
             DatabaseDetour::Unavailable => OUTAGE_RETRY_DELAY,
             DatabaseDetour::Interrupted(interruption, call) => {
-                if let (Some(database), Interruption::Outage(why)) = (&self.database, &interruption)
-                {
-                    attempt.transaction_problem = Some(database.record_interruption(why));
-                }
-
-                match count_interruption(&interruption, attempt) {
+                match self.count_interruption(&interruption, input, attempt).await? {
                     Ok(delay) => {
                         self.record_interrupted(interruption, *call, delay, input, attempt);
                         self.limits.add_received(1);
@@ -261,7 +260,7 @@ impl Binding {
     ) {
         let (cause, why) = match interruption {
             Interruption::Conflict(why) => (RetryCause::Conflict, why),
-            Interruption::Outage(why) => (RetryCause::Outage, why),
+            Interruption::Outage(why) | Interruption::Disk(why) => (RetryCause::Outage, why),
         };
         self.record_retry(cause, input, attempt);
         self.settings.observer.record(Event::CallInterrupted { took, usage });
@@ -275,12 +274,13 @@ impl Binding {
     /// Finishes the work of an earlier call, without calling the handler (T-2).
     async fn publish_stored(
         &self,
-        stored: Bytes,
+        stored: StoredMark,
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
-        let outbox = self.new_outbox(input);
-        let published = match outbox.restore(stored) {
+        attempt.is_duplicate = stored.id != deduplicate::id_hash(input);
+        let outbox = self.new_outbox(input, stored.id);
+        let published = match outbox.restore(stored.messages) {
             Ok(()) => self.publish(PendingMessages::new(outbox.take()), input, attempt).await?,
             Err(why) => Err(why),
         };
@@ -334,8 +334,7 @@ impl Binding {
     /// published (T-6).
     fn give_up_publishing(&self, why: &str, input: &impl Input, attempt: &mut Attempt) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
-        let detail =
-            format!("the transaction is committed, but not all messages were published: {why}");
+        let detail = format!("{COMMITTED_MARKER}{why}");
 
         // Without a mark, each further delivery would repeat the transaction.
         let decision = if self.has_marks() && self.subscription.sinks.for_reason(reason).is_none() {
@@ -351,41 +350,17 @@ impl Binding {
         decision
     }
 
-    fn new_outbox(&self, input: &impl Input) -> CallOutbox {
-        let identity = deduplicate::identity(&self.settings, input);
+    /// `first` is the message that began the work: this one, or an earlier duplicate (P-3).
+    fn new_outbox(&self, input: &impl Input, first: IdHash) -> CallOutbox {
+        // Unlike an id, a key in a header stands for new work if it returns after its `ttl`.
+        let key = deduplicate::identity(&self.settings, input);
+        let is_id = IdHash::of(&key) == first;
+        let identity = if is_id { key } else { format!("{key} {}", first.0).into() };
         self.publisher.new_outbox(input.message().clone(), &identity)
     }
 
     fn has_marks(&self) -> bool {
         self.settings.has_marks_in_database()
-    }
-}
-
-/// Returns the delay before the next call, or the fault if there have been too many (T-3, T-4).
-fn count_interruption(
-    interruption: &Interruption,
-    attempt: &mut Attempt,
-) -> Result<Duration, Fault> {
-    match interruption {
-        Interruption::Conflict(_) if attempt.conflicts < MAX_CONFLICTS => {
-            attempt.conflicts += 1;
-            Ok(CONFLICT_BACKOFF.after(Count(attempt.conflicts.into()), random_jitter()))
-        }
-        Interruption::Outage(_) if attempt.outages < MAX_OUTAGES => {
-            let delay = OUTAGE_BACKOFF.after(Count(attempt.outages.into()), random_jitter());
-            attempt.outages += 1;
-            Ok(delay)
-        }
-        Interruption::Conflict(why) => {
-            let detail = format!("the transaction keeps conflicting with others: {why}");
-            Err(Fault::new(FaultKind::Error, detail))
-        }
-        // A host fault never rejects the message. That matters, because the last commit may have
-        // succeeded.
-        Interruption::Outage(why) => {
-            let detail = format!("the database keeps failing during the transaction: {why}");
-            Err(Fault::new(FaultKind::Host, detail))
-        }
     }
 }
 

@@ -13,6 +13,7 @@ mod database;
 mod deduplicate;
 mod effects;
 mod input;
+mod interruptions;
 mod publisher;
 mod state_store;
 
@@ -101,6 +102,7 @@ pub(crate) struct Binding {
     activity: Arc<ActivityRecorder>,
     carryover: Arc<Carryover>,
     warned_dead_letter: AtomicBool,
+    warned_missing_key: AtomicBool,
 }
 
 impl Binding {
@@ -112,6 +114,7 @@ impl Binding {
         input: &mut I,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
+        self.report_missing_key(input);
         if self.settings.has_marks_in_database() {
             Box::pin(self.wait_for_duplicates(input, attempt)).await?;
         }
@@ -159,6 +162,7 @@ impl Binding {
 
         let lease = store.lease_unless_handled(state, &key);
         let Some(lease) = store.before_call(input, &mut attempt.slot, lease).await? else {
+            attempt.is_duplicate = key.name != input.message().id;
             self.settings.observer.record(Event::Duplicate);
             return Ok(Decision::Ack);
         };
@@ -415,6 +419,11 @@ impl Binding {
         self.database.as_ref()?.transaction_problem()
     }
 
+    /// Says that calls wait for a lock in the handler's database, if they do.
+    pub(crate) fn lock_problem(&self) -> Option<String> {
+        Some(format!("a call {}", self.settings.grants.database.as_ref()?.lock_wait()?))
+    }
+
     /// Waits until the store, the database and the destinations work, as far as messages need them.
     /// Cancel-safe.
     pub(crate) async fn wait_for_dependencies(&self) {
@@ -448,6 +457,7 @@ impl Binding {
             activity: carryover.activity_of(&name),
             carryover: carryover.clone(),
             warned_dead_letter: AtomicBool::new(false),
+            warned_missing_key: AtomicBool::new(false),
             name,
         }
     }

@@ -150,16 +150,16 @@ impl StateStore {
 
     /// Runs requests after the handler's call. They get a moment even if the message must be
     /// released.
-    pub(super) async fn after_call(
+    pub(super) async fn after_call<T>(
         &self,
         input: &mut impl Input,
         slot: &mut Slot,
-        requests: impl Future<Output = ()>,
-    ) -> Result<(), MustRelease> {
+        requests: impl Future<Output = T>,
+    ) -> Result<T, MustRelease> {
         slot.lend(); // the call has ended, so others can use the slot
         let mut requests = pin!(requests);
-        if timeout(RETRY_DELAY, &mut requests).await.is_ok() {
-            return Ok(());
+        if let Ok(value) = timeout(RETRY_DELAY, &mut requests).await {
+            return Ok(value);
         }
 
         Box::pin(input.wait_during_call(self.set_aside_if_slow(slot, requests))).await

@@ -92,7 +92,7 @@ impl CallOutbox {
     }
 
     /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
-    /// is the incoming message's deduplication key or id, which is the same on each redelivery.
+    /// names the call's work, and is the same each time that this work is repeated.
     #[must_use]
     pub fn new(
         incoming: Arc<Message>,
@@ -127,16 +127,24 @@ impl CallOutbox {
         stored::decode(stored, |destination, message| self.insert(destination, message))
     }
 
+    /// Gives the messages of another outbox the identities that they would have had in this one.
+    pub(crate) fn replace_identities(&self, messages: &mut [AddressedMessage]) {
+        let mut positions = BTreeMap::new();
+        for AddressedMessage { destination, message } in messages {
+            let position = positions.entry(destination.clone()).or_insert(0);
+            set_identity(message, self.identity(destination, *position));
+            *position += 1;
+        }
+    }
+
     fn insert(&self, destination: &str, mut message: Outgoing) -> Result<(), String> {
         let sink = self.sink(destination)?;
         let mut contents = self.contents.lock();
 
         let position = contents.counts.get(destination).copied().unwrap_or_default();
-        let identity = self.identity(destination, position);
         message.rejection = None;
         message.headers = headers::without_host_metadata(&message.headers);
-        message.headers.set(names::IDEMPOTENCY_KEY, identity.as_str());
-        message.deduplication_id = Some(identity);
+        set_identity(&mut message, self.identity(destination, position));
 
         let bytes = contents.bytes + destination.len() + size_of_message(&message);
         check_limits(contents.messages.len() + 1, bytes)?;
@@ -174,6 +182,11 @@ impl CallOutbox {
         let start = hash.iter().take(16).fold(0, |start, byte| (start << 8) | u128::from(*byte));
         format!("{start:032x}")
     }
+}
+
+fn set_identity(message: &mut Outgoing, identity: String) {
+    message.headers.set(names::IDEMPOTENCY_KEY, identity.as_str());
+    message.deduplication_id = Some(identity);
 }
 
 fn hash_of(parts: &[&str]) -> Sha256 {

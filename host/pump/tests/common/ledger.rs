@@ -9,9 +9,10 @@ use bytes::Bytes;
 use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
-    Interruption, Invocation, Mark, PublishError, QueryResult, Sink, SqlError, Statement,
-    Transaction, Version,
+    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Sink, SqlError, Statement,
+    StoredMark, Transaction, Version,
 };
+use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
     CallReport, Fault, FaultKind, Message, Outcome, Outgoing, Reason, Rejection,
 };
@@ -45,6 +46,10 @@ pub enum Ending {
     CommitLost,
     /// The handler acknowledges, and the connection breaks after the commit.
     AnswerLost,
+    /// The handler acknowledges, and the disk has no room for the commit.
+    DiskFull,
+    /// The handler acknowledges, and the database goes away before the commit.
+    Crash,
 }
 
 /// How a publish ends.
@@ -74,6 +79,8 @@ pub struct Records {
     /// The numbers of the committed calls.
     pub rows: Vec<usize>,
     pub marks: BTreeMap<String, Bytes>,
+    /// The message that wrote each mark. Without an entry, its id is the key.
+    writers: BTreeMap<String, IdHash>,
     /// The marks of open transactions.
     locked: BTreeSet<String>,
     pub open_transactions: usize,
@@ -98,6 +105,8 @@ impl Records {
 pub struct Ledger {
     records: Arc<Mutex<Records>>,
     canary: Option<Arc<RunningCanary>>,
+    /// Not among the records, because tests keep those locked while they read the status.
+    pub lock_wait: Option<LockWait>,
 }
 
 /// What a subscription has, apart from the destination `events`.
@@ -254,7 +263,7 @@ impl Database for Ledger {
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
         Box::pin(async move {
             Database::check(self, true).await?;
-            let key = mark.map(|mark| mark.key);
+            let (key, id) = mark.map(|mark| (mark.key, mark.id)).unzip();
             let is_locked = || key.as_ref().is_some_and(|key| self.records().locked.contains(key));
             let must_wait = is_locked();
             self.records().lock_waits += usize::from(must_wait);
@@ -263,15 +272,23 @@ impl Database for Ledger {
             }
 
             let mut records = self.records();
-            if let Some(stored) = key.as_ref().and_then(|key| records.marks.get(key)) {
-                return Ok(Begun::Handled(stored.clone()));
+            if let Some(key) = &key
+                && let Some(messages) = records.marks.get(key).cloned()
+            {
+                let id = records.writers.get(key).copied().unwrap_or(IdHash::of(key));
+                return Ok(Begun::Handled(StoredMark { id, messages }));
             }
+            records.writers.extend(key.clone().zip(id));
             records.locked.extend(key.clone());
             records.open_transactions += 1;
 
             let open = Mutex::new(Some(Open { key, call: None }));
             Ok(Begun::Open(Arc::new(FakeTransaction { ledger: self.clone(), open })))
         })
+    }
+
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.lock_wait
     }
 
     fn check(&self, _needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
@@ -325,17 +342,28 @@ impl Transaction for FakeTransaction {
         (self.ending()? == Ending::Deadlock).then(|| Interruption::Conflict("deadlock".into()))
     }
 
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.ledger.lock_wait
+    }
+
     fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
             sleep(STEP).await;
             let ending = self.ending().unwrap();
-            let fails = matches!(ending, Ending::CommitRefused | Ending::CommitLost);
+            let fails = matches!(
+                ending,
+                Ending::CommitRefused | Ending::CommitLost | Ending::DiskFull | Ending::Crash
+            );
+            self.ledger.records().is_database_away |= ending == Ending::Crash;
             self.end((!fails).then_some(messages));
 
             sleep(STEP).await;
             match ending {
                 Ending::CommitRefused => Err(CommitError::Refused("a constraint".into())),
-                Ending::CommitLost | Ending::AnswerLost => {
+                Ending::DiskFull => {
+                    Err(CommitError::Interrupted(Interruption::Disk("full".into())))
+                }
+                Ending::CommitLost | Ending::AnswerLost | Ending::Crash => {
                     Err(CommitError::Interrupted(Interruption::Outage("cut off".into())))
                 }
                 _ => Ok(()),

@@ -125,6 +125,7 @@ fn each_event_increments_its_metrics() {
             Event::Duplicate,
             &[(DELIVERIES, r#"outcome="duplicate""#), ("pumphouse_dedup_hits_total", "")],
         ),
+        (Event::KeyMissing, &[("pumphouse_dedup_missing_keys_total", "")]),
         (
             Event::ReleasedWithoutCall,
             &[(DELIVERIES, r#"outcome="released""#), ("pumphouse_released_total", "")],

@@ -1,4 +1,4 @@
-//! `invoke`, `test`, `dev` and a stopping host with a database.
+//! `invoke`, `test`, `dev`, redrives and a stopping host with a database.
 
 use std::fs;
 
@@ -14,6 +14,7 @@ pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
     dev_commits_and_shows_why_a_commit_fails,
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
+    t_7_a_redrive_repeats_a_committed_transaction_only_by_force,
 }
 
 const SCHEMA: &str =
@@ -129,4 +130,47 @@ fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {
 
     host.stop();
     assert_eq!(sleeping(), 0);
+}
+
+fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let execute = |text| runtime.block_on(database.execute(text, &[])).unwrap();
+    execute("CREATE ROLE work LOGIN PASSWORD 'a' IN ROLE pg_write_all_data");
+    execute("CREATE SCHEMA AUTHORIZATION work");
+    execute("CREATE TABLE calls ()");
+
+    let grant = "grants.database.url = { env = 'URL' }\ngrants.publish";
+    let settings = "deduplicate.key = 'header:key'\ndead_letter.embedded.queue = 'dead'\n";
+    let mut env = TestEnv::new(&(publishing().replace("grants.publish", grant) + settings));
+    env.set_var("URL", &url.replace("postgres@", "work:a@"));
+    let host = env.start();
+    host.wait_for_line("table of marks created");
+
+    // The repeat finds messages in the mark that it can't publish.
+    let script = sql("INSERT INTO calls DEFAULT VALUES", &[], &json!({ "do": "ack" }));
+    env.publish_with("work", &["--header", "key=k"], &script);
+    host.wait_until(TIMEOUT, "the mark", || {
+        execute("UPDATE work.pumphouse_marks SET messages = 'damaged'") == 1
+    });
+    let id = env.publish_with("work", &["--header", "key=k"], &script);
+    host.wait_for_line("message rejected");
+
+    let redrive = |extra: &[&str]| env.dead_letters(&[&["redrive", &id], extra].concat());
+    let assert_refused = |extra: &[&str], advice: &str| {
+        let output = redrive(extra);
+        assert!(output.code == 1 && output.stdout.contains(advice), "{output:?}");
+    };
+    let _ = redrive(&["--dry-run"]).ok();
+    assert_refused(&["--with-body", env.config().to_str().unwrap()], "without --with-body");
+
+    execute("DELETE FROM work.pumphouse_marks");
+    assert_refused(&["--dry-run"], "add --force");
+    assert_refused(&[], "add --force");
+    assert_eq!(execute("SELECT FROM calls"), 1);
+
+    let _ = redrive(&["--force"]).ok();
+    assert_eq!(execute("SELECT FROM calls"), 2);
 }

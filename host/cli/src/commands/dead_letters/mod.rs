@@ -228,6 +228,7 @@ impl Selected<'_> {
         let request = json!({
             "filter": self.filter, "all": self.all, "dry_run": dry_run, "rate": rate, "via": via,
             "to": to, "body_base64": body.map(|body| STANDARD.encode(body)),
+            "force": options.force,
         });
         self.run_and_print("redrive", &request)
     }

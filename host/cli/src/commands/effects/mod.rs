@@ -131,7 +131,11 @@ impl LocalEffects {
             }
             Err(
                 CommitError::Refused(why)
-                | CommitError::Interrupted(Interruption::Conflict(why) | Interruption::Outage(why)),
+                | CommitError::Interrupted(
+                    Interruption::Conflict(why)
+                    | Interruption::Outage(why)
+                    | Interruption::Disk(why),
+                ),
             ) => (why, TransactionEnd::RolledBack),
         };
 

@@ -13,6 +13,7 @@ const TRANSACTION_RESULTS: [&str; 4] = ["committed", "rolled-back", "conflict", 
 pub(super) struct CallMetrics {
     delivery_count: Histogram,
     dedup_hits: Counter,
+    missing_keys: Counter,
 
     call_duration: Timer,
     faults: CounterVec<1>,
@@ -36,6 +37,10 @@ impl CallMetrics {
             dedup_hits: scope.counter(
                 "pumphouse_dedup_hits_total",
                 "Duplicates acknowledged without calling the handler",
+            ),
+            missing_keys: scope.counter(
+                "pumphouse_dedup_missing_keys_total",
+                "Messages without the header that deduplicate.key names",
             ),
 
             call_duration: subscription.operation(scope, "process").timer(
@@ -97,6 +102,7 @@ impl CallMetrics {
                 self.call_duration.observe(took, Some(FaultKind::Host.label()));
             }
             Event::Duplicate => _ = self.dedup_hits.inc(),
+            Event::KeyMissing => _ = self.missing_keys.inc(),
             Event::Published { .. } => _ = self.published.inc(),
             Event::PublishFailed { .. } => _ = self.publish_failures.inc(),
             Event::TransactionEnded { result } => self.transactions.inc([result]),

@@ -6,15 +6,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use pumphouse_contract::ports::{Begun, Database, Mark};
+use pumphouse_contract::store::IdHash;
+use pumphouse_postgres::databases;
 
-use super::{Call, Role, mark};
+use super::{Call, Role, mark, open};
 use crate::common::{HOUR, eventually};
 
 /// `None` if the mark is new.
 async fn messages(pool: &Arc<dyn Database>, mark: Mark) -> Option<Bytes> {
     match pool.begin(Some(mark)).await.unwrap() {
         Begun::Open(_) => None,
-        Begun::Handled(messages) => Some(messages),
+        Begun::Handled(found) => Some(found.messages),
     }
 }
 
@@ -70,10 +72,11 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     let pool = role.pool(1);
     pool.check(true).await.unwrap();
     role.admin(
-        "INSERT INTO @role.pumphouse_marks (scope, key, expires_at)
-         SELECT 'acme/transfers/ledger', n, now() - interval '1 day' FROM generate_series(1, 2500) n;
+        "INSERT INTO @role.pumphouse_marks (scope, key, expires_at, id_hash)
+         SELECT 'acme/transfers/ledger', n, now() - interval '1 day', 1 FROM generate_series(1, 2500) n;
          INSERT INTO @role.pumphouse_marks (scope, key, expires_at)
-         VALUES ('acme/paused/ledger', 'paused', now() - interval '2 days')",
+         VALUES ('acme/paused/ledger', 'paused', now() - interval '2 days'),
+            ('acme/transfers/ledger', 'recent', now() - interval '30 minutes')",
     )
     .await;
     assert_eq!(messages(&pool, mark("7")).await, Some(Bytes::new()));
@@ -81,13 +84,14 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     // A short life shortens the delay before the removal.
     let short = Mark { ttl: Duration::ZERO, ..mark("short") };
     Call::with_mark(&pool, short).await.commit().await.unwrap();
-    let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short', 'paused')";
+    let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short', 'paused', 'recent')";
     eventually("removal", async || (role.count(others).await == 0).then_some(())).await;
 
     // Another subscription may still need its marks, because it hasn't committed anything.
     assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'paused'").await, 1);
+    assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'recent'").await, 1);
 
-    let extended = format!("expires_at > now() + interval '{} s'", (HOUR / 2).as_secs());
+    let extended = format!("kept_until > now() + interval '{} s'", (HOUR / 2).as_secs());
     assert_eq!(role.count(&format!("@role.pumphouse_marks WHERE {extended}")).await, 1);
 }
 
@@ -136,10 +140,14 @@ async fn the_error_has_the_sql_that_an_administrator_must_run() {
     pool.check(false).await.unwrap();
 
     // The last is another tenant's table, whose triggers would run with this role.
-    let foreign = format!("ALTER TABLE pumphouse_marks OWNER TO {}", other.name);
+    let foreign = format!(
+        "ALTER TABLE pumphouse_marks OWNER TO {}; COMMENT ON TABLE pumphouse_marks IS 'other/ledger'",
+        other.name
+    );
     for (damage, advice) in [
         ("", "CREATE TABLE public.pumphouse_marks"),
         ("REVOKE ALL ON pumphouse_marks FROM @role", "GRANT SELECT"),
+        ("ALTER TABLE pumphouse_marks DROP kept_until, DROP id_hash", "ALTER TABLE"),
         (&format!("{foreign}; GRANT CREATE ON SCHEMA public TO @role"), "CREATE SCHEMA"),
     ] {
         role.admin(damage).await;
@@ -150,5 +158,49 @@ async fn the_error_has_the_sql_that_an_administrator_must_run() {
 
         role.admin(sql).await;
         pool.check(true).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_expired_mark_stops_only_its_own_message() {
+    let role = Role::new().await;
+    let (a, b) = (role.pool(1), role.pool(1));
+    let of = |id| Mark { id: IdHash(id), ..mark("k") };
+
+    for (id, sent) in [(1, "first"), (2, ""), (3, "third")] {
+        // A call that fails changes nothing, and a duplicate waits for the one that commits.
+        drop(Call::with_mark(&a, of(id)).await);
+        let call = Call::with_mark(&a, of(id)).await;
+        let commit = async {
+            role.wait_for_event("transactionid").await;
+            call.0.commit(sent.into()).await.unwrap();
+        };
+        let (found, ()) = tokio::join!(b.begin(Some(Mark { ttl: HOUR * 9, ..of(99) })), commit);
+        assert!(matches!(found, Ok(Begun::Handled(it)) if it.id.0 == id && it.messages == sent));
+        assert_eq!(messages(&b, of(1)).await.unwrap(), "first");
+
+        // Neither the duplicate nor a redelivery extends the mark.
+        role.admin("UPDATE @role.pumphouse_marks SET expires_at = expires_at - interval '1 hour'")
+            .await;
+        assert_eq!(messages(&b, of(id)).await.unwrap(), sent);
+    }
+    assert_eq!(messages(&b, of(2)).await.unwrap(), "");
+}
+
+#[tokio::test]
+async fn a_handler_with_a_new_role_uses_its_old_table_or_is_refused() {
+    for first_name in ["acme/ledger", "acme/renamed"] {
+        let old = Role::new().await;
+        open(&*databases(None), first_name, &old.url, 1).check(true).await.unwrap();
+        Call::with_mark(&old.pool(1), mark("a")).await.commit().await.unwrap();
+
+        // Another handler gets a separate table, which doesn't hide the old one either.
+        let new = Role::in_database(&old.admin_url).await;
+        let error = new.pool(1).check(true).await.unwrap_err();
+        open(&*databases(None), "acme/other", &new.url, 1).check(true).await.unwrap();
+        assert_eq!(new.pool(1).check(true).await.unwrap_err(), error);
+
+        new.admin(error.to_string().split('`').nth(1).unwrap()).await;
+        assert_eq!(messages(&new.pool(1), mark("a")).await, Some(Bytes::new()));
     }
 }

@@ -14,6 +14,7 @@ use pumphouse_contract::ports::{
     Begun, CommitError, Database, DatabaseGrant, Databases, Mark, Parameter, QueryResult, ReadUrl,
     SqlError, Statement, Transaction,
 };
+use pumphouse_contract::store::IdHash;
 use pumphouse_postgres::databases;
 use pumphouse_test_brokers::{Postgres, unique};
 
@@ -90,7 +91,7 @@ fn open(
 }
 
 fn mark(key: &str) -> Mark {
-    Mark { scope: "acme/transfers/ledger".into(), key: key.to_owned(), ttl: HOUR }
+    Mark { scope: "acme/transfers/ledger".into(), key: key.to_owned(), id: IdHash(1), ttl: HOUR }
 }
 
 /// The transaction of one call.

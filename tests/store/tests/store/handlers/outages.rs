@@ -1,6 +1,6 @@
 //! A server that is away, silent or read-only, and a handler that only pretends so.
 
-use pumphouse_contract::ports::{CommitError, Interruption};
+use pumphouse_contract::ports::{CommitError, Interruption, LockWait};
 use pumphouse_postgres::databases;
 use pumphouse_test_brokers::Postgres;
 
@@ -72,4 +72,29 @@ async fn a_handler_cannot_fake_an_outage_with_an_error_code() {
     call.run("SET TRANSACTION READ ONLY").await;
     assert_eq!(call.value("CREATE TABLE t ()").await, "25006");
     assert_eq!(call.0.interruption(), None);
+}
+
+#[tokio::test]
+async fn a_wait_for_a_lock_names_its_holder_and_differs_from_a_slow_statement() {
+    let role = Role::new().await;
+    role.admin("CREATE TABLE @role.t AS SELECT 1 AS n; GRANT ALL ON @role.t TO @role").await;
+    let update = "UPDATE t SET n = n + 1";
+    let frozen = Call::begin(&role.pool(1)).await;
+    frozen.run(update).await;
+    let wait =
+        Some(LockWait { holder: frozen.value("SELECT pg_backend_pid()").await.parse().unwrap() });
+
+    let pool = role.pool(3);
+    let (slow, a, b) = tokio::join!(Call::begin(&pool), Call::begin(&pool), Call::begin(&pool));
+    let waits = || [slow.0.lock_wait(), a.0.lock_wait(), b.0.lock_wait()];
+    let run =
+        async { tokio::join!(slow.run("SELECT pg_sleep(600)"), a.run(update), b.run(update)) };
+    let is_noticed = || waits() == [None, wait, wait] && pool.lock_wait() == wait;
+    tokio::select! {
+        results = run => panic!("{results:?}"),
+        () = eventually("the waits", async || is_noticed().then_some(())) => {}
+    }
+
+    // A deadline abandons the statements in the same way.
+    assert_eq!(waits(), [None, wait, wait]);
 }

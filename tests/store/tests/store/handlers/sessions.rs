@@ -67,7 +67,11 @@ async fn no_state_reaches_the_next_call() {
             drop(next);
 
             let found = pool.begin(Some(mark(&key))).await.unwrap();
-            assert_eq!(matches!(found, Begun::Handled(it) if it == "sent"), commits, "{attack}");
+            assert_eq!(
+                matches!(found, Begun::Handled(it) if it.messages == "sent"),
+                commits,
+                "{attack}"
+            );
         }
     }
 }
