@@ -121,15 +121,6 @@ groups:
           summary: "{{ $labels.subscription }} has been paused for an hour"
           description: "The broker deletes its messages when their retention ends. Run `pumphouse resume`."
 
-      - alert: PumphouseCircuitBreakerOpen
-        expr: max by (subscription) (pumphouse_circuit_breaker_open) == 1
-        for: 2m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.subscription }} is slowed down, because nearly every message fails"
-          description: "`pumphouse status` shows the handler's error. The subscription recovers after the first success."
-
       - alert: PumphouseReceiveStalls
         expr: sum by (subscription) (increase(pumphouse_receive_timeouts_total[15m])) > 0
         labels:

@@ -247,7 +247,7 @@ pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult
     set_paused(&caller, &name, true).await
 }
 
-/// Resumes a subscription, and closes its circuit breaker
+/// Resumes a subscription
 #[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Resumed"), Problem))]
 pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResult<StatusCode> {

@@ -92,18 +92,3 @@ impl fmt::Display for DeduplicationKey {
         }
     }
 }
-
-/// `circuit_breaker`: slows a subscription down if its handler fails for nearly every message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CircuitBreaker {
-    /// The number of failed messages that opens the breaker. At least 1.
-    pub failures: usize,
-    /// The time between two messages while it's open.
-    pub probe_interval: Duration,
-}
-
-impl Default for CircuitBreaker {
-    fn default() -> Self {
-        Self { failures: 50, probe_interval: Duration::from_secs(5) }
-    }
-}

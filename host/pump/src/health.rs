@@ -95,11 +95,9 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running
-            | Condition::Paused
-            | Condition::Held
-            | Condition::Probing
-            | Condition::Stalled => state.outages.is_empty(),
+            Condition::Running | Condition::Paused | Condition::Held | Condition::Stalled => {
+                state.outages.is_empty()
+            }
             Condition::Draining | Condition::Stopped => true,
         }
     }

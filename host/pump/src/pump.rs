@@ -159,12 +159,10 @@ impl Pump {
         self.subscription().source.set_paused(true);
     }
 
-    /// Ends a pause or a hold, and closes the circuit breaker. If the breaker was open, it can't
-    /// open again until a call succeeds.
+    /// Ends a pause or a hold.
     pub fn resume(&self) {
-        let Context { bindings, health, pause, .. } = &*self.context;
+        let Context { health, pause, .. } = &*self.context;
 
-        bindings.iter().for_each(|binding| binding.breaker().reset(!pause.is_paused()));
         health.pause_ended(self.context.now());
         self.subscription().source.set_paused(false);
         pause.resume();

@@ -4,7 +4,6 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
@@ -128,7 +127,7 @@ impl Receiver {
         &self,
         batch: &mut Batch<'_>,
     ) -> Result<Vec<Delivery>, ReceiveError> {
-        let Context { subscription, bindings, limits, receives, health, .. } = &*self.context;
+        let Context { subscription, limits, receives, health, .. } = &*self.context;
         let Subscription { name, source, source_name, settings, observer, clock, .. } =
             &**subscription;
         let slots = &mut batch.reservation.slots;
@@ -151,11 +150,6 @@ impl Receiver {
         limits.add_received(deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(name, clock.mono());
-        if let (Some(_), Some(delivery)) = (&batch.probe, deliveries.first()) {
-            for binding in bindings {
-                binding.breaker().record_probe(delivery, &binding.settings().condition);
-            }
-        }
         Ok(deliveries)
     }
 
@@ -184,10 +178,9 @@ impl Receiver {
         drop(batch.probe);
     }
 
-    /// Whether the pump receives only single messages, because a handler or its removals fail.
+    /// Whether the pump receives only single messages, because its removals fail.
     fn is_slowed_down(&self) -> bool {
-        self.context.bindings.iter().any(|binding| binding.breaker().is_open())
-            || self.removal_delay().is_some()
+        self.removal_delay().is_some()
     }
 
     /// While removals keep failing, the time until the pump may receive one more message.
@@ -203,8 +196,7 @@ impl Receiver {
         }
 
         let probe = self.probe_lock.lock().await;
-        join_all(self.context.bindings.iter().map(|it| it.breaker().wait_for_probe())).await;
-        if self.removal_delay().is_some() {
+        if self.is_slowed_down() {
             sleep(MIN_PROBE_INTERVAL).await;
             sleep(self.removal_delay().unwrap_or_default()).await;
         }

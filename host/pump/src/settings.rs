@@ -7,7 +7,6 @@ use std::time::Duration;
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State, Tracer};
 use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
-use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -24,8 +23,6 @@ pub struct Settings {
     pub concurrency: usize,
     /// When messages are retried and rejected.
     pub policy: Policy,
-    /// When a failing handler slows the pump down. `None` for never.
-    pub circuit_breaker: Option<CircuitBreaker>,
     /// Whether the source holds dead letters, which keep the delivery counts of their originals
     /// (C-7).
     pub reads_dead_letters: bool,

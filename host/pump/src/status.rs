@@ -62,9 +62,6 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     if let Some(problem) = first_problem(Binding::transaction_problem) {
         return (Condition::Waiting, Some(problem));
     }
-    if let Some(problem) = first_problem(|binding| binding.breaker().problem()) {
-        return (Condition::Probing, Some(problem));
-    }
 
     let long_hold = context.hold().problem(context.carryover.totals().handled, context.now());
     if context.hold().is_active() {

@@ -11,7 +11,7 @@ use common::{CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, s
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::canary::{CanaryFailure, RunningCanary, is_chosen};
 use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Handler, Version};
-use pumphouse_contract::settings::{CircuitBreaker, Rate};
+use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
 use pumphouse_pump::RateLimiter;
 use pumphouse_pump::Recipients::Unfinished;
@@ -134,8 +134,6 @@ async fn a_bad_canary_costs_no_delivery_and_gets_no_messages_after_three_failure
     ] {
         let mut setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_deduplication();
         setup.subscription.settings.policy.budget = Budget::Deliveries(1);
-        setup.subscription.settings.circuit_breaker =
-            Some(CircuitBreaker { failures: 1, probe_interval: Duration::from_hours(1) });
         let canary = add_canary(&mut setup, &new, 100);
         publish(&setup, 10);
 

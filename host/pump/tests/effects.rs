@@ -12,7 +12,6 @@ use common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redriven};
 use common::{CAPABILITIES, FakeSource, Setup, eventually, stop};
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
-use pumphouse_contract::settings::CircuitBreaker;
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
 use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{CallOutbox, Pump, RedriveError, SharedLimit};
@@ -338,10 +337,8 @@ async fn t_4_a_subscription_waits_for_its_database_at_the_start_and_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn t_4_lost_connections_release_a_message_but_neither_reject_it_nor_open_the_breaker() {
-    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 7]);
-    let breaker = CircuitBreaker { failures: 1, probe_interval: OUTAGE };
-    setup.subscription.settings.circuit_breaker = Some(breaker);
+async fn t_4_lost_connections_release_a_message_but_do_not_reject_it() {
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::CommitLost; 7]);
     setup.source.publish("a", None);
 
     let pump = setup.start();

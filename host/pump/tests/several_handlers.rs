@@ -14,9 +14,9 @@ use common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, GRACE, Setup, always,
     counting_concurrency, eventually, setup,
 };
-use pumphouse_contract::ports::{Action, Capabilities, Condition};
+use pumphouse_contract::ports::{Action, Capabilities};
 use pumphouse_contract::routing::{Field, MessageCondition, Unmatched};
-use pumphouse_contract::settings::{CircuitBreaker, Rate};
+use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome};
 use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{BindingSettings, RateLimiter, SharedLimit};
@@ -223,28 +223,6 @@ async fn a_lease_that_cannot_be_extended_covers_all_calls_and_a_slow_store() {
 
     wait_until_empty(&setup).await;
     assert_eq!(handlers.each_ref().map(counts), [[0]; 3]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_open_circuit_breaker_names_its_handler_and_lets_other_types_pass() {
-    let broken = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Error, "no")) });
-    let other = always(Outcome::Ack);
-    let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&broken, &other]);
-    setup.subscription.bindings[0].condition = only_type("bad");
-    setup.subscription.bindings[1].condition = only_type("good");
-    let settings = &mut setup.subscription.settings;
-    settings.circuit_breaker = Some(CircuitBreaker { failures: 2, probe_interval: S(60) });
-    settings.policy.budget = Budget::Deliveries(1);
-
-    (0..2).for_each(|n| setup.source.publish(&format!("bad no. {n}"), None));
-    (0..20).for_each(|n| setup.source.publish(&format!("good no. {n}"), None));
-    let pump = setup.start();
-
-    sleep(S(70)).await;
-    assert_eq!(other.calls().len(), 20);
-    let status = pump.status();
-    assert_eq!(status.condition, Condition::Probing);
-    assert_eq!(status.problem.unwrap(), "test/a: the handler fails for nearly every message");
 }
 
 #[tokio::test(start_paused = true)]

@@ -379,7 +379,6 @@ impl Starter {
         Settings {
             concurrency: subscription.concurrency,
             policy: subscription.policy.clone(),
-            circuit_breaker: subscription.circuit_breaker,
             reads_dead_letters: subscription.reads_dead_letters,
             lease: subscription.lease(&self.active.config.handlers),
             // A drain waits for the open receive request, and then needs time for the messages it

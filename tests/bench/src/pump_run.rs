@@ -89,7 +89,6 @@ impl PumpRun {
                 reads_dead_letters: false,
                 lease: LEASE,
                 receive_wait: Duration::from_secs(1),
-                circuit_breaker: None,
                 receive_margin: Duration::from_secs(10),
             },
         }

@@ -134,7 +134,7 @@ impl Host {
         };
 
         let works = |subscription: &Value| {
-            matches!(subscription["condition"].as_str(), Some("running" | "paused" | "probing"))
+            matches!(subscription["condition"].as_str(), Some("running" | "paused"))
         };
         subscriptions.iter().all(works)
             && handlers.iter().all(|handler| handler["problem"].is_null())

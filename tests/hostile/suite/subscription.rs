@@ -132,7 +132,6 @@ fn settings() -> Settings {
         },
         reads_dead_letters: false,
         lease: LEASE,
-        circuit_breaker: None,
         receive_wait: Duration::from_secs(1),
         receive_margin: Duration::from_secs(10),
     }

@@ -24,7 +24,6 @@ const MAX_SERIES = 100;
 const EXPLANATIONS = new Map([
   ["starting", "its broker hasn't answered yet"],
   ["held", "its handler has asked for a hold"],
-  ["probing", "nearly every message failed, so the circuit breaker is open"],
   ["stalled", "no message was completed for a minute"],
   ["waiting", "something that it needs is unavailable"],
   ["draining", "it finishes its last messages"],
@@ -75,7 +74,7 @@ export function isRunning(subscription) {
 }
 
 export function canResume(subscription) {
-  return ["paused", "probing"].includes(subscription.condition);
+  return subscription.condition === "paused";
 }
 
 export function isUndeployed({ digest, component, compiling, problem }) {

@@ -12,8 +12,8 @@ use crate::commands::table::table;
 pub(super) const LOCAL_STATUS: &str = "/status?local=true";
 
 pub(super) const LIMITS_NOTE: &str = "\
-messages_rate is for all hosts together. Concurrency, instances, memory, cpu, the other limits
-and the circuit breaker apply to each host.";
+messages_rate is for all hosts together. Concurrency, instances, memory, cpu and the other limits
+apply to each host.";
 
 /// Whether the host shares its store.
 pub(super) fn is_shared(client: &Client) -> Result<bool> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{Unmatched, all_handlers};
-use pumphouse_contract::settings::{CircuitBreaker, DeduplicationKey, Rate};
+use pumphouse_contract::settings::{DeduplicationKey, Rate};
 use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, LeaseBudget, OnFault, Policy};
 use pumphouse_reader::join;
 use pumphouse_reader::parser::{as_integer, boolean, duration, integer, one_of, rate, string};
@@ -43,8 +43,6 @@ pub struct Subscription {
     pub paused: bool,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
-    /// `None` if it's off.
-    pub circuit_breaker: Option<CircuitBreaker>,
     /// The destination of rejected messages.
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
@@ -84,7 +82,6 @@ impl Subscription {
             messages_rate: table.optional("messages_rate", rate()),
             paused: table.optional("paused", boolean()).unwrap_or(false),
             policy: read_policy(table),
-            circuit_breaker: read_circuit_breaker(&table.table("circuit_breaker")),
             dead_letter: endpoint::read_sink(table, "dead_letter", source.as_ref(), brokers),
             invalid_message: endpoint::read_sink(
                 table,
@@ -260,17 +257,6 @@ fn read_on_fault(subscription: &Table<'_>) -> OnFault {
     let kinds = FaultKind::ALL.into_iter().filter(|kind| !kind.is_host_fault());
     let rejected = kinds.filter(|kind| table.optional(kind.label(), rejects()).unwrap_or(default));
     OnFault::RejectOnly(rejected.collect())
-}
-
-fn read_circuit_breaker(table: &Table<'_>) -> Option<CircuitBreaker> {
-    let defaults = CircuitBreaker::default();
-    let settings = CircuitBreaker {
-        failures: table.optional("failures", integer(1..=10_000)).unwrap_or(defaults.failures),
-        probe_interval: table
-            .optional("probe_interval", duration(MILLISECOND..=DAY))
-            .unwrap_or(defaults.probe_interval),
-    };
-    table.exists().then_some(settings)
 }
 
 /// `semantics`: the delivery guarantee that the configuration asks for (S-1).

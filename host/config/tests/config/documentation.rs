@@ -74,9 +74,8 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
             None => (minimal_config(&path), assignment(&path, value)),
         };
         let explicit = match path.as_str() {
-            // Any key of these tables switches the feature on, so compare with the empty table.
+            // Any key of this table switches the feature on, so compare with the empty table.
             path if path.contains(".deduplicate.") => implicit.replace(DEDUPLICATE, &line),
-            path if path.contains(".circuit_breaker.") => implicit.replace(BREAKER, &line),
             _ => format!("{implicit}{line}"),
         };
         assert_eq!(parse_valid(&explicit), parse_valid(&implicit), "{path}");
@@ -85,7 +84,6 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
 
 const GRANTS: &str = "tenants.NAME.handlers.NAME.grants";
 const DEDUPLICATE: &str = "subscriptions.NAME.deduplicate = {}\n";
-const BREAKER: &str = "subscriptions.NAME.circuit_breaker = {}\n";
 
 /// A valid configuration in which this key has an effect.
 fn minimal_config(path: &str) -> String {
@@ -97,7 +95,7 @@ fn minimal_config(path: &str) -> String {
     };
     let mut text = format!(
         "tenants.NAME.handlers.NAME.component = \"orders.wasm\"\n\
-         subscriptions.NAME.handler = \"NAME/NAME\"\n{DEDUPLICATE}{BREAKER}"
+         subscriptions.NAME.handler = \"NAME/NAME\"\n{DEDUPLICATE}"
     );
     if path.contains("rocketmq.") {
         text += "rocketmq.name_servers = [\"mq:9876\"]\n";

@@ -21,8 +21,6 @@ pub enum Condition {
     Paused,
     /// The handler has asked for a hold: no call starts until it ends.
     Held,
-    /// The circuit breaker is open: the pump receives only an occasional message.
-    Probing,
     /// The broker answers, but no message has been removed for a minute although there are some.
     Stalled,
     /// The last receive failed or timed out.
@@ -42,7 +40,6 @@ impl Condition {
             Self::Running => "running",
             Self::Paused => "paused",
             Self::Held => "held",
-            Self::Probing => "probing",
             Self::Stalled => "stalled",
             Self::Waiting => "waiting",
             Self::Draining => "draining",
@@ -112,7 +109,7 @@ pub trait Subscriptions: Send + Sync {
     fn unread_queues(&self) -> Vec<UnreadQueue>;
 
     /// Pauses or resumes a subscription. A pause lasts across restarts, and applies to all hosts
-    /// that share the store. Resuming also closes the circuit breaker.
+    /// that share the store.
     ///
     /// # Errors
     /// The change is in effect on this host, but couldn't be saved.

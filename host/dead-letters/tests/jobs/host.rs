@@ -199,7 +199,6 @@ fn settings() -> Settings {
     Settings {
         concurrency: 4,
         policy: Policy::default(),
-        circuit_breaker: None,
         reads_dead_letters: false,
         lease: LeaseBudget {
             deadline: Duration::from_secs(30),

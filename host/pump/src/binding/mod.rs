@@ -1,11 +1,10 @@
-//! One handler of a subscription, with its limits, circuit breaker, deduplication, crash guard
-//! and effects. A binding decides what happens to a message, but knows nothing of the broker's
+//! One handler of a subscription, with its limits, deduplication, crash guard and effects.
+//! A binding decides what happens to a message, but knows nothing of the broker's
 //! receipts and leases. The leases here are those of keys in the state store.
 //!
 //! Start at [`Binding::handle`]. Rare paths are boxed so they don't enlarge every message's future.
 
 mod attempt;
-mod breaker;
 mod busy_keys;
 mod canary;
 mod crash_guard;
@@ -34,7 +33,6 @@ use pumphouse_contract::{
 use tokio::time::Instant;
 
 pub(crate) use self::attempt::Attempt;
-use self::breaker::Breaker;
 use self::database::HandlerDatabase;
 use self::effects::{CallEffects, DatabaseDetour};
 pub(crate) use self::input::{Input, MustRelease};
@@ -94,7 +92,6 @@ pub(crate) struct Binding {
     subscription: Arc<Subscription>,
     limits: Arc<Limits>,
     own_limits: BindingLimits,
-    breaker: Breaker,
     store: StateStore,
     database: Option<HandlerDatabase>,
     publisher: Publisher,
@@ -116,7 +113,7 @@ impl Binding {
             Box::pin(self.wait_for_duplicates(input, attempt)).await?;
         }
 
-        let mut decision = loop {
+        let decision = loop {
             let tried = match self.settings.deduplication_in_store() {
                 Some(settings) if input.is_decodable() => {
                     Box::pin(self.call_unless_duplicate(settings, input, attempt)).await
@@ -137,12 +134,6 @@ impl Binding {
             }
         };
         attempt.forget_transaction();
-
-        if !I::IS_REDRIVEN
-            && let Some(call) = &attempt.call
-        {
-            self.breaker.record_call(input, call, &mut decision);
-        }
         Ok(decision)
     }
 
@@ -434,14 +425,12 @@ impl Binding {
     ) -> Self {
         let name = settings.handler_name();
         let call_limit = |max| carryover.call_limit_of(&name, max);
-        let breaker = subscription.settings.circuit_breaker;
 
         Self {
             settings: settings.clone(),
             subscription: subscription.clone(),
             limits: limits.clone(),
             own_limits: BindingLimits::new(subscription, settings, call_limit),
-            breaker: Breaker::new(subscription.name.clone(), name.clone(), breaker),
             store: StateStore::new(subscription, settings, health.clone()),
             database: HandlerDatabase::new(subscription, settings, health),
             publisher: Publisher::new(subscription, settings, health),
@@ -458,10 +447,6 @@ impl Binding {
 
     pub(crate) fn settings(&self) -> &BindingSettings {
         &self.settings
-    }
-
-    pub(crate) fn breaker(&self) -> &Breaker {
-        &self.breaker
     }
 
     pub(crate) fn activity(&self) -> &ActivityRecorder {

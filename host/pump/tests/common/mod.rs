@@ -189,7 +189,6 @@ pub fn settings(concurrency: usize) -> Settings {
             settle_timeout: Duration::from_secs(5),
             settle_tries: 3,
         },
-        circuit_breaker: None,
         receive_wait: Duration::from_secs(15),
         receive_margin: Duration::from_secs(5),
     }

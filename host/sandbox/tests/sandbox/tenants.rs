@@ -262,7 +262,6 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
                 settle_timeout: Duration::from_secs(5),
                 settle_tries: 3,
             },
-            circuit_breaker: None,
             receive_wait: Duration::from_secs(1),
             receive_margin: Duration::from_secs(10),
         },

@@ -288,12 +288,6 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
         "1 if an operator has paused the subscription, else 0",
         statuses.map(|status| f64::from(status.condition == Condition::Paused)),
     );
-
-    scrape.gauge(
-        "pumphouse_circuit_breaker_open",
-        "1 if the subscription receives only probes because nearly every message fails, else 0",
-        statuses.map(|status| f64::from(status.condition == Condition::Probing)),
-    );
 }
 
 /// Includes outcomes that haven't occurred yet, so that alerts notice the first fault.

@@ -122,7 +122,6 @@ fn s_7_rejections_and_failures_have_alerts() {
         "pumphouse_subscription_healthy",
         "pumphouse_redrive_messages_total",
         "pumphouse_subscription_paused",
-        "pumphouse_circuit_breaker_open",
         "pumphouse_lease_lost_total",
         "pumphouse_faults_total",
         "pumphouse_config_rejected",

@@ -70,7 +70,7 @@ fn host_with_every_problem() -> String {
     let mut stuck = status(ORDERS.name, Condition::Waiting);
     stuck.oldest_in_progress = two_days;
     metrics.encode(&HostStatus {
-        subscriptions: vec![stuck, status("a", Condition::Paused), status("b", Condition::Probing)],
+        subscriptions: vec![stuck, status("a", Condition::Paused)],
         handlers: vec![handler(Some("not a component"))],
         tenants: vec![tenant()],
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],

@@ -10,7 +10,7 @@ use pumphouse_contract::{Budget, Jitter, OnFault};
 use pumphouse_sqs::{Envelope, SourceSpec};
 use pumphouse_transport::Provision;
 
-use crate::common::{parse_valid, with_pubsub, with_sqs, with_subscription};
+use crate::common::{parse_valid, with_pubsub, with_sqs};
 use crate::transports;
 
 const SECONDS: fn(u64) -> Duration = Duration::from_secs;
@@ -168,17 +168,6 @@ fn a_destination_uses_the_provision_setting_of_its_broker() {
     assert_eq!(provisions(""), (Provision::Validate, Provision::Create));
     let assume = provisions("[sqs]\nprovision = \"assume\"\n");
     assert_eq!(assume, (Provision::Assume, Provision::Create));
-}
-
-#[test]
-fn the_circuit_breaker_is_off_unless_it_is_configured() {
-    let read = |value| {
-        let config = parse_valid(&with_subscription(&format!("circuit_breaker = {value}")));
-        config.subscriptions[0].circuit_breaker.map(|it| (it.failures, it.probe_interval))
-    };
-    assert_eq!(read(r#"{ failures = 7, probe_interval = "1m" }"#), Some((7, SECONDS(60))));
-    assert_eq!(read("{}"), Some((50, SECONDS(5))));
-    assert_eq!(parse_valid(&with_subscription("")).subscriptions[0].circuit_breaker, None);
 }
 
 #[test]
