@@ -128,7 +128,10 @@ impl fmt::Display for RejectionCause {
         match self {
             Self::Handler(text) => f.write_str(text),
             Self::Budget { deliveries, budget, is_dead_letter, fault } => {
-                write!(f, "max_deliveries reached: delivery {deliveries} of {budget} ")?;
+                // The broker also counts deliveries that didn't reach this handler (C-3, C-20).
+                let is_beyond = matches!(budget, Budget::Deliveries(max) if deliveries > max);
+                let of = if is_beyond { "with a limit of" } else { "of" };
+                write!(f, "max_deliveries reached: delivery {deliveries} {of} {budget} ")?;
                 match fault {
                     Some((kind, detail)) => write!(f, "failed ({kind}): {detail}")?,
                     None => f.write_str("was deferred")?,
@@ -470,6 +473,7 @@ mod tests {
         let copy = DeliveryInfo { is_dead_letter: true, ..delivery(3) };
         let texts = [
             (decide(&DEFER, &delivery(2), &policy(3), JITTER), "delivery 3 of 3"),
+            (decide(&DEFER, &delivery(3), &policy(3), JITTER), "delivery 4 with a limit of 3"),
             (decide(&DEFER, &copy, &policy(3), JITTER), "stored in this dead letter"),
             (decide(&trap(), &delivery(2), &policy(3), JITTER), "failed (trap): boom"),
         ];

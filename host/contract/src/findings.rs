@@ -110,6 +110,8 @@ pub struct SubscriptionInfo {
     pub reads_dead_letters: bool,
     /// `max_deliveries`.
     pub budget: Budget,
+    /// The number of its handlers.
+    pub handlers: u32,
     /// The number of deliveries after which the broker itself moves a message, if known.
     pub native_limit: Option<u32>,
     /// The number of deliveries after which other clients of the same source stop, if known. The
@@ -179,11 +181,28 @@ fn suspicious_budget(info: &SubscriptionInfo) -> Option<String> {
     ))
 }
 
+/// How many deliveries a message can need beyond `max_deliveries`: one for each handler that still
+/// waits when another has used them up (C-20).
+fn extra_deliveries(info: &SubscriptionInfo) -> u32 {
+    let has_retries = matches!(info.budget, Budget::Deliveries(2..));
+    if has_retries { info.handlers.saturating_sub(1) } else { 0 }
+}
+
 fn native_limit_first(info: &SubscriptionInfo) -> Option<String> {
     let Budget::Deliveries(budget) = info.budget else { return None };
-    let limit = info.native_limit.filter(|limit| budget >= *limit)?;
+    let needed = budget.saturating_add(extra_deliveries(info));
+    let limit = info.native_limit.filter(|limit| needed >= *limit)?;
+
+    let advice = if needed == budget {
+        format!("set max_deliveries below {limit}")
+    } else {
+        format!(
+            "its {} handlers can need {needed} deliveries, so lower max_deliveries or raise the broker's limit above {needed}",
+            info.handlers
+        )
+    };
     Some(format!(
-        "subscription `{}` has max_deliveries = {budget} and its broker moves a message after {limit} deliveries: the effective limit is {limit}, and messages that the broker moves have no rejection metadata; set max_deliveries below {limit}",
+        "subscription `{}` has max_deliveries = {budget} and its broker moves a message after {limit} deliveries: the effective limit is {limit}, and messages that the broker moves have no rejection metadata; {advice}",
         info.name
     ))
 }
@@ -269,7 +288,7 @@ fn max_deliveries(info: &SubscriptionInfo) -> Option<u32> {
     let budget = match info.budget {
         Budget::Unlimited => None,
         Budget::Deliveries(2..) if info.uncounted_because.is_some() => None,
-        Budget::Deliveries(max) => Some(max),
+        Budget::Deliveries(max) => Some(max.saturating_add(extra_deliveries(info))),
         Budget::Suspicious(_) => Some(1),
     };
     [budget, info.native_limit].into_iter().flatten().min()

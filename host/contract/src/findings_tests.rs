@@ -10,6 +10,7 @@ fn valid(name: &str) -> SubscriptionInfo {
         source: queue(name),
         reads_dead_letters: false,
         budget: Budget::Deliveries(3),
+        handlers: 1,
         native_limit: None,
         advisory_limit: None,
         uncounted_because: None,
@@ -144,6 +145,23 @@ fn f_2_a_limit_that_only_other_clients_apply_does_not_bound_retries() {
 #[test]
 fn f_2_max_deliveries_may_be_less_than_the_brokers_limit() {
     assert_eq!(found(&[SubscriptionInfo { native_limit: Some(4), ..valid("a") }]), []);
+}
+
+#[test]
+fn f_2_each_further_handler_can_need_one_more_delivery() {
+    let with = |budget, limit| SubscriptionInfo {
+        budget: Budget::Deliveries(budget),
+        handlers: 3,
+        native_limit: Some(limit),
+        ..valid("a")
+    };
+    assert!(text(with(9, 10)).contains("its 3 handlers can need 11 deliveries"));
+    assert_eq!(found(&[with(8, 10)]), [(Rule::F2, Severity::Warning)]);
+    assert_eq!(found(&[with(7, 10)]), []);
+    assert_eq!(found(&[with(1, 2)]), [], "without retries, no handler waits");
+
+    let deduplicate_ttl = Some(Duration::from_secs(123));
+    assert!(text(SubscriptionInfo { deduplicate_ttl, ..with(3, 10) }).contains("for 215 s"));
 }
 
 #[test]

@@ -42,6 +42,7 @@ fn to_facts(
         source: addresses.resolve_source(&subscription.source),
         reads_dead_letters: subscription.reads_dead_letters,
         budget: subscription.policy.budget,
+        handlers: u32::try_from(subscription.bindings.len()).unwrap_or(u32::MAX),
         native_limit: subscription.native_limit(),
         advisory_limit: None,
         uncounted_because: (!subscription.counts_deliveries()).then(|| counting_advice.into()),

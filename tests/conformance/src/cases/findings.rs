@@ -45,6 +45,7 @@ pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionInfo> {
         source: address(Role::Source),
         reads_dead_letters: false,
         budget: Budget::Deliveries(3),
+        handlers: 1,
         native_limit: found.native_limit,
         advisory_limit: found.advisory_limit,
         uncounted_because: None,
