@@ -147,7 +147,12 @@ impl Processor {
             slot.end_call();
             message.forget_span();
 
-            schedule.set(binding, action.into());
+            match decision {
+                Decision::Release { delay, .. } if attempt.uses_backoff => {
+                    schedule.back_off(binding, delay);
+                }
+                _ => schedule.set(binding, action.into()),
+            }
             if schedule.action() == Action::Ack {
                 return Some((binding, decision));
             }

@@ -29,6 +29,17 @@ pub(crate) struct Schedule<'a> {
     due: BTreeMap<&'a str, Instant>,
     /// Whether the store may have states for the message.
     is_stored: bool,
+    backoff: Option<SharedBackoff>,
+}
+
+/// The backoff of all bindings that fail in one delivery. With separate ones, each binding would
+/// cost the others a delivery.
+struct SharedBackoff {
+    delay: Duration,
+    /// When these bindings are due: `delay` after the first failure.
+    due: Instant,
+    /// When the message returns for them: `delay` after the last failure.
+    returns: Instant,
 }
 
 impl<'a> Schedule<'a> {
@@ -50,7 +61,7 @@ impl<'a> Schedule<'a> {
         }
 
         let is_stored = !saved.is_empty();
-        let mut schedule = Self { context, key, due: BTreeMap::new(), is_stored };
+        let mut schedule = Self { context, key, due: BTreeMap::new(), is_stored, backoff: None };
         for binding in bindings {
             let state = saved.remove(binding.name());
             schedule.set(binding, state.unwrap_or(BindingState::DueIn(Duration::ZERO)));
@@ -69,9 +80,22 @@ impl<'a> Schedule<'a> {
         };
     }
 
+    /// Makes a binding wait for the backoff. The first one's delay applies to all, with its jitter.
+    pub(crate) fn back_off(&mut self, binding: &'a Binding, delay: Duration) {
+        let now = Instant::now();
+        let due = now + delay;
+        let backoff = self.backoff.get_or_insert(SharedBackoff { delay, due, returns: due });
+
+        backoff.returns = now + backoff.delay;
+        self.due.insert(binding.name(), backoff.due);
+    }
+
     /// How to settle the message now.
     pub(crate) fn action(&self) -> Action {
-        combine(self.due.values().map(state_if_due_at))
+        combine(self.due.values().map(|due| match &self.backoff {
+            Some(backoff) if backoff.due == *due => state_if_due_at(&backoff.returns),
+            Some(_) | None => state_if_due_at(due),
+        }))
     }
 
     /// Saves a binding's state. Retries until the message must be released.

@@ -17,7 +17,7 @@ use common::{
 use pumphouse_contract::ports::{Action, Capabilities};
 use pumphouse_contract::routing::{Field, MessageCondition, Unmatched};
 use pumphouse_contract::settings::Rate;
-use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome};
+use pumphouse_contract::{Budget, Fault, FaultKind, Jitter, Message, Outcome};
 use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{BindingSettings, RateLimiter, SharedLimit};
 use tokio::time::{Instant, sleep};
@@ -85,6 +85,27 @@ async fn each_handler_has_its_delay_and_all_share_the_count() {
         let each = status.bindings.iter().map(|it| (it.activity.deferred, it.activity.rejected));
         assert_eq!(each.collect::<Vec<_>>(), [(3, 1), (2, 1)]);
         assert!(states.rows.lock().unwrap().is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_20_handlers_that_fail_together_return_together() {
+    for call_time in [S(0), S(5)] {
+        let failing = FakeHandler::new(move |_, _| async move {
+            sleep(call_time).await;
+            Err(Fault::new(FaultKind::Error, "no"))
+        });
+        let [a, c] = [(); 2].map(|()| always(Outcome::Defer(None)));
+        let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&a, &failing, &c]);
+        let policy = &mut setup.subscription.settings.policy;
+        (policy.budget, policy.backoff.jitter) = (Budget::Deliveries(6), Jitter::Equal);
+        setup.source.publish("m", None);
+
+        let (started, _pump) = (Instant::now(), setup.start());
+        eventually("the source is empty", || setup.source.left() == 0).await;
+        assert_eq!([&a, &failing, &c].map(counts), [[0, 1, 2, 3, 4, 5]; 3]);
+        let waited = started.elapsed() - call_time * 6;
+        assert!((S(15)..S(33)).contains(&waited), "{waited:?}");
     }
 }
 

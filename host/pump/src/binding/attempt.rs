@@ -34,6 +34,8 @@ pub(crate) struct Attempt {
     /// Why the last one failed. The status shows it until it is dropped.
     pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
+    /// Whether the handler has failed, or deferred without choosing a delay.
+    pub(crate) uses_backoff: bool,
 }
 
 impl Attempt {
@@ -51,6 +53,7 @@ impl Attempt {
             outages: 0,
             transaction_problem: None,
             retries_after_hold: false,
+            uses_backoff: false,
         }
     }
 

@@ -328,6 +328,11 @@ impl Binding {
                 return Decision::Release { delay: hold, is_shortened: false };
             }
         }
+
+        attempt.uses_backoff = match &report.result {
+            Ok(outcome) => matches!(outcome, Outcome::Defer(None)),
+            Err(fault) => !fault.kind.is_host_fault(),
+        };
         decide(&report.result, &info, &settings.policy, random_jitter())
     }
 
