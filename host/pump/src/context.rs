@@ -1,6 +1,7 @@
 //! The state that the parts of a pump share.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
@@ -36,6 +37,8 @@ pub(crate) struct Context {
     pub(crate) health: Arc<Health>,
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) pause: Pause,
+    /// Whether the last delivery had no count, although the source should report one (C-8).
+    pub(crate) is_count_missing: AtomicBool,
     /// Everything that a shutdown waits for.
     pub(crate) tasks: TaskTracker,
     /// Cancelled to start no more receives. `drain` includes it.
@@ -67,6 +70,7 @@ impl Context {
             health,
             carryover,
             pause: Pause::new(),
+            is_count_missing: AtomicBool::new(false),
             tasks: TaskTracker::new(),
             stop_receiving: drain.child_token(),
             drain,

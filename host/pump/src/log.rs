@@ -146,6 +146,13 @@ pub(crate) fn unreadable_count(subscription: &str, message: &Message, counter: &
     );
 }
 
+pub(crate) fn missing_count(subscription: &str) {
+    tracing::warn!(
+        subscription,
+        "delivery count missing, so max_deliveries has no effect; check that the source has the dead-letter policy in `native`"
+    );
+}
+
 pub(crate) fn lease_lost(subscription: &str, message: &Message) {
     tracing::warn!(
         subscription,

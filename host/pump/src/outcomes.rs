@@ -52,10 +52,18 @@ impl Outcomes {
         self.left_unsettled.load(Ordering::SeqCst)
     }
 
-    /// Logs the first time that the pump reads a dead letter.
+    /// Logs the first time that the pump reads a dead letter, and when the broker stops counting.
     pub(crate) fn record_start(&self, message: &Received<'_>) {
         if message.is_dead_letter() && !self.logged_dead_letters.swap(true, Ordering::Relaxed) {
             log::reading_dead_letters(self.context.name());
+        }
+
+        if self.context.capabilities().count_advances && message.is_decodable() {
+            let is_missing = !message.is_counted();
+            let was_missing = self.context.is_count_missing.swap(is_missing, Ordering::Relaxed);
+            if is_missing && !was_missing {
+                log::missing_count(self.context.name());
+            }
         }
     }
 

@@ -9,8 +9,8 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle, estimate_age,
-    full_backoff, short_backoff,
+    BrokerCount, Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle,
+    estimate_age, full_backoff, short_backoff,
 };
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -69,7 +69,7 @@ impl Input for Received<'_> {
     }
 
     fn info(&self) -> DeliveryInfo {
-        let count_advances = self.context.capabilities().count_advances && !self.is_dead_letter;
+        let count_advances = self.is_counted() && !self.is_dead_letter;
         DeliveryInfo {
             count: self.count,
             count_advances,
@@ -157,7 +157,14 @@ impl<'a> Received<'a> {
 
     /// Whether this is certainly the message's first delivery.
     pub(crate) fn is_new(&self) -> bool {
-        self.is_first_delivery() && self.context.capabilities().count_advances
+        self.is_first_delivery() && self.is_counted()
+    }
+
+    /// Whether the broker counts this message's deliveries. The capabilities may only repeat what
+    /// the configuration claims.
+    pub(crate) fn is_counted(&self) -> bool {
+        self.context.capabilities().count_advances
+            && self.delivery.broker_count != BrokerCount::Unreported
     }
 
     /// Sets how long the next call may take.

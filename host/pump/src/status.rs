@@ -1,5 +1,6 @@
 //! Says whether a pump works, and why not.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
@@ -70,12 +71,18 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 
     let stuck = context.stalls().stuck_message(context.now());
     let stuck = first_problem(Binding::suspect_problem).or(stuck);
+    let stuck = stuck.or_else(|| missing_count(context));
     let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
     match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.
         Some(stall) => (Condition::Stalled, stuck.or(Some(stall))),
         None => (Condition::Running, stuck),
     }
+}
+
+fn missing_count(context: &Context) -> Option<String> {
+    let problem = "the broker reports no delivery count, so max_deliveries has no effect; check that the source has the dead-letter policy in `native`";
+    context.is_count_missing.load(Ordering::Relaxed).then(|| problem.to_owned())
 }
 
 /// Why the pump settles or receives nothing at all, if it is blocked.

@@ -38,6 +38,19 @@ async fn an_idle_subscription_and_a_single_long_deferral_are_healthy() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn c_8_a_delivery_without_the_expected_count_is_a_problem_until_one_has_it() {
+    let setup = with_handler(always(Outcome::Ack));
+    let pump = setup.start();
+    setup.source.publish("uncounted", None);
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_problem(&pump, Condition::Running, "reports no delivery count");
+
+    setup.source.publish("counted", None);
+    eventually("handled", || setup.source.left() == 0).await;
+    assert!(pump.status().is_healthy());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_minute_of_retries_without_a_success_is_a_stall_until_the_next_success() {
     let fault = Fault::new(FaultKind::Error, "boom");
     for (result, cause) in [(Ok(Outcome::Defer(None)), "deferred"), (Err(fault), "boom")] {

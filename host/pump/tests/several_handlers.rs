@@ -122,6 +122,17 @@ async fn a_handler_that_is_nearly_due_waits_instead_of_costing_a_delivery() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_delivery_without_a_count_is_not_taken_for_the_first() {
+    let (done, waiting) = (always(Outcome::Ack), always(Outcome::Defer(None)));
+    let (setup, _) = setup_with(CAPABILITIES, 1, &[&done, &waiting]);
+    setup.source.publish("uncounted", None);
+    let _pump = setup.start();
+
+    eventually("a retry", || waiting.calls().len() > 1).await;
+    assert_eq!(done.calls().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_aborted_call_does_not_repeat_the_handlers_before_it() {
     let slow_once = FakeHandler::new(|_, count| async move {
         sleep(if count == 0 { S(3600) } else { S(0) }).await;

@@ -165,6 +165,7 @@ impl FakeSource {
         *deliveries += 1;
         let backlog_millis = self.backlog_time.lock().unwrap().as_millis() as u64;
         let is_unreadable = count == Count(0) && id.starts_with("unreadable");
+        let is_uncounted = id.starts_with("uncounted");
         let published_at = Timestamp(self.clock.wall().0 - backlog_millis);
         let rejected_at = published_at.rfc3339();
         let mut headers = vec![("empty", "")];
@@ -193,6 +194,8 @@ impl FakeSource {
             position: None,
             broker_count: if is_unreadable {
                 BrokerCount::Unreadable("many".into())
+            } else if is_uncounted {
+                BrokerCount::Unreported
             } else {
                 BrokerCount::Exact(count)
             },
