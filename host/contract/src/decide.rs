@@ -15,8 +15,8 @@ pub const MAX_UNFINISHED_CALLS: u32 = 3;
 /// The maximum delay of a message whose dead letter couldn't be published (C-13).
 pub const MAX_DELAY_AFTER_FAILED_COPY: Duration = Duration::from_secs(10);
 
-/// The minimum time that [`estimate_age`] assumes for a retry. Without it, a window would never end
-/// with a backoff of 0.
+/// The minimum time that [`estimate_age`] assumes for a retry. Without it, a message would never
+/// age with a backoff of 0.
 const MIN_RETRY_TIME: Duration = Duration::from_secs(1);
 
 /// What the decisions need to know about a delivery.
@@ -28,8 +28,9 @@ pub struct DeliveryInfo {
     pub count_advances: bool,
     /// Whether the message is a dead letter, read from its rejection destination (C-7).
     pub is_dead_letter: bool,
-    /// The time since the first delivery. If the broker doesn't report that, see [`estimate_age`].
-    /// If the count doesn't advance either, the time since publication.
+    /// The time since the first delivery. If the broker doesn't report that, the host measures it
+    /// for a retry window, and otherwise uses [`estimate_age`]. If the count doesn't advance
+    /// either, the time since publication.
     pub age: Option<Duration>,
     /// The maximum delay that the broker still supports for this delivery.
     pub max_delay: Duration,
@@ -247,8 +248,10 @@ fn defer(
     Decision::Release { delay, is_shortened: delay < wanted }
 }
 
-/// Estimates the time since a message's first delivery, for brokers that don't report it (S-3).
+/// Estimates the time since a message's first delivery, for brokers that don't report it.
 /// Time in a backlog must not count, so the time since publication is only an upper bound.
+///
+/// It limits the free retries after a hold. It can be too high, so it must not end a retry window.
 #[must_use]
 pub fn estimate_age(
     count: Count,
@@ -442,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn s_3_an_estimated_age_leaves_out_the_time_in_a_backlog() {
+    fn an_estimated_age_leaves_out_the_time_in_a_backlog() {
         let s = Duration::from_secs;
         let (usual, none) = (Backoff::default(), Backoff { base: s(0), ..Backoff::default() });
         for (count, backoff, since_publication, expected) in [

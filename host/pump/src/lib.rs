@@ -55,6 +55,7 @@ mod spans;
 mod stall;
 mod status;
 mod tail;
+mod window;
 
 pub use clock::SystemClock;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};

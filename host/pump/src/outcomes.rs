@@ -197,6 +197,7 @@ impl Outcomes {
     }
 
     fn record_removal(&self, message: &Received<'_>) {
+        message.forget_window();
         self.context.stalls().record_removal(message.id(), self.context.now());
     }
 

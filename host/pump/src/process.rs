@@ -283,6 +283,7 @@ impl Processor {
         }
 
         self.outcomes.record_start(message);
+        message.load_window().await;
         None
     }
 

@@ -24,6 +24,7 @@ use crate::limits::Slot;
 use crate::log;
 use crate::settings::Subscription;
 use crate::spans::DeliverySpan;
+use crate::window::Window;
 
 /// Delay between failed attempts to extend a lease.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -43,6 +44,7 @@ pub(crate) struct Received<'a> {
     /// The deadline of the handler that gets the message.
     deadline: Duration,
     span: DeliverySpan,
+    window: Option<Box<Window>>,
 }
 
 impl Input for Received<'_> {
@@ -144,6 +146,7 @@ impl<'a> Received<'a> {
             receipt_handle,
             deadline: Duration::ZERO,
             span: DeliverySpan::default(),
+            window: None,
         }
     }
 
@@ -222,6 +225,29 @@ impl<'a> Received<'a> {
         full_backoff(&self.info(), &self.context.subscription.settings.policy, random_jitter())
     }
 
+    /// Whether the store keeps the start of the retry window, because the broker doesn't. Without a
+    /// counter, every message would need the store, so the window starts at the publication (S-3).
+    fn has_window_in_store(&self) -> bool {
+        self.context.subscription.settings.policy.window.is_some()
+            && self.delivery.first_received_at.is_none()
+            && self.context.capabilities().count_advances
+            && !self.is_dead_letter
+    }
+
+    /// Finds out how much of the retry window has passed. A first delivery needs no store.
+    pub(crate) async fn load_window(&mut self) {
+        if self.has_window_in_store() && !self.is_new() {
+            let window = Box::pin(Window::load_or_start(self.context, self.message())).await;
+            self.window = window.map(Box::new);
+        }
+    }
+
+    pub(crate) fn forget_window(&self) {
+        if let Some(window) = &self.window {
+            window.forget(self.context);
+        }
+    }
+
     /// The time since the message's first delivery, as far as the broker reveals it (S-3).
     fn age(&self, count_advances: bool) -> Duration {
         let Subscription { clock, settings, .. } = &*self.context.subscription;
@@ -231,7 +257,9 @@ impl<'a> Received<'a> {
 
         let since_receive = clock.mono().since(self.delivery.lease.received);
         let since_publication = self.message().published_at.map(|time| clock.wall().since(time));
-        if count_advances {
+        if self.has_window_in_store() {
+            self.window.as_ref().map_or(since_receive, |window| window.elapsed(clock.mono()))
+        } else if count_advances {
             estimate_age(self.count, &settings.policy.backoff, since_receive, since_publication)
         } else {
             since_publication.unwrap_or(since_receive)

@@ -5,10 +5,12 @@
 mod common;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::{
-    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually, setup,
+    CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, Setup, always, counting_concurrency,
+    eventually, setup, stop,
 };
 use pumphouse_contract::ports::{Capabilities, SettleFailure};
 use pumphouse_contract::{Fault, FaultKind, Outcome};
@@ -126,6 +128,7 @@ async fn s_3_time_in_a_backlog_does_not_count() {
         let capabilities = Capabilities { count_advances, ..CAPABILITIES };
         let mut setup = setup(capabilities, CONCURRENT, always(Outcome::Defer(None)));
         setup.subscription.settings.policy.window = Some(Duration::from_secs(10));
+        setup.subscription.routing.states = Some(Arc::<FakeBindingStates>::default());
         *setup.source.backlog_time.lock().unwrap() = Duration::from_hours(1);
         setup.source.publish("m", None);
 
@@ -133,4 +136,47 @@ async fn s_3_time_in_a_backlog_does_not_count() {
         eventually("rejected", || setup.source.left() == 0).await;
         assert_eq!(setup.handler.calls().len(), calls);
     }
+}
+
+/// An old message with a window of a minute. Its handler retries much faster than the backoff.
+fn quick_retries() -> (Setup, Arc<FakeBindingStates>) {
+    let handler = always(Outcome::Defer(Some(Duration::from_secs(1))));
+    let mut setup = setup(CAPABILITIES, 1, handler);
+    let policy = &mut setup.subscription.settings.policy;
+    (policy.window, policy.backoff.base) = (Some(Duration::from_mins(1)), Duration::from_secs(10));
+
+    let states = Arc::<FakeBindingStates>::default();
+    setup.subscription.routing.states = Some(states.clone());
+    *setup.source.backlog_time.lock().unwrap() = Duration::from_secs(65);
+    setup.source.publish("m", None);
+    (setup, states)
+}
+
+#[tokio::test(start_paused = true)]
+async fn s_3_a_window_is_neither_shortened_by_quick_retries_nor_extended_by_a_restart() {
+    let (setup, states) = quick_retries();
+    let (started, pump) = (Instant::now(), setup.start());
+    sleep(Duration::from_secs(30)).await;
+    stop(&pump).await;
+
+    let pump = setup.start();
+    eventually("rejected", || setup.source.left() == 0).await;
+    assert!((60..64).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+    stop(&pump).await;
+    assert!(states.rows.lock().unwrap().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn s_3_a_store_that_fails_delays_the_rejection_but_not_the_retries() {
+    let (setup, states) = quick_retries();
+    let _pump = setup.start();
+    sleep(Duration::from_secs(10)).await;
+
+    states.is_failing.store(true, Ordering::Relaxed);
+    sleep(Duration::from_secs(100)).await;
+    assert!(setup.handler.calls().len() > 100 && setup.source.left() == 1);
+
+    states.is_failing.store(false, Ordering::Relaxed);
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(setup.source.left(), 0);
 }

@@ -149,7 +149,6 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let window = Some(Duration::from_secs(2));
     let host = queues.start_host(HostOptions { window, ..HostOptions::default() }).await?;
-    let sent = Instant::now();
     queues.send("m", defer_ms(700)).await?;
     host.wait_for_calls("m", 1).await?;
     queues.wait_for_depth(Role::DeadLetter, 1).await?;
@@ -161,11 +160,7 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     ensure!(description.contains("retry.window is over"), "the text is {description:?}");
     let calls = host.calls.for_tag("m");
     let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
-    // If the broker doesn't report the first delivery, the estimate may reach back to the publish.
-    let has_first_receive =
-        host.source.deliveries().iter().all(|delivery| delivery.first_received_at.is_some());
-    let from = if has_first_receive { first.started } else { sent };
-    let age = last.started - from + Duration::from_millis(500);
+    let age = last.started - first.started + Duration::from_millis(500);
     ensure!(age >= Duration::from_secs(2), "rejected {age:?} after its window began");
     Ok(Holds)
 }
