@@ -102,12 +102,6 @@ impl Health {
         }
     }
 
-    pub(crate) fn is_source_missing(&self) -> bool {
-        let state = self.state();
-        state.condition == Condition::Waiting
-            && matches!(state.receive_error, Some(ReceiveError::Missing(..)))
-    }
-
     pub(crate) fn set_condition(&self, condition: Condition) {
         self.state().condition = condition;
     }

@@ -215,12 +215,6 @@ impl Pump {
         self.context.carryover.take_counts()
     }
 
-    /// Whether the pump waits because its source doesn't exist.
-    #[must_use]
-    pub fn is_source_missing(&self) -> bool {
-        self.context.health.is_source_missing()
-    }
-
     /// Starts no more receives. Still handles the messages that wait or that an open receive
     /// returns, because releasing them would cost each a delivery.
     pub fn retire(&self) {

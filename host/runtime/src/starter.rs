@@ -14,7 +14,7 @@ use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
 };
 use pumphouse_telemetry::Subscription as Labels;
-use pumphouse_transport::{OpenError, Provision, SinkConfig};
+use pumphouse_transport::{OpenError, SinkConfig};
 use tokio::time::timeout;
 
 use crate::active::{ActiveConfig, RateOwner, Services};
@@ -26,8 +26,6 @@ use crate::{depths, validation};
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
-/// Delay between checks for a missing source, and between attempts to create it again.
-const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
 /// How often to check whether the handlers and the pauses are available.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a start waits to learn which handlers have left states in the store.
@@ -92,10 +90,6 @@ impl Starter {
             customize(&mut parts);
         }
         self.state.start_pump(parts);
-
-        if self.subscription.source.endpoint.provision == Provision::Create {
-            self.recreate_source_when_missing().await;
-        }
         Some(())
     }
 
@@ -232,33 +226,6 @@ impl Starter {
             self.sleep(POLL_INTERVAL).await?;
         }
         Some(())
-    }
-
-    /// Creates the source again if it disappears while the host runs. For example, a restarted
-    /// emulator is empty.
-    async fn recreate_source_when_missing(&self) {
-        let subscription = self.name();
-        let mut attempts = 0;
-        while self.sleep(RECREATE_BACKOFF.reconnect_delay(attempts, rand::random())).await.is_some()
-        {
-            if !self.state.is_source_missing() {
-                attempts = 0;
-                continue;
-            }
-            attempts = attempts.saturating_add(1);
-            match self.open().await {
-                // The running pump keeps its source, which works again now.
-                Ok(_) => tracing::warn!(
-                    subscription,
-                    "missing source created again: its messages are lost"
-                ),
-                Err(error) => tracing::debug!(
-                    subscription,
-                    problem = error.message,
-                    "missing source not created"
-                ),
-            }
-        }
     }
 
     /// The subscription as the rules see it, with what its broker reported.

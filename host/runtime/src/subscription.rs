@@ -151,11 +151,6 @@ impl SubscriptionState {
         }
     }
 
-    /// Whether the pump is running but its source doesn't exist.
-    pub(crate) fn is_source_missing(&self) -> bool {
-        self.pump().is_some_and(|pump| pump.is_source_missing())
-    }
-
     /// Stops receiving messages.
     pub(crate) fn drain(&self) {
         if let Some(pump) = self.pump() {

@@ -1,10 +1,12 @@
 //! Runs the host with the Pub/Sub emulator.
 
 use std::sync::LazyLock;
+use std::thread::sleep;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
+use pumphouse_e2e::script::{done, handler, hang_once, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT};
 use pumphouse_test_brokers::grpc::GrpcProxy;
 use pumphouse_test_brokers::{Network, PubsubEmulator, raw, unique};
@@ -17,7 +19,7 @@ use crate::common::{
 use crate::lifecycle::assert_no_redrive_to_other_readers;
 
 pumphouse_e2e::tests! {
-    the_host_recreates_topics_and_subscriptions_that_were_lost,
+    the_host_waits_while_somebody_replaces_its_subscription,
     f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy,
     a_shutdown_releases_buffered_messages,
     an_early_redelivery_on_a_stream_is_counted,
@@ -143,27 +145,24 @@ impl Pubsub {
     }
 }
 
-/// A killed emulator loses everything.
-fn the_host_recreates_topics_and_subscriptions_that_were_lost() {
-    let mut server = block_on(PubsubEmulator::start()).unwrap();
-    let pubsub = Pubsub::on(&server);
+/// The configuration can't describe all settings of a subscription, such as its filter.
+fn the_host_waits_while_somebody_replaces_its_subscription() {
+    let pubsub = Pubsub::new();
     let env = pubsub.env();
     let mut host = env.start();
-    server.kill();
-    pubsub.wait_for_outage(&host);
+    let path = "subscriptions/pull";
+    let settings = pubsub.call("GET", path, Value::Null);
 
-    block_on(server.restart()).unwrap();
-    for source in Pubsub::SOURCES {
-        let path = format!("subscriptions/{source}");
-        host.wait_until(RECOVERY_TIMEOUT, &path, || {
-            pubsub.try_call("GET", &path, Value::Null).status == 200
-        });
-    }
+    pubsub.call("DELETE", path, Value::Null);
+    host.wait_until(RECOVERY_TIMEOUT, "the problem", || {
+        host.status_of("subscriptions", "pull")["problem"].to_string().contains("does not exist")
+    });
+    sleep(Duration::from_secs(4));
+    assert_eq!(pubsub.try_call("GET", path, Value::Null).status, 404);
+
+    pubsub.call("PUT", path, settings);
     host.wait_ready();
     pubsub.assert_receiving(&host);
-    let rejected = pubsub.send_to_all("b", &reject());
-    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], rejected.len());
-    assert_eq!(pubsub.pull("dead").len(), rejected.len());
     pubsub.stop_and_assert_empty(host);
 }
 
