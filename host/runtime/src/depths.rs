@@ -40,18 +40,20 @@ pub(crate) fn spawn(
     stop: &CancellationToken,
 ) {
     let Endpoints { sinks, native_queue, .. } = endpoints;
-    let name =
-        |sink: &Option<SinkConfig>| active.destination_name(&sink.as_ref()?.endpoint).cloned();
+    let name = |sink: Option<&SinkConfig>| active.destination_name(&sink?.endpoint).cloned();
 
     for (destination, sink, name_in_index) in [
-        (Some(Destination::DeadLetter), &sinks.dead_letter, name(&subscription.dead_letter)),
+        (
+            Some(Destination::DeadLetter),
+            &sinks.dead_letter,
+            name(subscription.dead_letter.as_ref()),
+        ),
         (
             Some(Destination::InvalidMessage),
             &sinks.invalid_message,
-            name(&subscription.invalid_message),
+            name(subscription.invalid_message.as_ref()),
         ),
-        // The index doesn't see what a broker moves.
-        (None, native_queue, None),
+        (None, native_queue, name(subscription.source.native_dead_letter())),
     ] {
         let Some(sink) = sink.clone() else { continue };
         let task =
@@ -69,6 +71,14 @@ async fn watch(
     name_in_index: Option<String>,
     Services { metrics, indexed_depths, .. }: Services,
 ) {
+    let complete = |depth| {
+        let (name, index) = (&name_in_index, &indexed_depths);
+        async move {
+            let Some(name) = name else { return depth };
+            index.complete(name, depth).await
+        }
+    };
+
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut warned_refused = false;
@@ -76,15 +86,17 @@ async fn watch(
         ticks.tick().await;
         match (timeout(TIMEOUT, sink.depth()).await, destination) {
             (Ok(Ok(depth)), Some(destination)) => {
-                let depth = match &name_in_index {
-                    Some(name) => indexed_depths.complete(name, depth).await,
-                    None => depth,
-                };
+                let depth = complete(depth).await;
                 if depth != Depth::default() {
                     metrics.set_depth(&subscription, destination, depth);
                 }
             }
-            (Ok(Ok(depth)), None) => metrics.set_native_depth(&subscription, depth),
+            (Ok(Ok(reported)), None) => {
+                // Only a scan adds what a broker has moved, so an empty index proves nothing.
+                let depth = complete(reported).await;
+                let depth = if depth.messages == Some(0) { reported } else { depth };
+                metrics.set_native_depth(&subscription, depth);
+            }
             (Ok(Err(PublishError::Refused(destination, error))), _) if !warned_refused => {
                 warned_refused = true;
                 tracing::warn!(

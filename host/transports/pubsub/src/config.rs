@@ -172,7 +172,7 @@ fn to_sink(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> SinkConfig {
     SinkConfig { endpoint, reader: to_source(connection, reader), has_custom_reader }
 }
 
-fn to_topic(connection: &Arc<ConnectionConfig>, spec: &SinkSpec) -> Endpoint {
+pub(crate) fn to_topic(connection: &Arc<ConnectionConfig>, spec: &SinkSpec) -> Endpoint {
     Endpoint {
         resource: to_resource(connection, "topics/", &spec.topic),
         provision: spec.provision,

@@ -118,7 +118,16 @@ impl Connection for PubsubConnection {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async { self.open(source.endpoint.settings()?).await })
+        Box::pin(async {
+            let spec: &SourceSpec = source.endpoint.settings()?;
+            let mut opened = self.open(spec).await?;
+
+            opened.info.native_queue = spec.native.as_ref().map(|native| {
+                let topic = SinkSpec::new(&native.dead_letter, Provision::Assume);
+                config::to_topic(&source.endpoint.connection, &topic)
+            });
+            Ok(opened)
+        })
     }
 
     fn open_sink<'a>(

@@ -23,6 +23,7 @@ pumphouse_e2e::tests! {
     f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy,
     a_shutdown_releases_buffered_messages,
     an_early_redelivery_on_a_stream_is_counted,
+    s_7_a_scan_gives_the_depth_of_the_policys_topic,
     the_example_works,
     d_1_a_redrive_is_not_published_to_other_subscriptions,
     changes_at_the_broker_become_problems_and_copies_name_their_topic,
@@ -46,7 +47,9 @@ impl Broker for Pubsub {
     const SOURCES: &[&str] = &["pull", "pull-ordered", "stream", "stream-ordered"];
 
     fn new() -> Self {
-        Self::on(&SERVER)
+        let endpoint = SERVER.endpoint();
+        let proxy = block_on(GrpcProxy::start(&endpoint)).unwrap();
+        Self { endpoint, project: unique("project"), proxy }
     }
 
     fn section(&self) -> String {
@@ -102,12 +105,6 @@ impl Broker for Pubsub {
 }
 
 impl Pubsub {
-    fn on(server: &PubsubEmulator) -> Self {
-        let endpoint = server.endpoint();
-        let proxy = block_on(GrpcProxy::start(&endpoint)).unwrap();
-        Self { endpoint, project: unique("project"), proxy }
-    }
-
     fn try_call(&self, method: &str, path: &str, input: Value) -> raw::Answer {
         let path = format!("projects/{}/{path}", self.project);
         block_on(raw::pubsub(&self.endpoint, method, &path, &input)).unwrap()
@@ -232,6 +229,21 @@ fn an_early_redelivery_on_a_stream_is_counted() {
     pubsub.end_leases("stream");
     host.wait_for_metric("pumphouse_early_redeliveries_total", &[("subscription", "stream")], 1);
     assert_eq!(env.calls().len(), 1);
+}
+
+fn s_7_a_scan_gives_the_depth_of_the_policys_topic() {
+    let pubsub = Pubsub::new();
+    let env = pubsub.env();
+    let host = env.start();
+    pubsub.send("native", "", &done());
+
+    let metrics = host.metrics().0;
+    let mut depths = metrics.lines().filter(|line| line.starts_with("pumphouse_dead_letter_depth"));
+    assert!(!depths.any(|line| line.contains("native")), "it is unknown before a scan, and not 0");
+
+    let _ = env.command("dead-letters", &["--scan"]).ok();
+    let labels = [("subscription", "pull"), ("destination", "native")];
+    host.wait_for_metric("pumphouse_dead_letter_depth", &labels, 1);
 }
 
 /// The emulator and the project come from the environment, as the example describes.
