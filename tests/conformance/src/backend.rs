@@ -37,6 +37,11 @@ pub trait Backend: Send + Sync {
         self.sink_value(queue)
     }
 
+    /// The `originalTopic` of the dead letters from the source.
+    fn original_topic(&self, names: &QueueNames) -> String {
+        names.of(Role::Source)
+    }
+
     /// Creates the source, both destinations, and the extras in `options`.
     async fn create(&self, names: &QueueNames, _options: QueueOptions) -> Result<()> {
         for role in [Role::Source, Role::DeadLetter, Role::Invalid] {

@@ -161,8 +161,7 @@ pub trait Source: Send + Sync {
     /// What this source can do.
     fn capabilities(&self) -> &Capabilities;
 
-    /// The topic of a source that is named after its subscription, if it's known. Dead letters
-    /// name it (C-11).
+    /// The topic that the source is subscribed to, if it's known. Dead letters name it (C-11).
     fn topic(&self) -> Option<&str> {
         None
     }

@@ -38,6 +38,8 @@ pub(crate) struct SqsSource {
     settler: Settler,
     /// The name in the configuration.
     queue: String,
+    /// The SNS topic in the configuration.
+    topic: Option<String>,
     /// Unknown under `Provision::Assume`, unless the configuration names the queue by it.
     arn: Option<Arc<str>>,
     envelope: Envelope,
@@ -58,6 +60,7 @@ impl SqsSource {
             sqs: sqs.clone(),
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
+            topic: spec.topic.clone(),
             arn: properties.arn.as_deref().or(configured_arn).map(Arc::from),
             envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
@@ -115,6 +118,10 @@ impl SqsSource {
 impl Source for SqsSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
     }
 
     fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {

@@ -149,7 +149,8 @@ async fn other_client(fixture: Fixture) -> Result<Verdict> {
     };
     ensure_eq("the reason", actual.metadata(names::REJECTION_REASON), "DeliveryError")?;
     ensure_eq("the count", actual.metadata(names::DELIVERY_COUNT), "1")?;
-    ensure_eq("the source", actual.metadata(names::ORIGINAL_TOPIC), &queues.queue(Role::Source))?;
+    let topic = fixture.backend().original_topic(&queues.names);
+    ensure_eq("the source", actual.metadata(names::ORIGINAL_TOPIC), &topic)?;
     let mut sent = defer();
     if let Some(sent) = sent.as_object_mut() {
         sent.insert("tag".into(), "m".into());

@@ -114,7 +114,7 @@ fn check_metadata(queues: &Queues, host: &Host, copy: &Delivery) -> Result<()> {
     let digest = version.digest().get(..12).context("the digest is too short")?.to_owned();
     let rejected_by = format!("{}/{}@{digest}", host.name, host.handler());
     let deliveries = (call.count + 1).to_string();
-    let source = queues.queue(Role::Source);
+    let source = queues.fixture.backend().original_topic(&queues.names);
     let expected = [
         (names::ORIGINAL_TOPIC, source.as_str()),
         (names::ORIGINAL_MESSAGE_TYPE, "order.placed"),

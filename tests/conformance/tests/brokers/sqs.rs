@@ -173,6 +173,10 @@ impl Backend for Sqs {
         format!("source.sqs = {{ {keys} }}")
     }
 
+    fn original_topic(&self, names: &QueueNames) -> String {
+        if has_topic(self.configuration) { names.named("topic") } else { names.of(Role::Source) }
+    }
+
     fn sink_value(&self, queue: &str) -> String {
         format!("{{ sqs.queue = '{queue}' }}")
     }

@@ -46,6 +46,7 @@ async fn raw_and_enveloped_deliveries_are_decoded_alike() {
     for envelope in [Envelope::Raw, Envelope::Enveloped] {
         let spec = topic_spec("fed", envelope);
         let source = open(&sqs, &spec).await;
+        assert_eq!(source.topic(), spec.topic.as_deref());
         let topic = arn(&spec);
         let mut parameters = vec![("TopicArn", topic.as_str()), ("Message", "hello \"ä\"")];
         parameters.extend(ATTRIBUTES);
