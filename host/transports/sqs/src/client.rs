@@ -16,6 +16,7 @@ use pumphouse_transport::environment::{InvalidVariable, check_variables, variabl
 
 use crate::credentials::RotatingCredentials;
 use crate::settings::region_of;
+use crate::sink::SizeLimits;
 use crate::{SqsSettings, StaticCredentials, Timeouts, http};
 
 /// The variables that the SDK uses without trimming them. We trim the region and the keys.
@@ -68,6 +69,7 @@ pub struct Sqs {
     pub(crate) timeouts: Timeouts,
     pub(crate) region: Region,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) size_limits: Arc<SizeLimits>,
 }
 
 impl fmt::Debug for Sqs {
@@ -103,6 +105,7 @@ impl Sqs {
             timeouts: settings.timeouts,
             region,
             clock,
+            size_limits: Arc::default(),
         })
     }
 

@@ -1,6 +1,8 @@
 //! Publishes messages to a queue.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_contract::Outgoing;
@@ -22,10 +24,24 @@ const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
     QueueAttributeName::ApproximateNumberOfMessagesDelayed,
 ];
 
+/// The `MaximumMessageSize` of each destination, by URL. A host opens its destinations again to
+/// check them, and the sinks that it uses must see the result.
+#[derive(Default)]
+pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
+
+impl SizeLimits {
+    fn update(&self, url: &str, max_bytes: usize) -> Arc<AtomicUsize> {
+        let mut limits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let limit = limits.entry(url.to_owned()).or_default();
+        limit.store(max_bytes, Ordering::Relaxed);
+        limit.clone()
+    }
+}
+
 pub(crate) struct SqsSink {
     batcher: Batcher<QueueSender>,
-    /// Updated with each depth, because an operator may raise it while we run.
-    max_message_bytes: AtomicUsize,
+    /// Updated with each check and each depth, because an operator may change it while we run.
+    max_message_bytes: Arc<AtomicUsize>,
 }
 
 impl SqsSink {
@@ -35,7 +51,10 @@ impl SqsSink {
         url: Option<String>,
         max_message_bytes: Option<usize>,
     ) -> Self {
-        let max_message_bytes = AtomicUsize::new(max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
+        let max_message_bytes = match url.as_deref().zip(max_message_bytes) {
+            Some((url, max_bytes)) => sqs.size_limits.update(url, max_bytes),
+            None => Arc::new(AtomicUsize::new(MAX_MESSAGE_BYTES)),
+        };
         let sender = QueueSender { sqs: sqs.clone(), queue, url: OnceCell::new_with(url) };
         Self { batcher: Batcher::new(sender, sqs.timeouts.publish), max_message_bytes }
     }

@@ -129,6 +129,7 @@ impl Connection for SqsConnection {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<(), ProvisionError>> {
         Box::pin(async {
+            // Also updates the size limit of the sinks that are open.
             self.0.sink(SinkSpec::new(&sink.name, Provision::Validate)).await.map(drop)
         })
     }

@@ -177,3 +177,17 @@ async fn a_sink_notices_a_raised_size_limit() {
     sink.depth().await.expect("a depth");
     sink.publish(large()).await.expect("published");
 }
+
+/// Nobody asks for the depth of a handler's destination.
+#[tokio::test]
+async fn checking_a_queue_again_updates_the_size_limit_of_its_sinks() {
+    let endpoint = common::fauxqs().await;
+    let (sqs, queue) = (connect(&endpoint).await, unique("changed"));
+    let sink = sink(&sqs, &queue).await;
+
+    for (limit, fits) in [("1024", false), ("4096", true)] {
+        set(&endpoint, &queue, "MaximumMessageSize", limit.into()).await;
+        sqs.sink(SinkSpec::new(&queue, Provision::Validate)).await.expect("valid");
+        assert_eq!(sink.check(&outgoing(&"x".repeat(2_000))).is_ok(), fits, "{limit}");
+    }
+}
