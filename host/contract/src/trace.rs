@@ -7,6 +7,12 @@ use crate::Headers;
 /// The header that carries the context.
 pub const TRACEPARENT: &str = "traceparent";
 
+/// The header with vendors' additions to the context.
+pub const TRACESTATE: &str = "tracestate";
+
+/// The header with the context of AWS X-Ray. On SQS, it is a system attribute.
+pub const AWS_TRACE_HEADER: &str = "AWSTraceHeader";
+
 /// The flag of a trace that the caller may have recorded.
 const SAMPLED: u8 = 1;
 

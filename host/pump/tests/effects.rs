@@ -92,6 +92,18 @@ fn p_4_the_key_and_the_trace_continue_unless_the_handler_sets_its_own() {
 }
 
 #[test]
+fn p_4_the_trace_gives_way_if_a_message_has_no_room_for_it() {
+    for (name, value) in [("traceparent", PARENT), ("AWSTraceHeader", "Root=1-5759e988-bd86")] {
+        let headers = [(name, value)].into_iter().collect();
+        let incoming = Message { headers, ..Message::default() };
+        let sized = |bytes| Outgoing { body: vec![0; bytes].into(), ..Outgoing::default() };
+
+        assert_eq!(completed(&incoming, sized(1)).headers.text(name), Some(value));
+        assert_eq!(completed(&incoming, sized((10 << 20) - 100)).headers.text(name), None);
+    }
+}
+
+#[test]
 fn p_5_a_call_can_publish_only_so_much() {
     let new_outbox = || CallOutbox::for_any_destination(Arc::default());
 

@@ -1,10 +1,9 @@
 //! The headers that the host removes from a handler's messages, and those that it adds.
 
 use pumphouse_contract::copy::names;
-use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{Headers, TraceContext};
 
-const TRACESTATE: &str = "tracestate";
 /// The specification asks programs to forward at least this many characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
@@ -49,6 +48,11 @@ pub(super) fn continue_trace(
     if TraceContext::of(headers).is_some_and(|own| span.is_none() || Some(own) != received) {
         return;
     }
+    if headers.get(AWS_TRACE_HEADER).is_none()
+        && let Some(xray) = incoming.text(AWS_TRACE_HEADER).filter(|it| can_forward(it))
+    {
+        headers.set(AWS_TRACE_HEADER, xray);
+    }
     let Some(context) = span.copied().or(received) else { return };
 
     headers.retain(|name| {
@@ -58,9 +62,13 @@ pub(super) fn continue_trace(
 
     if let Some(state) = incoming.text_in_any_case(TRACESTATE)
         && context.continues(incoming)
-        && (1..=MAX_TRACESTATE_LEN).contains(&state.len())
-        && state.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+        && can_forward(state)
     {
         headers.set(TRACESTATE, state);
     }
+}
+
+fn can_forward(value: &str) -> bool {
+    (1..=MAX_TRACESTATE_LEN).contains(&value.len())
+        && value.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }

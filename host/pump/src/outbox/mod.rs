@@ -71,9 +71,12 @@ impl Outbox for CallOutbox {
         // With an empty key, the handler asks for no key at all.
         let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
         message.ordering_key = key.filter(|key| !key.is_empty());
-        headers::continue_trace(&mut message.headers, &self.incoming.headers, self.trace.get());
 
-        self.insert(destination, message)
+        let mut traced = message.clone();
+        headers::continue_trace(&mut traced.headers, &self.incoming.headers, self.trace.get());
+
+        // A sender's trace must not make the handler's message fail.
+        self.insert(destination, traced).or_else(|_| self.insert(destination, message))
     }
 }
 

@@ -1,6 +1,9 @@
 //! Sends messages to a queue, alone or in batches. Each entry of a batch can fail separately.
 
-use aws_sdk_sqs::types::{BatchResultErrorEntry, SendMessageBatchRequestEntry};
+use aws_sdk_sqs::types::{
+    BatchResultErrorEntry, MessageSystemAttributeNameForSends, MessageSystemAttributeValue,
+    SendMessageBatchRequestEntry,
+};
 use pumphouse_transport::ErrorKind;
 use pumphouse_transport::batch::{BatchLimits, BatchSender, SendResult, unconfirmed};
 use tokio::sync::OnceCell;
@@ -34,6 +37,7 @@ impl QueueSender {
             .queue_url(self.url().await?)
             .message_body(entry.message_body)
             .set_message_attributes(entry.message_attributes)
+            .set_message_system_attributes(entry.message_system_attributes)
             .set_message_group_id(entry.message_group_id)
             .set_message_deduplication_id(entry.message_deduplication_id)
             .set_delay_seconds(entry.delay_seconds);
@@ -98,6 +102,11 @@ fn to_entry(index: usize, wire: &WireMessage) -> Result<SendMessageBatchRequestE
     for attribute in &wire.attributes {
         let (name, value) = attribute.clone().into_sdk().map_err(refuse)?;
         entry = entry.message_attributes(name, value);
+    }
+    if let Some(header) = &wire.trace_header {
+        let name = MessageSystemAttributeNameForSends::AwsTraceHeader;
+        let value = MessageSystemAttributeValue::builder().data_type("String").string_value(header);
+        entry = entry.message_system_attributes(name, value.build().map_err(refuse)?);
     }
     entry.build().map_err(refuse)
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as SystemAttribute};
 use bytes::Bytes;
-use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT};
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Timestamp};
 use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACKED};
 
 use super::attributes::{Attribute, from_headers, to_headers};
 use super::outgoing::UNORDERED_GROUP;
 use super::packed::{self, Packed};
-use super::{body, envelope, receipt};
+use super::{body, envelope, receipt, xray};
 use crate::Envelope;
 
 /// Whether a message has the id and the receipt handle that every delivery needs.
@@ -57,18 +57,12 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     // making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
-    if !attributes
-        .iter()
-        .chain(&packed.headers)
-        .any(|attribute| attribute.name.eq_ignore_ascii_case(TRACEPARENT))
-        && let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader)
-        && let Some(traceparent) = xray_to_traceparent(header)
-    {
-        attributes.push(Attribute::new(TRACEPARENT, traceparent.into()));
-    }
     // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
     // them.
     attributes.extend(packed.headers);
+    if let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader) {
+        add_trace(&mut attributes, header);
+    }
     message.ordering_key = packed.ordering_key.or(message.ordering_key);
     message.content_type = take_text(&mut attributes, CONTENT_TYPE);
     message.headers = to_headers(attributes);
@@ -144,25 +138,15 @@ fn take_text(attributes: &mut Vec<Attribute>, name: &str) -> Option<String> {
     attributes.remove(index).value.as_str().map(str::to_owned)
 }
 
-/// Converts an X-Ray header, `Root=1-…;Parent=…;Sampled=…`, to W3C trace context. `None` if it is
-/// malformed.
-fn xray_to_traceparent(header: &str) -> Option<String> {
-    let field = |name: &str| {
-        header.split(';').filter_map(|part| part.trim().split_once('=')).find(|(n, _)| *n == name)
-    };
-    let (_, root) = field("Root")?;
-    let (_, parent) = field("Parent")?;
-    let trace: String = root.strip_prefix("1-")?.split('-').collect();
-    let sampled = field("Sampled").is_some_and(|(_, value)| value == "1");
-    if !is_hex(&trace, 32) || !is_hex(parent, 16) {
-        return None;
+/// Adds an X-Ray header and its W3C form. The sender's attributes with these names take precedence.
+fn add_trace(attributes: &mut Vec<Attribute>, header: &str) {
+    let forms =
+        [(AWS_TRACE_HEADER, Some(header.to_owned())), (TRACEPARENT, xray::to_traceparent(header))];
+    for (name, value) in forms {
+        if !attributes.iter().any(|attribute| attribute.name.eq_ignore_ascii_case(name)) {
+            attributes.extend(value.map(|value| Attribute::new(name, value.into())));
+        }
     }
-    let flags = if sampled { "01" } else { "00" };
-    Some(format!("00-{trace}-{parent}-{flags}").to_ascii_lowercase())
-}
-
-fn is_hex(text: &str, length: usize) -> bool {
-    text.len() == length && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 #[cfg(test)]

@@ -29,6 +29,9 @@ fn round_trip(message: Outgoing, is_fifo: bool) -> SqsMessage {
     if let Some(group_id) = wire.group_id {
         builder = builder.attributes(MessageSystemAttributeName::MessageGroupId, group_id);
     }
+    if let Some(header) = wire.trace_header {
+        builder = builder.attributes(MessageSystemAttributeName::AwsTraceHeader, header);
+    }
     builder.build()
 }
 
@@ -236,14 +239,14 @@ fn an_envelope_is_opened_only_if_configured() {
 fn an_x_ray_header_becomes_a_traceparent() {
     let header = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1";
     let expected = "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01";
-    assert_eq!(xray_to_traceparent(header).as_deref(), Some(expected));
+    assert_eq!(xray::to_traceparent(header).as_deref(), Some(expected));
     for wrong in [
         "",
         "Root=1-5759e988-bd862e3fe1be46a994272793",
         "Root=1-5759e988-bd862e3fe1be46a99427279;Parent=53995c3f42cd8ad8",
         "Root=1-5759e988-bd862e3fe1be46a99427279z;Parent=53995c3f42cd8ad8",
     ] {
-        assert_eq!(xray_to_traceparent(wrong), None, "{wrong}");
+        assert_eq!(xray::to_traceparent(wrong), None, "{wrong}");
     }
 }
 
@@ -273,5 +276,19 @@ fn c_11_a_copy_without_metadata_keeps_its_ordering_key() {
     for is_fifo in [false, true] {
         let copy = read(round_trip(copy_of(&original, false), is_fifo), RAW);
         assert_eq!(copy.ordering_key.as_deref(), Some("key"), "{is_fifo}");
+    }
+}
+
+#[test]
+fn c_11_a_copy_keeps_an_x_ray_header_as_a_system_attribute_if_it_is_valid() {
+    let name = MessageSystemAttributeName::AwsTraceHeader;
+    for (header, is_valid) in [("Root=1-5759e988-bd862e3fe1be46a994272793", true), ("Root=", false)]
+    {
+        let original = read(text("b").attributes(name.clone(), header).build(), RAW);
+        for has_metadata in [true, false] {
+            let copy = round_trip(copy_of(&original, has_metadata), false);
+            assert_eq!(system_attribute(&copy, &name), is_valid.then_some(header));
+            assert_eq!(read(copy, RAW).headers.text(AWS_TRACE_HEADER), Some(header));
+        }
     }
 }

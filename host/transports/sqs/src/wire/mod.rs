@@ -9,3 +9,4 @@ pub(crate) mod incoming;
 pub(crate) mod outgoing;
 mod packed;
 pub(crate) mod receipt;
+mod xray;

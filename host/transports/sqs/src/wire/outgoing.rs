@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Outgoing};
 use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
 use pumphouse_transport::{ceil_seconds, saturating_i32};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
 use crate::wire::packed::{Packed, entry_length};
-use crate::wire::{body, envelope};
+use crate::wire::{body, envelope, xray};
 
 /// FIFO queues require a group. A message without an ordering key gets a separate one that starts
 /// like this. Such messages then don't hide each other, and readers know that the group isn't a key.
@@ -43,6 +43,8 @@ pub(crate) struct WireMessage {
     pub(crate) group_id: Option<String>,
     pub(crate) deduplication_id: Option<String>,
     pub(crate) delay_seconds: Option<i32>,
+    /// The system attribute `AWSTraceHeader`.
+    pub(crate) trace_header: Option<String>,
 }
 
 impl WireMessage {
@@ -70,8 +72,15 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         .map(|name| Attribute::new(ENCODING, HeaderValue::from(name)))
         .into_iter()
         .collect();
-    let mut wire =
-        WireMessage { body: text, attributes, group_id, deduplication_id, delay_seconds };
+    let trace_header = take_trace_header(&mut headers);
+    let mut wire = WireMessage {
+        body: text,
+        attributes,
+        group_id,
+        deduplication_id,
+        delay_seconds,
+        trace_header,
+    };
     if is_bare_copy {
         // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't
         // count towards the size.
@@ -79,6 +88,7 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         return encode_bare_copy(wire, headers, limits);
     }
     let Some(rejection) = message.rejection else {
+        make_room(&mut wire, &mut headers, limits);
         return encode_plain(wire, headers, limits, false);
     };
     let mut packed = Packed::new(&rejection);
@@ -89,6 +99,32 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     packed.headers = rest;
     wire.attributes.push(Attribute::new(PACKED, HeaderValue::from(packed.to_json())));
     check_size(wire, limits)
+}
+
+/// Removes the X-Ray header, if it can be a system attribute.
+fn take_trace_header(headers: &mut Vec<Attribute>) -> Option<String> {
+    let index = headers.iter().position(|header| {
+        header.name == AWS_TRACE_HEADER && header.value.as_str().is_some_and(xray::is_valid)
+    })?;
+    headers.remove(index).value.as_str().map(str::to_owned)
+}
+
+/// Removes trace headers from a message that doesn't fit, the least useful first. The `traceparent`
+/// then travels as an X-Ray header, unless the message has one.
+fn make_room(wire: &mut WireMessage, headers: &mut Vec<Attribute>, limits: QueueLimits) {
+    let max_bytes = limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES);
+    for name in [TRACESTATE, TRACEPARENT] {
+        let size = wire.size() + headers.iter().map(Attribute::size).sum::<usize>();
+        if wire.attributes.len() + headers.len() <= MAX_ATTRIBUTES && size <= max_bytes {
+            return;
+        }
+
+        for removed in headers.extract_if(.., |header| header.name.eq_ignore_ascii_case(name)) {
+            if name == TRACEPARENT && wire.trace_header.is_none() {
+                wire.trace_header = removed.value.as_str().and_then(xray::from_traceparent);
+            }
+        }
+    }
 }
 
 fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, String> {
@@ -111,7 +147,7 @@ fn encode_bare_copy(
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
         // The `traceparent` may come from the original's X-Ray header, which didn't count towards
         // its size. SNS's id and time weren't among its ten attributes.
-        let added = [TRACEPARENT, envelope::MESSAGE_ID, envelope::TIMESTAMP];
+        let added = [AWS_TRACE_HEADER, TRACEPARENT, envelope::MESSAGE_ID, envelope::TIMESTAMP];
         headers.retain(|header| !added.contains(&header.name.as_str()));
         encode_plain(wire, headers, limits, true)
     })

@@ -144,3 +144,25 @@ async fn check_finds_what_the_queue_would_refuse() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+/// Only against ElasticMQ: fauxqs drops `AWSTraceHeader`.
+#[tokio::test]
+async fn p_4_a_trace_continues_even_if_no_attribute_is_free() {
+    let (sqs, queue) = (connect(&common::elasticmq().await).await, unique("traced"));
+    let (source, sink) = (common::source(&sqs, &queue).await, sink(&sqs, &queue).await);
+    let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+
+    for (count, tracestate) in [(8, Some("a=1")), (9, None), (10, None)] {
+        let mut headers = numbered_headers(count);
+        headers.set("traceparent", traceparent);
+        headers.set("tracestate", "a=1");
+        sink.publish(Outgoing { headers, ..from_handler(0, None) }).await.unwrap();
+
+        let delivery = common::receive_one(source.as_ref(), common::LEASE).await;
+        common::ack(source.as_ref(), &delivery).await;
+        let headers = &delivery.message.headers;
+        assert_eq!(headers.iter().filter(|(name, _)| name.starts_with('h')).count(), count);
+        assert_eq!(headers.text("traceparent"), Some(traceparent), "{count}");
+        assert_eq!(headers.text("tracestate"), tracestate, "{count}");
+    }
+}
