@@ -11,6 +11,7 @@ use rocketmq_protocol::{RemotingCommand, RequestCode};
 use crate::calls::CallError;
 use crate::names::ID;
 use crate::routing::write::{Queue, WriteRoute};
+use crate::wire::compress::compress_if_large;
 use crate::wire::outgoing::{WireMessage, check, encode};
 use crate::{Kind, Rocketmq, SinkSpec, calls};
 
@@ -58,6 +59,10 @@ impl TopicSink {
         // to the body.
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
+        let wire = compress_if_large(wire).await.map_err(|text| {
+            CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, can_shrink)
+        })?;
+
         let result = with_timeout(self.rocketmq.timeouts.publish, self.send_to_queue(wire)).await;
         result.map(|()| id).map_err(|error| {
             let error = error.refused_only_if(|code| *code == MESSAGE_ILLEGAL);
@@ -84,8 +89,8 @@ impl TopicSink {
     }
 
     fn build_request(&self, wire: WireMessage, queue: &Queue) -> RemotingCommand {
-        // The protocol uses single letters: a producer group, b topic, e queue, g time, i
-        // properties, n broker.
+        // The protocol uses single letters: a producer group, b topic, e queue, f flags, g time,
+        // i properties, n broker.
         let header = SendMessageRequestHeaderV2 {
             a: PRODUCER_GROUP.into(),
             b: self.topic.clone(),
@@ -94,7 +99,7 @@ impl TopicSink {
             c: self.topic.clone(),
             d: 0,
             e: queue.number,
-            f: 0,
+            f: wire.sys_flag,
             g: i64::try_from(self.rocketmq.clock.wall().0).unwrap_or(i64::MAX),
             h: 0,
             i: Some(wire.properties_text().into()),

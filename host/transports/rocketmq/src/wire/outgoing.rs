@@ -35,18 +35,15 @@ use pumphouse_transport::attributes::{
 
 use crate::Kind;
 use crate::names::{self, GROUP};
+use crate::wire::decompress::MAX_BODY_BYTES;
 
 /// Maximum size of a message's properties. RocketMQ stores up to 32,767 bytes, but adds more
 /// properties later. Without space for the time of the first pop, it would never redeliver the
 /// message.
 const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
 
-/// Maximum length of a body. The broker has a lower limit, 4 MiB by default. If a frame exceeds 16
-/// MiB, the broker closes the connection, which all requests share.
-const MAX_BODY_BYTES: usize = 16 * 1024 * 1024 - 512 * 1024;
-
 /// The broker's default `maxMessageSize`. The host doesn't know the actual setting.
-const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
+pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
 
 /// The broker's default `timerMaxDelaySec`.
 const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
@@ -81,6 +78,8 @@ pub(crate) struct WireMessage {
     pub(crate) properties: Vec<Attribute>,
     /// The message group. It's also one of the properties.
     pub(crate) group: Option<String>,
+    /// Says how the body is compressed.
+    pub(crate) sys_flag: i32,
 }
 
 impl WireMessage {
@@ -111,7 +110,7 @@ pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMess
 
     let (properties, body) = RULES.encode(&message, properties, original_key)?;
     check_body(&body, MAX_BODY_BYTES)?;
-    Ok(WireMessage { body, properties, group })
+    Ok(WireMessage { body, properties, group, sys_flag: 0 })
 }
 
 /// Checks a handler's message. Its body must fit the broker's default limit, because a refusal
@@ -120,7 +119,7 @@ pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), Stri
     check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
 }
 
-fn check_body(body: &Bytes, max: usize) -> Result<(), String> {
+pub(super) fn check_body(body: &Bytes, max: usize) -> Result<(), String> {
     if body.len() > max {
         return Err(format!("body too large: {} bytes, limit {max}", body.len()));
     }

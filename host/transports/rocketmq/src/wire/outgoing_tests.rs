@@ -290,7 +290,7 @@ fn an_empty_body_is_marked() {
         assert!(read.body.is_empty() && read.headers.get(ENCODING).is_none());
     }
     let large = Outgoing { body: vec![0; MAX_BODY_BYTES + 1].into(), ..Outgoing::default() };
-    assert!(encode_normal(large).expect_err("refused").contains("16252928"));
+    assert!(encode_normal(large).expect_err("refused").contains("67108864"));
 }
 
 /// C-11: the original can have a header with the same name as the marker for an empty body.

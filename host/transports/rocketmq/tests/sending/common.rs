@@ -52,3 +52,10 @@ pub(crate) async fn read_with_java_client(
     assert_eq!(got.len(), count as usize, "{got:#?}");
     got
 }
+
+/// Bytes that can't be compressed.
+pub(crate) fn random_bytes(length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    rand::fill(bytes.as_mut_slice());
+    bytes
+}

@@ -156,7 +156,7 @@ async fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     let message = Message {
         id: "m-1".into(),
         headers: [("h", "v".repeat(31_680))].into_iter().collect(),
-        body: vec![7; 4 * 1024 * 1024].into(),
+        body: random_bytes(4 * 1024 * 1024).into(),
         ..Message::default()
     };
     let copy = reject_message(&message, Count(2), "no");
@@ -165,6 +165,25 @@ async fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     assert!(copy.message.body == message.body && is_dead_letter(&copy.message.headers));
     assert_eq!(copy.message.headers.get("h"), message.headers.get("h"));
     ack(copies.as_ref(), &copy).await;
+    rocketmq.close().await;
+}
+
+/// Only zstd finds repetitions that are as far apart as those of the second body.
+#[tokio::test]
+async fn c_11_a_copy_above_the_brokers_limit_is_compressed() {
+    let (server, dead) = (server().await, unique("compressed"));
+    let rocketmq = connect(&server.namesrv()).await;
+    let destination = sink(&rocketmq, &dead, Kind::Normal).await;
+    let copies = open(&rocketmq, spec(&dead, Kind::Normal)).await;
+
+    for body in [vec![7; 6 << 20], random_bytes(64 << 10).repeat(70)] {
+        let message = Message { id: "m-1".into(), body: body.into(), ..Message::default() };
+        destination.publish(reject_message(&message, Count(2), "no")).await.expect("published");
+
+        let copy = receive_one(copies.as_ref()).await;
+        assert!(copy.message.body == message.body && is_dead_letter(&copy.message.headers));
+        ack(copies.as_ref(), &copy).await;
+    }
     rocketmq.close().await;
 }
 

@@ -139,7 +139,7 @@ async fn reserved_headers_and_oversized_bodies_are_refused() {
         assert!(text.contains(name), "{text}");
     }
     for megabytes in [5, 17] {
-        let body = vec![0; megabytes * 1024 * 1024].into();
+        let body = random_bytes(megabytes * 1024 * 1024).into();
         let text = refused(Outgoing { body, ..Outgoing::default() }).await;
         assert!(text.contains("4194304") || text.contains("16252928"), "{text}");
     }

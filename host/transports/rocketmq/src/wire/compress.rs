@@ -1,0 +1,48 @@
+//! Compresses bodies that the broker would refuse. Its limit applies to the compressed size, so a
+//! source can deliver larger messages, and their dead letters must fit too (C-11).
+
+use std::io::{self, Write};
+
+use flate2::Compression;
+use flate2::write::ZlibEncoder;
+use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
+use tokio::task::spawn_blocking;
+
+use super::outgoing::{DEFAULT_MAX_BODY_BYTES, WireMessage, check_body};
+
+/// Maximum length of a body as it is sent. If a frame exceeds 16 MiB, the broker closes the
+/// connection, which all requests share.
+const MAX_SENT_BYTES: usize = 16 * 1024 * 1024 - 512 * 1024;
+
+/// Compresses a body that exceeds the broker's default limit. The error says why it can't be sent.
+pub(crate) async fn compress_if_large(mut wire: WireMessage) -> Result<WireMessage, String> {
+    if wire.body.len() <= DEFAULT_MAX_BODY_BYTES {
+        return Ok(wire);
+    }
+
+    let body = wire.body.clone();
+    let result = spawn_blocking(move || compress(&body)).await.map_err(io::Error::from).flatten();
+    let (body, algorithm) = result.map_err(|error| format!("body not compressed: {error}"))?;
+    if body.len() < wire.body.len() {
+        wire.body = body.into();
+        wire.sys_flag = MessageSysFlag::COMPRESSED_FLAG | algorithm;
+    }
+
+    check_body(&wire.body, MAX_SENT_BYTES)?;
+    Ok(wire)
+}
+
+/// Prefers zlib, which all clients can read. The original may have needed zstd to fit.
+fn compress(body: &[u8]) -> io::Result<(Vec<u8>, i32)> {
+    let mut encoder = ZlibEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(body)?;
+    let zlib = encoder.finish()?;
+
+    if zlib.len() > DEFAULT_MAX_BODY_BYTES {
+        let zstd = zstd::encode_all(body, zstd::DEFAULT_COMPRESSION_LEVEL)?;
+        if zstd.len() <= DEFAULT_MAX_BODY_BYTES {
+            return Ok((zstd, MessageSysFlag::COMPRESSION_ZSTD_TYPE));
+        }
+    }
+    Ok((zlib, MessageSysFlag::COMPRESSION_ZLIB_TYPE))
+}
