@@ -114,13 +114,11 @@ pub trait Backend: Send + Sync {
     }
 
     /// Counts the [allocations](crate::count_allocations) when the transport reads a delivery count
-    /// from a response.
+    /// from a response. `None` if it has no responses to read.
     ///
     /// # Errors
     /// The count wasn't read.
-    fn allocations_of_counting(&self) -> Result<u64> {
-        Ok(0)
-    }
+    fn allocations_of_counting(&self) -> Result<Option<u64>>;
 
     /// Whether the broker moved a message of the source to a queue that nobody configured.
     async fn has_moved(&self, _names: &QueueNames) -> Result<bool> {

@@ -5,18 +5,13 @@ use futures_util::future::try_join_all;
 use pumphouse_contract::Reason;
 use pumphouse_contract::copy::names;
 
-use super::{Case, Holds, Verdict, case, defer, defer_then_ack, ensure_calls, is_exact, metadata};
+use super::{Case, Holds, Verdict, case, defer, defer_then_ack, ensure_calls, metadata};
 use crate::backend::Role;
 use crate::fixture::{Fixture, ensure_eq};
 use crate::host::HostOptions;
 
 pub(super) const CASES: &[Case] = &[
-    case!(
-        "C-4",
-        "",
-        limits_calls,
-        "a handler that always defers is called `max_deliveries` times, or fewer if the counter is approximate"
-    ),
+    case!("C-4", "", limits_calls, "a handler that always defers is called `max_deliveries` times"),
     case!("C-5", "unlimited", unlimited, "`max_deliveries = -1` means no limit"),
     case!(
         "C-5",
@@ -43,11 +38,7 @@ async fn check_limit(fixture: &Fixture, budget: u32) -> Result<()> {
     let reason = metadata(&copy, names::REJECTION_REASON);
     ensure_eq("the reason", reason, Reason::DeliveryError.wire_name())?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
-    let expected = if is_exact(&host) {
-        format!("delivery {budget} of {budget} was deferred")
-    } else {
-        format!("of {budget} was deferred")
-    };
+    let expected = format!("delivery {budget} of {budget} was deferred");
     ensure!(
         description.contains(&expected),
         "the copy must say {expected:?}, and says {description:?}"
@@ -62,9 +53,7 @@ async fn unlimited(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_ack("m").await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    if is_exact(&host) {
-        ensure_eq("calls", host.calls.len(), 9)?;
-    }
+    ensure_calls(&host, "m", 9)?;
     ensure_eq("published copies", host.events.count("CopyPublished"), 0)?;
     ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
     Ok(Holds)

@@ -100,10 +100,13 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
         let (_, allocated) = allocations::count(|| BrokerCount::parse(text));
         ensure_eq(&format!("allocations for the counter {text:?}"), allocated, 0)?;
     }
-    let transport = fixture.backend().allocations_of_counting()?;
-    ensure_eq("allocations of the transport", transport, 0)?;
     let (_, control) = allocations::count(|| "counted".to_owned());
     ensure_eq("allocations of a new string", control, 1)?;
+
+    let Some(transport) = fixture.backend().allocations_of_counting()? else {
+        return Ok(NotApplicable);
+    };
+    ensure_eq("allocations of the transport", transport, 0)?;
     Ok(Holds)
 }
 

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::backend::{QueueOptions, Role};
 use crate::cases::findings;
-use crate::fixture::{Fixture, Queues, ensure_eq};
+use crate::fixture::{Fixture, Queues, ensure_eq, wait_until};
 use crate::host::{Host, HostOptions};
 
 pub(super) const CASES: &[Case] = &[
@@ -124,8 +124,7 @@ async fn competing(fixture: Fixture) -> Result<Verdict> {
         first_host.wait_for_ack(tag).await?;
     }
     queues.wait_for_depth(Role::Source, 0).await?;
-    first_host.stop().await?;
-    second_host.stop().await?;
+    pass_between_hosts(&queues, [&first_host, &second_host]).await?;
     for tag in &tags {
         let counts = first_host.calls.counts(tag);
         ensure_increasing(&counts)?;
@@ -134,6 +133,24 @@ async fn competing(fixture: Fixture) -> Result<Verdict> {
         }
     }
     Ok(Holds)
+}
+
+/// Makes both hosts handle one message, and stops them. A broker may always prefer the same host, so
+/// the one that gets the message stops first.
+async fn pass_between_hosts(queues: &Queues, hosts: [&Host; 2]) -> Result<()> {
+    let has_deferred = |host: &Host| !host.source.releases("shared").is_empty();
+    queues.send("shared", defer_ms(1_000)).await?;
+    wait_until("a host defers", || hosts.into_iter().any(has_deferred)).await?;
+
+    let [a, b] = hosts;
+    let (first, other) = if has_deferred(a) { (a, b) } else { (b, a) };
+    first.stop().await?;
+    wait_until("the other host defers", || has_deferred(other)).await?;
+    other.stop().await?;
+
+    let counts = other.calls.counts("shared");
+    ensure!(counts.len() > 1, "only {counts:?} over two hosts");
+    ensure_increasing(&counts)
 }
 
 async fn first(fixture: Fixture) -> Result<Verdict> {

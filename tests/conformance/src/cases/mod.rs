@@ -144,16 +144,11 @@ fn ensure_increasing(counts: &[u32]) -> Result<()> {
     Ok(())
 }
 
-/// Checks the number of calls for a message: exactly `times` if the counter is exact, otherwise 1
-/// to `times` (C-4).
+/// Checks the number of calls for a queue's only message (C-4). Even an approximate counter must be
+/// right here, because the test servers count exactly unless a delivery is lost.
 fn ensure_calls(host: &Host, tag: &str, times: usize) -> Result<()> {
     let calls = host.calls.counts(tag);
-    if is_exact(host) {
-        return ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times);
-    }
-    let is_in_range = (1..=times).contains(&calls.len());
-    anyhow::ensure!(is_in_range, "{tag}: expected 1 to {times} calls, saw counts {calls:?}");
-    Ok(())
+    ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times)
 }
 
 fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {

@@ -85,6 +85,11 @@ impl Backend for Embedded {
         Ok(self.broker().sink(queue)?)
     }
 
+    /// The broker is part of the process, and sends no responses.
+    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
     async fn depth(&self, queue: &str) -> Result<u64> {
         self.sink(queue).await?.depth().await?.messages.context("the broker reports no depth")
     }

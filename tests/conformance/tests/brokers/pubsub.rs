@@ -329,11 +329,11 @@ impl Backend for Pubsub {
         rest::read(&self.endpoint, queue).await.map(Some)
     }
 
-    fn allocations_of_counting(&self) -> Result<u64> {
+    fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let message = ReceivedMessage { delivery_attempt: 7, ..ReceivedMessage::default() };
         let (counted, allocated) = count_allocations(|| pumphouse_pubsub::broker_count(&message));
         ensure!(counted != BrokerCount::Unreported, "the attempt was not read");
-        Ok(allocated)
+        Ok(Some(allocated))
     }
 }
 

@@ -313,10 +313,10 @@ impl Backend for Rocketmq {
         })
     }
 
-    fn allocations_of_counting(&self) -> Result<u64> {
+    fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let (counted, allocated) = count_allocations(|| pumphouse_rocketmq::broker_count(7));
         ensure!(counted != BrokerCount::Unreported, "the number was not read");
-        Ok(allocated)
+        Ok(Some(allocated))
     }
 }
 

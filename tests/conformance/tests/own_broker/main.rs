@@ -70,6 +70,11 @@ impl Backend for TinyBackend {
         Ok(self.open(queue))
     }
 
+    /// The broker is part of the process, and sends no responses.
+    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
     async fn depth(&self, queue: &str) -> Result<u64> {
         Ok(self.server.lock().get(queue).map_or(0, Vec::len) as u64)
     }
