@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
 use pumphouse_contract::lambda::TYPES_HEADER;
+use pumphouse_contract::trace::AWS_TRACE_HEADER;
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, ReceiptHandle};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
@@ -62,6 +63,9 @@ fn record(
     if let Some(time) = message.published_at {
         attributes.insert("SentTimestamp", time.0.to_string());
     }
+    if let Some(trace) = message.headers.text(AWS_TRACE_HEADER) {
+        attributes.insert(AWS_TRACE_HEADER, trace.to_owned());
+    }
     if let Some(key) = &message.ordering_key {
         attributes.insert("MessageGroupId", key.clone());
     }
@@ -93,6 +97,7 @@ fn message_attributes(headers: &Headers) -> BTreeMap<&str, Value> {
     headers
         .iter()
         .filter(|(name, _)| custom_types.is_none() || *name != TYPES_HEADER)
+        .filter(|(name, _)| *name != AWS_TRACE_HEADER)
         .map(|(name, value)| (name, message_attribute(value, custom_type(name))))
         .collect()
 }
@@ -135,6 +140,7 @@ mod tests {
         let headers = [
             ("count", HeaderValue::Number("7".into())),
             ("raw", HeaderValue::Binary(Bytes::from_static(b"x"))),
+            (AWS_TRACE_HEADER, "Root=1".into()),
         ];
         let message = Message {
             id: "m-1".into(),
@@ -152,6 +158,7 @@ mod tests {
             "attributes": {
                 "ApproximateReceiveCount": "3",
                 "SentTimestamp": "1500",
+                "AWSTraceHeader": "Root=1",
                 "MessageGroupId": "customer",
             },
             "messageAttributes": {
