@@ -250,7 +250,7 @@ pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult
     set_paused(&caller, &name, true).await
 }
 
-/// Resumes a subscription, and closes its circuit breaker
+/// Resumes a subscription
 #[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Resumed"),
         (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]

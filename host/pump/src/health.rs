@@ -95,19 +95,11 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running
-            | Condition::Paused
-            | Condition::Held
-            | Condition::Probing
-            | Condition::Stalled => state.outages.is_empty(),
+            Condition::Running | Condition::Paused | Condition::Held | Condition::Stalled => {
+                state.outages.is_empty()
+            }
             Condition::Draining | Condition::Stopped => true,
         }
-    }
-
-    pub(crate) fn is_source_missing(&self) -> bool {
-        let state = self.state();
-        state.condition == Condition::Waiting
-            && matches!(state.receive_error, Some(ReceiveError::Missing(..)))
     }
 
     pub(crate) fn set_condition(&self, condition: Condition) {

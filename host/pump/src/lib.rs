@@ -56,6 +56,7 @@ mod spans;
 mod stall;
 mod status;
 mod tail;
+mod window;
 
 pub use clock::SystemClock;
 pub use handover::Handover;

@@ -169,12 +169,10 @@ impl Pump {
         self.subscription().source.set_paused(true);
     }
 
-    /// Ends a pause or a hold, and closes the circuit breaker. If the breaker was open, it can't
-    /// open again until a call succeeds.
+    /// Ends a pause or a hold.
     pub fn resume(&self) {
-        let Context { bindings, health, pause, .. } = &*self.context;
+        let Context { health, pause, .. } = &*self.context;
 
-        bindings.iter().for_each(|binding| binding.breaker().reset(!pause.is_paused()));
         health.pause_ended(self.context.now());
         self.subscription().source.set_paused(false);
         pause.resume();
@@ -231,12 +229,6 @@ impl Pump {
     #[must_use]
     pub fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
         self.context.carryover.take_counts()
-    }
-
-    /// Whether the pump waits because its source doesn't exist.
-    #[must_use]
-    pub fn is_source_missing(&self) -> bool {
-        self.context.health.is_source_missing()
     }
 
     /// Starts no more receives. Still handles the messages that wait or that an open receive

@@ -9,8 +9,8 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle, estimate_age,
-    full_backoff, short_backoff,
+    BrokerCount, Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle,
+    estimate_age, full_backoff, short_backoff,
 };
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -24,6 +24,7 @@ use crate::limits::Slot;
 use crate::log;
 use crate::settings::Subscription;
 use crate::spans::DeliverySpan;
+use crate::window::Window;
 
 /// Delay between failed attempts to extend a lease.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -43,6 +44,7 @@ pub(crate) struct Received<'a> {
     /// The deadline of the handler that gets the message.
     deadline: Duration,
     span: DeliverySpan,
+    window: Option<Box<Window>>,
 }
 
 impl Input for Received<'_> {
@@ -69,7 +71,7 @@ impl Input for Received<'_> {
     }
 
     fn info(&self) -> DeliveryInfo {
-        let count_advances = self.context.capabilities().count_advances && !self.is_dead_letter;
+        let count_advances = self.is_counted() && !self.is_dead_letter;
         DeliveryInfo {
             count: self.count,
             count_advances,
@@ -144,6 +146,7 @@ impl<'a> Received<'a> {
             receipt_handle,
             deadline: Duration::ZERO,
             span: DeliverySpan::default(),
+            window: None,
         }
     }
 
@@ -157,7 +160,14 @@ impl<'a> Received<'a> {
 
     /// Whether this is certainly the message's first delivery.
     pub(crate) fn is_new(&self) -> bool {
-        self.is_first_delivery() && self.context.capabilities().count_advances
+        self.is_first_delivery() && self.is_counted()
+    }
+
+    /// Whether the broker counts this message's deliveries. The capabilities may only repeat what
+    /// the configuration claims.
+    pub(crate) fn is_counted(&self) -> bool {
+        self.context.capabilities().count_advances
+            && self.delivery.broker_count != BrokerCount::Unreported
     }
 
     /// Sets how long the next call may take.
@@ -215,6 +225,29 @@ impl<'a> Received<'a> {
         full_backoff(&self.info(), &self.context.subscription.settings.policy, random_jitter())
     }
 
+    /// Whether the store keeps the start of the retry window, because the broker doesn't. Without a
+    /// counter, every message would need the store, so the window starts at the publication (S-3).
+    fn has_window_in_store(&self) -> bool {
+        self.context.subscription.settings.policy.window.is_some()
+            && self.delivery.first_received_at.is_none()
+            && self.context.capabilities().count_advances
+            && !self.is_dead_letter
+    }
+
+    /// Finds out how much of the retry window has passed. A first delivery needs no store.
+    pub(crate) async fn load_window(&mut self) {
+        if self.has_window_in_store() && !self.is_new() {
+            let window = Box::pin(Window::load_or_start(self.context, self.message())).await;
+            self.window = window.map(Box::new);
+        }
+    }
+
+    pub(crate) fn forget_window(&self) {
+        if let Some(window) = &self.window {
+            window.forget(self.context);
+        }
+    }
+
     /// The time since the message's first delivery, as far as the broker reveals it (S-3).
     fn age(&self, count_advances: bool) -> Duration {
         let Subscription { clock, settings, .. } = &*self.context.subscription;
@@ -224,7 +257,9 @@ impl<'a> Received<'a> {
 
         let since_receive = clock.mono().since(self.delivery.lease.received);
         let since_publication = self.message().published_at.map(|time| clock.wall().since(time));
-        if count_advances {
+        if self.has_window_in_store() {
+            self.window.as_ref().map_or(since_receive, |window| window.elapsed(clock.mono()))
+        } else if count_advances {
             estimate_age(self.count, &settings.policy.backoff, since_receive, since_publication)
         } else {
             since_publication.unwrap_or(since_receive)

@@ -16,7 +16,6 @@ use common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redriven};
 use common::{CAPABILITIES, FakeSource, Setup, eventually, stop};
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
-use pumphouse_contract::settings::CircuitBreaker;
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
 use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{CallOutbox, Pump, RedriveError, SharedLimit};
@@ -93,6 +92,18 @@ fn p_4_the_key_and_the_trace_continue_unless_the_handler_sets_its_own() {
         let message = completed(&incoming, Outgoing { ordering_key: Some(key.into()), ..message });
         assert_eq!(message.ordering_key.as_deref(), expected);
         assert_eq!((message.headers.text("traceparent"), message.headers.len()), (Some(&*own), 2));
+    }
+}
+
+#[test]
+fn p_4_the_trace_gives_way_if_a_message_has_no_room_for_it() {
+    for (name, value) in [("traceparent", PARENT), ("AWSTraceHeader", "Root=1-5759e988-bd86")] {
+        let headers = [(name, value)].into_iter().collect();
+        let incoming = Message { headers, ..Message::default() };
+        let sized = |bytes| Outgoing { body: vec![0; bytes].into(), ..Outgoing::default() };
+
+        assert_eq!(completed(&incoming, sized(1)).headers.text(name), Some(value));
+        assert_eq!(completed(&incoming, sized((10 << 20) - 100)).headers.text(name), None);
     }
 }
 
@@ -342,10 +353,8 @@ async fn t_4_a_subscription_waits_for_its_database_at_the_start_and_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn t_4_a_full_disk_releases_a_message_but_neither_rejects_it_nor_opens_the_breaker() {
-    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[Ending::DiskFull; 7]);
-    let breaker = CircuitBreaker { failures: 1, probe_interval: OUTAGE };
-    setup.subscription.settings.circuit_breaker = Some(breaker);
+async fn t_4_a_full_disk_releases_a_message_but_does_not_reject_it() {
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::DiskFull; 7]);
     setup.source.publish("a", None);
 
     let pump = setup.start();

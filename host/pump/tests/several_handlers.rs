@@ -14,10 +14,10 @@ use common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, GRACE, Setup, always,
     counting_concurrency, eventually, setup,
 };
-use pumphouse_contract::ports::{Action, Capabilities, Condition};
+use pumphouse_contract::ports::{Action, Capabilities};
 use pumphouse_contract::routing::{Field, MessageCondition, Unmatched};
-use pumphouse_contract::settings::{CircuitBreaker, Rate};
-use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome};
+use pumphouse_contract::settings::Rate;
+use pumphouse_contract::{Budget, Fault, FaultKind, Jitter, Message, Outcome};
 use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::{BindingSettings, RateLimiter, SharedLimit};
 use tokio::time::{Instant, sleep};
@@ -89,6 +89,27 @@ async fn each_handler_has_its_delay_and_all_share_the_count() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn c_20_handlers_that_fail_together_return_together() {
+    for call_time in [S(0), S(5)] {
+        let failing = FakeHandler::new(move |_, _| async move {
+            sleep(call_time).await;
+            Err(Fault::new(FaultKind::Error, "no"))
+        });
+        let [a, c] = [(); 2].map(|()| always(Outcome::Defer(None)));
+        let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&a, &failing, &c]);
+        let policy = &mut setup.subscription.settings.policy;
+        (policy.budget, policy.backoff.jitter) = (Budget::Deliveries(6), Jitter::Equal);
+        setup.source.publish("m", None);
+
+        let (started, _pump) = (Instant::now(), setup.start());
+        eventually("the source is empty", || setup.source.left() == 0).await;
+        assert_eq!([&a, &failing, &c].map(counts), [[0, 1, 2, 3, 4, 5]; 3]);
+        let waited = started.elapsed() - call_time * 6;
+        assert!((S(15)..S(33)).contains(&waited), "{waited:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_handler_that_is_nearly_due_waits_instead_of_costing_a_delivery() {
     let (a, b) = (defers_once(S(1)), defers_once(Duration::from_millis(1200)));
     let (setup, _) = setup_with(CAPABILITIES, 1, &[&a, &b]);
@@ -98,6 +119,17 @@ async fn a_handler_that_is_nearly_due_waits_instead_of_costing_a_delivery() {
     eventually("the second call", || b.calls().len() == 2).await;
     assert!(started.elapsed() >= Duration::from_millis(1200));
     assert_eq!(counts(&b), [0, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delivery_without_a_count_is_not_taken_for_the_first() {
+    let (done, waiting) = (always(Outcome::Ack), always(Outcome::Defer(None)));
+    let (setup, _) = setup_with(CAPABILITIES, 1, &[&done, &waiting]);
+    setup.source.publish("uncounted", None);
+    let _pump = setup.start();
+
+    eventually("a retry", || waiting.calls().len() > 1).await;
+    assert_eq!(done.calls().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -223,28 +255,6 @@ async fn a_lease_that_cannot_be_extended_covers_all_calls_and_a_slow_store() {
 
     wait_until_empty(&setup).await;
     assert_eq!(handlers.each_ref().map(counts), [[0]; 3]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_open_circuit_breaker_names_its_handler_and_lets_other_types_pass() {
-    let broken = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Error, "no")) });
-    let other = always(Outcome::Ack);
-    let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&broken, &other]);
-    setup.subscription.bindings[0].condition = only_type("bad");
-    setup.subscription.bindings[1].condition = only_type("good");
-    let settings = &mut setup.subscription.settings;
-    settings.circuit_breaker = Some(CircuitBreaker { failures: 2, probe_interval: S(60) });
-    settings.policy.budget = Budget::Deliveries(1);
-
-    (0..2).for_each(|n| setup.source.publish(&format!("bad no. {n}"), None));
-    (0..20).for_each(|n| setup.source.publish(&format!("good no. {n}"), None));
-    let pump = setup.start();
-
-    sleep(S(70)).await;
-    assert_eq!(other.calls().len(), 20);
-    let status = pump.status();
-    assert_eq!(status.condition, Condition::Probing);
-    assert_eq!(status.problem.unwrap(), "test/a: the handler fails for nearly every message");
 }
 
 #[tokio::test(start_paused = true)]

@@ -37,6 +37,8 @@ pub(crate) struct Attempt {
     pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
     pub(super) is_duplicate: bool,
+    /// Whether the handler has failed, or deferred without choosing a delay.
+    pub(crate) uses_backoff: bool,
 }
 
 impl Attempt {
@@ -56,6 +58,7 @@ impl Attempt {
             transaction_problem: None,
             retries_after_hold: false,
             is_duplicate: false,
+            uses_backoff: false,
         }
     }
 

@@ -173,6 +173,10 @@ impl Backend for Sqs {
         format!("source.sqs = {{ {keys} }}")
     }
 
+    fn original_topic(&self, names: &QueueNames) -> String {
+        if has_topic(self.configuration) { names.named("topic") } else { names.of(Role::Source) }
+    }
+
     fn sink_value(&self, queue: &str) -> String {
         format!("{{ sqs.queue = '{queue}' }}")
     }
@@ -296,14 +300,14 @@ impl Backend for Sqs {
         Ok(Some(RawMessage { body, metadata: packed.into_iter().filter_map(text).collect() }))
     }
 
-    fn allocations_of_counting(&self) -> Result<u64> {
+    fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let message = aws_sdk_sqs::types::Message::builder()
             .attributes(MessageSystemAttributeName::ApproximateReceiveCount, "7")
             .attributes(MessageSystemAttributeName::SentTimestamp, "1")
             .build();
         let (counted, allocated) = count_allocations(|| pumphouse_sqs::broker_count(&message));
         ensure!(counted != BrokerCount::Unreported, "the counter was not read");
-        Ok(allocated)
+        Ok(Some(allocated))
     }
 }
 

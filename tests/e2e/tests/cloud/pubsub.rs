@@ -1,10 +1,12 @@
 //! Runs the host with the Pub/Sub emulator.
 
 use std::sync::LazyLock;
+use std::thread::sleep;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
+use pumphouse_e2e::script::{done, handler, hang_once, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT};
 use pumphouse_test_brokers::grpc::GrpcProxy;
 use pumphouse_test_brokers::{Network, PubsubEmulator, raw, unique};
@@ -17,10 +19,11 @@ use crate::common::{
 use crate::lifecycle::assert_no_redrive_to_other_readers;
 
 pumphouse_e2e::tests! {
-    the_host_recreates_topics_and_subscriptions_that_were_lost,
+    the_host_waits_while_somebody_replaces_its_subscription,
     f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy,
     a_shutdown_releases_buffered_messages,
     an_early_redelivery_on_a_stream_is_counted,
+    s_7_a_scan_gives_the_depth_of_the_policys_topic,
     the_example_works,
     d_1_a_redrive_is_not_published_to_other_subscriptions,
     changes_at_the_broker_become_problems_and_copies_name_their_topic,
@@ -44,7 +47,9 @@ impl Broker for Pubsub {
     const SOURCES: &[&str] = &["pull", "pull-ordered", "stream", "stream-ordered"];
 
     fn new() -> Self {
-        Self::on(&SERVER)
+        let endpoint = SERVER.endpoint();
+        let proxy = block_on(GrpcProxy::start(&endpoint)).unwrap();
+        Self { endpoint, project: unique("project"), proxy }
     }
 
     fn section(&self) -> String {
@@ -100,12 +105,6 @@ impl Broker for Pubsub {
 }
 
 impl Pubsub {
-    fn on(server: &PubsubEmulator) -> Self {
-        let endpoint = server.endpoint();
-        let proxy = block_on(GrpcProxy::start(&endpoint)).unwrap();
-        Self { endpoint, project: unique("project"), proxy }
-    }
-
     fn try_call(&self, method: &str, path: &str, input: Value) -> raw::Answer {
         let path = format!("projects/{}/{path}", self.project);
         block_on(raw::pubsub(&self.endpoint, method, &path, &input)).unwrap()
@@ -143,27 +142,24 @@ impl Pubsub {
     }
 }
 
-/// A killed emulator loses everything.
-fn the_host_recreates_topics_and_subscriptions_that_were_lost() {
-    let mut server = block_on(PubsubEmulator::start()).unwrap();
-    let pubsub = Pubsub::on(&server);
+/// The configuration can't describe all settings of a subscription, such as its filter.
+fn the_host_waits_while_somebody_replaces_its_subscription() {
+    let pubsub = Pubsub::new();
     let env = pubsub.env();
     let mut host = env.start();
-    server.kill();
-    pubsub.wait_for_outage(&host);
+    let path = "subscriptions/pull";
+    let settings = pubsub.call("GET", path, Value::Null);
 
-    block_on(server.restart()).unwrap();
-    for source in Pubsub::SOURCES {
-        let path = format!("subscriptions/{source}");
-        host.wait_until(RECOVERY_TIMEOUT, &path, || {
-            pubsub.try_call("GET", &path, Value::Null).status == 200
-        });
-    }
+    pubsub.call("DELETE", path, Value::Null);
+    host.wait_until(RECOVERY_TIMEOUT, "the problem", || {
+        host.status_of("subscriptions", "pull")["problem"].to_string().contains("does not exist")
+    });
+    sleep(Duration::from_secs(4));
+    assert_eq!(pubsub.try_call("GET", path, Value::Null).status, 404);
+
+    pubsub.call("PUT", path, settings);
     host.wait_ready();
     pubsub.assert_receiving(&host);
-    let rejected = pubsub.send_to_all("b", &reject());
-    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], rejected.len());
-    assert_eq!(pubsub.pull("dead").len(), rejected.len());
     pubsub.stop_and_assert_empty(host);
 }
 
@@ -233,6 +229,21 @@ fn an_early_redelivery_on_a_stream_is_counted() {
     pubsub.end_leases("stream");
     host.wait_for_metric("pumphouse_early_redeliveries_total", &[("subscription", "stream")], 1);
     assert_eq!(env.calls().len(), 1);
+}
+
+fn s_7_a_scan_gives_the_depth_of_the_policys_topic() {
+    let pubsub = Pubsub::new();
+    let env = pubsub.env();
+    let host = env.start();
+    pubsub.send("native", "", &done());
+
+    let metrics = host.metrics().0;
+    let mut depths = metrics.lines().filter(|line| line.starts_with("pumphouse_dead_letter_depth"));
+    assert!(!depths.any(|line| line.contains("native")), "it is unknown before a scan, and not 0");
+
+    let _ = env.command("dead-letters", &["--scan"]).ok();
+    let labels = [("subscription", "pull"), ("destination", "native")];
+    host.wait_for_metric("pumphouse_dead_letter_depth", &labels, 1);
 }
 
 /// The emulator and the project come from the environment, as the example describes.

@@ -161,7 +161,8 @@ fn begin_slow_order<'a>(run: &'a Run<'_>, random: &mut StdRng) -> (&'a Machine, 
 /// A host may fail to settle its messages in time, but then it must say so.
 fn stop_host(run: &Run<'_>, machine: &Machine) {
     let code = machine.stop();
-    let is_explained = code == 1 && machine.recent_log().contains("unsettled messages");
+    let reasons = ["shutdown timed out", "settlement failed", "settlement not confirmed"];
+    let is_explained = code == 1 && reasons.iter().any(|it| machine.recent_log().contains(it));
     if code != 0 && !is_explained {
         run.report(
             Promise::Results,
