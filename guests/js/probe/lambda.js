@@ -18,7 +18,6 @@ const cases = {
   malformed: async () => ({ batchItemFailures: [{}] }),
   throws: async (record, context) => Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
   async quotes({ eventSourceARN, awsRegion, receiptHandle }) {
-    console.log(receiptHandle);
     throw new Error(`${eventSourceARN} ${awsRegion} ${receiptHandle}`);
   },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),

@@ -71,7 +71,6 @@ pub use decide::{
     short_backoff,
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
-pub use lambda::ReceiptHandle;
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt, is_content_type};
 pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};

@@ -24,7 +24,7 @@ use crate::limit::Permit;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
-use crate::{mock, pool};
+use crate::{mock, pool, receipt_handles};
 
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
 const MAX_INTERIM_RESPONSES: usize = 16;
@@ -110,6 +110,9 @@ impl Exchange<'_> {
         // `source` lives until the response arrives, so that the guest can still flush its stream.
         let (mut head, mut source) = request.into_parts();
         let body = RequestBody::read(&head.method, &mut head.headers, &mut source, call).await?;
+        if let Some(response) = receipt_handles::answer(&head.headers, body.start()) {
+            return Ok((response, Box::new(ready(Ok(())))));
+        }
         if let Some(mock) = &call.client.mock {
             call.client.connector.check_url(target, rule)?;
             self.add_trace(&mut head.headers);

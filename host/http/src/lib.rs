@@ -8,8 +8,8 @@
 //! perhaps through a `proxy`. There is no second lookup that could return another address. The host
 //! doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
 //! The guest's `call` runs its `open_requests`, and ends them. Their `memory` is counted. The host
-//! itself answers a request for the handler's `aws` keys. In a handler's tests, a `mock` answers
-//! all others.
+//! itself answers a request for the handler's `aws` keys, and requests to SQS with the host's own
+//! `receipt_handles`. In a handler's tests, a `mock` answers all others.
 //!
 //! # Example
 //!
@@ -56,6 +56,7 @@ mod mock;
 mod open_requests;
 mod pool;
 mod proxy;
+mod receipt_handles;
 mod request_body;
 mod reserved;
 mod response_body;

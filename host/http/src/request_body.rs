@@ -79,6 +79,11 @@ impl RequestBody {
         Ok(Self { start, rest })
     }
 
+    /// All of a small body, or the first part of a stream.
+    pub(crate) fn start(&self) -> &[u8] {
+        &self.start
+    }
+
     /// `None` for a stream.
     pub(crate) fn try_clone(&self) -> Option<Self> {
         self.rest.is_none().then(|| Self { start: self.start.clone(), rest: None })

@@ -185,15 +185,6 @@ pub(crate) fn state_not_saved(subscription: &str, handler: &str, message: &Messa
     );
 }
 
-pub(crate) fn settled_by_handler(subscription: &str, message: &Message, action: Action) {
-    tracing::info!(
-        subscription,
-        message_id = short_id(message),
-        action = action.label(),
-        "message already gone; the handler has probably deleted it or changed its visibility"
-    );
-}
-
 pub(crate) fn unsettled(
     subscription: &str,
     message: &Message,

@@ -15,7 +15,6 @@ use crate::context::Context;
 use crate::log::{self, MAX_TEXT_BYTES, short_id};
 use crate::received::Received;
 use crate::settings::Subscription;
-use crate::settle::Settled;
 use crate::stall::Setback;
 use crate::tail::rejection;
 
@@ -133,22 +132,14 @@ impl Outcomes {
         &self,
         message: &Received<'_>,
         action: Action,
-        settled: Result<Result<Settled, SettleError>, RecvError>,
+        settled: Result<Result<(), SettleError>, RecvError>,
     ) -> Disposition {
         match settled {
-            Ok(Ok(Settled::ByPump)) if action == Action::Ack => {
+            Ok(Ok(())) if action == Action::Ack => {
                 self.record_removal(message);
                 return Disposition::Acked;
             }
-            Ok(Ok(Settled::ByPump)) => {}
-            Ok(Ok(Settled::ByHandler)) => {
-                log::settled_by_handler(self.context.name(), message.message(), action);
-                if action == Action::Ack {
-                    self.record_removal(message);
-                }
-                // The next message with its key can start: SQS delivers it only after this one is gone.
-                return Disposition::Acked;
-            }
+            Ok(Ok(())) => {}
             Ok(Err(error)) => self.record_unsettled(message, action, error.failure, &error.text),
             Err(_) => {
                 let text = "the pump ended before it was settled";

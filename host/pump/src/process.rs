@@ -94,9 +94,6 @@ impl Processor {
             drop(undecided);
             return self.release_without_call(message, slot, Duration::ZERO).await;
         };
-        if bindings.len() > 1 {
-            message.hide_receipt_handle();
-        }
 
         let last = self.call_due_bindings(bindings, &mut schedule, message, &mut slot).await;
         drop(undecided);

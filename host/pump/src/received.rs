@@ -9,8 +9,8 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, ReceiptHandle, estimate_age,
-    full_backoff, short_backoff,
+    Count, Decision, Delivery, DeliveryInfo, LeaseBudget, Message, estimate_age, full_backoff,
+    short_backoff,
 };
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -39,7 +39,6 @@ pub(crate) struct Received<'a> {
     count: Count,
     /// Whether the subscription reads the message as a dead letter.
     is_dead_letter: bool,
-    receipt_handle: Option<Arc<ReceiptHandle>>,
     /// The deadline of the handler that gets the message.
     deadline: Duration,
     span: DeliverySpan,
@@ -58,10 +57,6 @@ impl Input for Received<'_> {
 
     fn is_first_delivery(&self) -> bool {
         self.delivery.broker_count.count().0 == 0
-    }
-
-    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
-        self.receipt_handle.clone()
     }
 
     fn decode_error(&self) -> Option<&str> {
@@ -134,14 +129,11 @@ impl<'a> Received<'a> {
         } else {
             delivery.broker_count.count()
         };
-        let receipt_handle =
-            context.subscription.source.receipt_handle(Some(&delivery.receipt)).map(Arc::new);
         Self {
             context,
             delivery,
             count,
             is_dead_letter,
-            receipt_handle,
             deadline: Duration::ZERO,
             span: DeliverySpan::default(),
         }
@@ -165,24 +157,12 @@ impl<'a> Received<'a> {
         self.deadline = deadline;
     }
 
-    /// Keeps handlers from deleting the message, because other handlers still need it.
-    pub(crate) fn hide_receipt_handle(&mut self) {
-        self.receipt_handle = self.context.subscription.source.receipt_handle(None).map(Arc::new);
-    }
-
     pub(crate) fn forget_span(&mut self) {
         self.span = DeliverySpan::default();
     }
 
     pub(crate) fn is_dead_letter(&self) -> bool {
         self.is_dead_letter
-    }
-
-    /// Whether the handler may have deleted the message, or changed its visibility. If so,
-    /// [`SettleFailure::Gone`] is expected, unless the lease has expired.
-    pub(crate) fn may_be_settled_by_handler(&self) -> bool {
-        self.receipt_handle.as_ref().is_some_and(|it| it.revealed_handle().is_some())
-            && !self.delivery.lease.left(self.context.now()).is_zero()
     }
 
     /// The time since the rejection that the message's metadata records. Another host's clock may
@@ -354,12 +334,7 @@ impl<'a> Received<'a> {
 
         let request = source.extend(self.delivery.receipt.clone(), length);
         let result = timeout(lease.settle_timeout, request).await.or(Err(SettleFailure::Retry))?;
-        match result.map_err(|error| error.failure) {
-            Ok(()) => {}
-            // A deleted message needs no lease, and aborting its call would lose it.
-            Err(SettleFailure::Gone) if self.may_be_settled_by_handler() => length = lease.length(),
-            Err(failure) => return Err(failure),
-        }
+        result.map_err(|error| error.failure)?;
 
         self.delivery.lease.until = now.plus(length);
         Ok(())

@@ -9,8 +9,7 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::Event;
 use pumphouse_contract::routing::{BindingState, MessageKey};
 use pumphouse_contract::{
-    Count, Decision, DeliveryInfo, LeaseBudget, Message, Mono, Outcome, ReceiptHandle,
-    RejectionCause,
+    Count, Decision, DeliveryInfo, LeaseBudget, Message, Mono, Outcome, RejectionCause,
 };
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -274,10 +273,6 @@ impl Input for Redriven<'_> {
 
     fn is_first_delivery(&self) -> bool {
         false
-    }
-
-    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
-        self.context.subscription.source.receipt_handle(None).map(Arc::new)
     }
 
     fn decode_error(&self) -> Option<&str> {

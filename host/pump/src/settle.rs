@@ -28,20 +28,11 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
 /// Each further delay is longer by this factor.
 const RETRY_FACTOR: u32 = 3;
 
-/// Which side settled a delivery.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Settled {
-    ByPump,
-    /// The handler probably deleted the message, or changed its visibility.
-    ByHandler,
-}
-
 struct Pending {
     settlement: Settlement,
     lease: Lease,
-    may_be_settled_by_handler: bool,
     queued: Mono,
-    done: oneshot::Sender<Result<Settled, SettleError>>,
+    done: oneshot::Sender<Result<(), SettleError>>,
 }
 
 /// Passes settlements to the [`Settler`].
@@ -57,12 +48,11 @@ impl SettleQueue {
         &self,
         message: &Received<'_>,
         action: Action,
-    ) -> oneshot::Receiver<Result<Settled, SettleError>> {
+    ) -> oneshot::Receiver<Result<(), SettleError>> {
         let (done, result) = oneshot::channel();
         let pending = Pending {
             settlement: Settlement { receipt: message.delivery().receipt.clone(), action },
             lease: message.delivery().lease,
-            may_be_settled_by_handler: message.may_be_settled_by_handler(),
             queued: self.clock.mono(),
             done,
         };
@@ -194,16 +184,6 @@ impl Worker {
     }
 
     fn finish(&self, pending: Pending, result: Result<(), SettleError>) {
-        let result = match result {
-            Ok(()) => Ok(Settled::ByPump),
-            Err(error)
-                if error.failure == SettleFailure::Gone && pending.may_be_settled_by_handler =>
-            {
-                Ok(Settled::ByHandler)
-            }
-            Err(error) => Err(error),
-        };
-
         self.observer.record(Event::Settled {
             action: pending.settlement.action.label(),
             failure: result.as_ref().err().map(|error| error.failure),

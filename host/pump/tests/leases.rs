@@ -55,57 +55,14 @@ fn failed_settlements(setup: &Setup) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_goes_on_without_its_message_only_if_the_handler_may_have_deleted_it() {
-    for (reads_handle, handled, failures) in [(true, 1, 0), (false, 0, 1)] {
-        let mut setup = long_call(CAPABILITIES);
-        setup.binding().handler = Arc::new(FakeHandler { reads_handle, ..setup.handler.clone() });
-        let pump = setup.start();
-        sleep(Duration::from_secs(1)).await;
-        setup.source.delete("m");
-
-        // An outage no longer matters once the pump knows.
-        sleep(Duration::from_mins(1)).await;
-        let until = Instant::now() + Duration::from_mins(5);
-        *setup.source.unavailable_until.lock().unwrap() = Some(until);
-
-        sleep(Duration::from_hours(1)).await;
-        assert_eq!(
-            (pump.status().activity.handled, failed_settlements(&setup)),
-            (handled, failures)
-        );
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_handler_that_deletes_its_message_and_fails_costs_the_next_one_no_delivery() {
-    let handler = FakeHandler::new(|id, _| async move {
-        sleep(Duration::from_secs(5)).await;
-        if id == "m" { Err(Fault::new(FaultKind::Error, "boom")) } else { Ok(Outcome::Ack) }
-    });
-    let setup = setup(CAPABILITIES, CONCURRENT, FakeHandler { reads_handle: true, ..handler });
-    setup.source.publish("m", Some("key"));
+async fn a_call_is_aborted_if_its_message_is_gone() {
+    let setup = long_call(CAPABILITIES);
     let pump = setup.start();
     sleep(Duration::from_secs(1)).await;
-
-    setup.source.publish("next", Some("key"));
     setup.source.delete("m");
-    sleep(Duration::from_mins(1)).await;
 
-    assert_eq!(setup.handler.calls(), [("m".to_owned(), 0), ("next".to_owned(), 0)]);
-    let activity = pump.status().activity;
-    assert_eq!((activity.failed, activity.handled, failed_settlements(&setup)), (1, 1, 0));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_lease_that_has_ended_is_not_blamed_on_the_handler() {
-    let mut setup = long_call(CAPABILITIES);
-    setup.binding().handler = Arc::new(FakeHandler { reads_handle: true, ..setup.handler.clone() });
-    *setup.source.unavailable_until.lock().unwrap() = Some(Instant::now() + Duration::from_mins(2));
-    setup.source.fail("m", &[SettleFailure::Gone]);
-
-    let _pump = setup.start();
-    sleep(Duration::from_mins(2)).await;
-    assert_eq!(failed_settlements(&setup), 1);
+    sleep(Duration::from_mins(61)).await;
+    assert_eq!((pump.status().activity.handled, failed_settlements(&setup)), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]

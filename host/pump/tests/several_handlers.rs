@@ -265,17 +265,6 @@ async fn a_working_database_does_not_hide_the_outage_of_another_handlers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_cannot_delete_a_message_that_others_need() {
-    let deletes = FakeHandler { reads_handle: true, ..always(Outcome::Ack) };
-    let (setup, _) = setup_with(CAPABILITIES, 1, &[&deletes, &always(Outcome::Ack)]);
-    setup.source.publish("m", None);
-    let _pump = setup.start();
-
-    wait_until_empty(&setup).await;
-    assert_eq!(*deletes.handles.lock().unwrap(), [""]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_redrive_without_a_name_calls_only_the_handlers_that_are_not_done() {
     let (a, b, c) = (always(Outcome::Ack), defers_once(S(3600)), always(Outcome::Ack));
     let (mut setup, states) = setup_with(CAPABILITIES, 1, &[&a, &b]);

@@ -25,7 +25,7 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
-//!     receipt_handle: None,
+//!     queue_arn: None,
 //!     effects: Default::default(),
 //! };
 //! let report = handler.version().call(invocation).await;

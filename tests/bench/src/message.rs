@@ -48,7 +48,7 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

@@ -41,7 +41,7 @@ pub fn guest(data: &[u8]) {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     };
     let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });

@@ -89,7 +89,7 @@ fn invocation() -> Invocation {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

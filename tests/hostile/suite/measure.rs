@@ -282,7 +282,7 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         source: "in".into(),
         subscription: "in".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

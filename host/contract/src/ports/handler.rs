@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{ProcessSpan, Transaction};
 use crate::canary::RunningCanary;
 use crate::future::BoxFuture;
-use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing, ReceiptHandle};
+use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
 /// The arguments of a handler's call.
 #[derive(Debug, Clone)]
@@ -20,8 +20,8 @@ pub struct Invocation {
     pub subscription: Arc<str>,
     /// The delivery count that the handler sees.
     pub count: Count,
-    /// The receipt handle and the queue, if the source is on SQS.
-    pub receipt_handle: Option<Arc<ReceiptHandle>>,
+    /// The source's ARN, if it is a queue on SQS.
+    pub queue_arn: Option<Arc<str>>,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
 }

@@ -1,9 +1,10 @@
 //! Where messages come from.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::future::BoxFuture;
-use crate::{Delivery, Message, Receipt, ReceiptHandle};
+use crate::{Delivery, Message, Receipt};
 
 /// The arguments of [`Source::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -167,9 +168,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Describes a delivery for the event of AWS Lambda. Only SQS implements this. A redriven
-    /// message has no receipt.
-    fn receipt_handle(&self, _receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
+    /// The queue's ARN, for the event of AWS Lambda. Only SQS implements this.
+    fn queue_arn(&self) -> Option<Arc<str>> {
         None
     }
 

@@ -7,4 +7,5 @@ mod bodies;
 mod client;
 mod connections;
 mod proxy;
+mod receipt_handles;
 mod server;

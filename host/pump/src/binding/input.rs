@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, ReceiptHandle};
+use pumphouse_contract::{Count, Decision, DeliveryInfo, Message};
 use tracing::Span;
 
 use crate::spans::DeliverySpan;
@@ -27,9 +27,6 @@ pub(crate) trait Input {
 
     /// Whether the source delivers the message for the first time, as far as it counts.
     fn is_first_delivery(&self) -> bool;
-
-    /// The receipt handle and queue ARN, on SQS.
-    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>>;
 
     /// Why the transport couldn't decode the message, if it couldn't.
     fn decode_error(&self) -> Option<&str>;

@@ -312,7 +312,7 @@ impl Binding {
             source,
             subscription,
             count: input.count(),
-            receipt_handle: input.receipt_handle(),
+            queue_arn: self.subscription.source.queue_arn(),
             effects: CallEffects::lend(effects, span),
         }
     }

@@ -45,10 +45,6 @@ pub struct FakeHandler {
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
     /// The hold that comes with each deferral.
     pub hold: Option<Duration>,
-    /// Whether it reads its receipt handle, as a function for Lambda does.
-    pub reads_handle: bool,
-    /// The receipt handles that it has read.
-    pub handles: Arc<Mutex<Vec<String>>>,
 }
 
 impl FakeHandler {
@@ -62,8 +58,6 @@ impl FakeHandler {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
             hold: None,
-            reads_handle: false,
-            handles: Arc::default(),
         }
     }
 
@@ -95,10 +89,6 @@ impl Version for FakeHandler {
         let handler = self.clone();
         let call = move |invocation: Invocation| async move {
             let id = invocation.message.id.clone();
-            if handler.reads_handle {
-                let handle = invocation.receipt_handle.unwrap().reveal_handle().to_owned();
-                handler.handles.lock().unwrap().push(handle);
-            }
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;
             let hold = if matches!(ended, Ok(Outcome::Defer(_))) { handler.hold } else { None };

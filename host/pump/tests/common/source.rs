@@ -10,8 +10,7 @@ use pumphouse_contract::ports::{
     SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{
-    BrokerCount, Clock, Count, Delivery, HeaderValue, Headers, Lease, Message, Receipt,
-    ReceiptHandle, Timestamp,
+    BrokerCount, Clock, Count, Delivery, HeaderValue, Headers, Lease, Message, Receipt, Timestamp,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -109,7 +108,7 @@ impl FakeSource {
         *self.queue.lock().unwrap().deliveries.entry(id.to_owned()).or_default() += times;
     }
 
-    /// Deletes a message in progress, as a handler can with its receipt handle.
+    /// Deletes a message in progress, as a purge does.
     pub fn delete(&self, id: &str) {
         self.queue.lock().unwrap().leased.retain(|_, (leased, _)| leased != id);
         self.arrived.notify_one();
@@ -244,10 +243,6 @@ impl FakeSource {
 impl Source for FakeSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
-    }
-
-    fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
-        Some(ReceiptHandle::new(None, &receipt.map(Receipt::as_text).unwrap_or_default()))
     }
 
     fn receive(

@@ -8,8 +8,8 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
-use pumphouse_contract::lambda::TYPES_HEADER;
-use pumphouse_contract::{Count, HeaderValue, Headers, Message, ReceiptHandle};
+use pumphouse_contract::lambda::{RECEIPT_HANDLE_PREFIX, TYPES_HEADER};
+use pumphouse_contract::{Count, HeaderValue, Headers, Message};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
 
@@ -29,7 +29,7 @@ impl lambda::Host for Guest {
         let region = environment::region(self.services()).unwrap_or_default();
         let call = self.log.context();
         let record =
-            record(&call.message, &call.source, call.count, call.receipt_handle.as_deref(), region);
+            record(&call.message, &call.source, call.count, call.queue_arn.as_deref(), region);
         Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
     }
 
@@ -51,7 +51,7 @@ fn record(
     message: &Message,
     source: &str,
     count: Count,
-    receipt_handle: Option<&ReceiptHandle>,
+    queue_arn: Option<&str>,
     region: &str,
 ) -> Result<Value, String> {
     let body = str::from_utf8(&message.body)
@@ -66,7 +66,7 @@ fn record(
         attributes.insert("MessageGroupId", key.clone());
     }
 
-    let (arn, region) = match receipt_handle.and_then(ReceiptHandle::queue_arn) {
+    let (arn, region) = match queue_arn {
         Some(arn) => (arn.to_owned(), arn.split(':').nth(3).unwrap_or(region)),
         // The source may be on any broker. Functions usually read only the name at the end.
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
@@ -74,7 +74,7 @@ fn record(
 
     Ok(json!({
         "messageId": message.id,
-        "receiptHandle": receipt_handle.map_or("", ReceiptHandle::reveal_handle),
+        "receiptHandle": format!("{RECEIPT_HANDLE_PREFIX}{}-{}", message.id, count.0),
         "body": body,
         "attributes": attributes,
         "messageAttributes": message_attributes(&message.headers),
@@ -147,7 +147,7 @@ mod tests {
 
         let expected = json!({
             "messageId": "m-1",
-            "receiptHandle": "",
+            "receiptHandle": "pumphouse-receipt-m-1-2",
             "body": "test",
             "attributes": {
                 "ApproximateReceiveCount": "3",

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Count, Fault, Message, ReceiptHandle};
+use pumphouse_contract::{Count, Fault, Message};
 
 use super::bindings::wasi::logging::logging::Level;
 use super::services::Services;
@@ -41,7 +41,7 @@ pub(crate) struct LogContext {
     pub(crate) message: Arc<Message>,
     pub(crate) source: Arc<str>,
     pub(crate) count: Count,
-    pub(crate) receipt_handle: Option<Arc<ReceiptHandle>>,
+    pub(crate) queue_arn: Option<Arc<str>>,
     /// The context of the delivery's span, if traces are on.
     trace: Option<TraceContext>,
 }
@@ -90,11 +90,9 @@ impl GuestLog {
     pub(crate) fn log(&self, level: Level, context: &str, text: &str) {
         let mut state = self.state.lock();
         state.usage.written_bytes += (context.len() + text.len()) as u64;
-        let (redactor, receipt_handle) =
-            (&self.services.redactor, state.context.receipt_handle.as_deref());
-        let context =
-            escape(&redactor.redact_in_call(context, receipt_handle), MAX_TAIL_LINE_BYTES);
-        let text = escape(&redactor.redact_in_call(text, receipt_handle), MAX_LINE_BYTES);
+        let redactor = &self.services.redactor;
+        let context = escape(&redactor.redact(context), MAX_TAIL_LINE_BYTES);
+        let text = escape(&redactor.redact(text), MAX_LINE_BYTES);
         let separator = if context.is_empty() { "" } else { " " };
         state.remember_line(&format!("{}{separator}{context}: {text}", level_name(level)));
         if self.admit(&mut state.usage, level, context.len() + text.len()) {
@@ -110,7 +108,7 @@ impl GuestLog {
     pub(crate) fn print(&self, stream: Stream, bytes: &[u8]) {
         let mut state = self.state.lock();
         state.usage.written_bytes += bytes.len() as u64;
-        let capacity = self.line_capacity(&state.context);
+        let capacity = self.line_capacity();
         for (index, part) in bytes.split(|byte| *byte == b'\n').enumerate() {
             if index > 0 {
                 self.finish_line(&mut state, stream);
@@ -163,18 +161,9 @@ impl GuestLog {
     }
 
     /// How many bytes of a printed line are kept: enough for the visible part and a whole secret
-    /// or receipt handle that starts in it.
-    fn line_capacity(&self, call: &LogContext) -> usize {
-        MAX_TAIL_LINE_BYTES + 1 + self.max_redacted_len(call)
-    }
-
-    fn max_redacted_len(&self, call: &LogContext) -> usize {
-        let handle = call
-            .receipt_handle
-            .as_deref()
-            .and_then(ReceiptHandle::revealed_handle)
-            .map_or(0, str::len);
-        self.services.redactor.max_secret_len().max(handle)
+    /// that starts in it.
+    fn line_capacity(&self) -> usize {
+        MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len()
     }
 
     fn finish_line(&self, state: &mut State, stream: Stream) {
@@ -183,14 +172,11 @@ impl GuestLog {
             return;
         }
 
-        let (redactor, receipt_handle) =
-            (&self.services.redactor, state.context.receipt_handle.as_deref());
-        let mut text =
-            redactor.redact_in_call(&String::from_utf8_lossy(&line), receipt_handle).into_owned();
-        if line.len() >= self.line_capacity(&state.context) {
+        let redactor = &self.services.redactor;
+        let mut text = redactor.redact(&String::from_utf8_lossy(&line)).into_owned();
+        if line.len() >= self.line_capacity() {
             // The line was truncated, so it may end with the beginning of a secret.
-            let end =
-                text.len().saturating_sub(self.max_redacted_len(&state.context).saturating_sub(1));
+            let end = text.len().saturating_sub(redactor.max_secret_len().saturating_sub(1));
             text.truncate(text.floor_char_boundary(end));
         }
 
@@ -270,7 +256,7 @@ impl GuestLog {
 
 impl State {
     fn new(
-        Invocation { subscription, source, message, count, receipt_handle, effects }: &Invocation,
+        Invocation { subscription, source, message, count, queue_arn, effects }: &Invocation,
     ) -> Self {
         let subscription = subscription.clone();
         let source = source.clone();
@@ -281,7 +267,7 @@ impl State {
                 message,
                 source,
                 count: *count,
-                receipt_handle: receipt_handle.clone(),
+                queue_arn: queue_arn.clone(),
                 trace: effects.span.as_ref().map(|span| span.context()),
             },
             last_lines: VecDeque::new(),
@@ -353,7 +339,7 @@ mod tests {
             subscription: "orders".into(),
             message: Arc::new(Message::default()),
             count: Count(0),
-            receipt_handle: None,
+            queue_arn: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
@@ -389,17 +375,6 @@ mod tests {
             last_lines.iter().map(String::len).sum::<usize>() <= MAX_LAST_BYTES,
             "{last_lines:?}"
         );
-    }
-
-    #[test]
-    fn a_receipt_handle_is_redacted_also_where_a_printed_line_is_cut() {
-        let (log, receipt_handle) =
-            (log(), Arc::new(ReceiptHandle::new(None, &"AQEB".repeat(100))));
-        log.state.lock().context.receipt_handle = Some(receipt_handle.clone());
-
-        let start = "x".repeat(MAX_TAIL_LINE_BYTES - 100);
-        log.print(Stream::Out, format!("{start}{}", receipt_handle.reveal_handle()).as_bytes());
-        assert_eq!(log.last_lines(), [format!("{start}[receipt handle]")]);
     }
 
     #[test]

@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::lambda::REDACTED_HANDLE;
-use pumphouse_contract::{Fault, Outcome, ReceiptHandle};
+use pumphouse_contract::{Fault, Outcome};
 use pumphouse_http::{HttpClient, HttpClients};
 
 use crate::capabilities::warn_about_missing_variables;
@@ -166,35 +165,15 @@ impl Redactor {
         Some(redacted)
     }
 
-    /// Replaces all secrets, and the receipt handle of the current message. Many functions print
-    /// their whole event, or quote it in errors.
-    pub(crate) fn redact_in_call<'a>(
-        &self,
-        text: &'a str,
-        receipt_handle: Option<&ReceiptHandle>,
-    ) -> Cow<'a, str> {
-        match receipt_handle
-            .and_then(ReceiptHandle::revealed_handle)
-            .filter(|handle| text.contains(handle))
-        {
-            Some(handle) => self.redact(&text.replace(handle, REDACTED_HANDLE)).into_owned().into(),
-            None => self.redact(text),
-        }
-    }
-
     /// Redacts the text of a rejection or a fault, because it ends up in logs and dead letters. A
     /// fault's log lines were already redacted when they were written.
-    pub(crate) fn redact_result(
-        &self,
-        result: &mut Result<Outcome, Fault>,
-        receipt_handle: Option<&ReceiptHandle>,
-    ) {
+    pub(crate) fn redact_result(&self, result: &mut Result<Outcome, Fault>) {
         let text = match result {
             Ok(Outcome::Reject(rejection)) => &mut rejection.description,
             Err(fault) => &mut fault.detail,
             Ok(Outcome::Ack | Outcome::Defer(_)) => return,
         };
-        if let Cow::Owned(redacted) = self.redact_in_call(text, receipt_handle) {
+        if let Cow::Owned(redacted) = self.redact(text) {
             *text = redacted;
         }
     }
@@ -284,12 +263,10 @@ mod tests {
             let description = description.to_owned();
             Outcome::Reject(Rejection { reason: Reason::None, description })
         };
-        let receipt_handle = ReceiptHandle::new(None, "AQEB+/==");
-        let description = format!("abcdefgh-1234 {}", receipt_handle.reveal_handle());
 
-        let mut results = [Ok(rejection(&description)), Ok(Outcome::Ack)];
-        results.iter_mut().for_each(|result| redactor.redact_result(result, Some(&receipt_handle)));
-        assert_eq!(results, [Ok(rejection("[secret token] [receipt handle]")), Ok(Outcome::Ack)]);
+        let mut results = [Ok(rejection("abcdefgh-1234")), Ok(Outcome::Ack)];
+        results.iter_mut().for_each(|result| redactor.redact_result(result));
+        assert_eq!(results, [Ok(rejection("[secret token]")), Ok(Outcome::Ack)]);
     }
 
     #[test]

@@ -100,7 +100,6 @@ impl Call {
             denied: guest.limiter.denied(),
             meter: &slicer.meter,
             redactor: &services.redactor,
-            receipt_handle: invocation.receipt_handle.as_deref(),
             last_logs: guest.log.last_lines(),
         };
 
@@ -112,7 +111,7 @@ impl Call {
             Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),
             Err(_timeout) => Err(context().timeout_fault()),
         };
-        services.redactor.redact_result(&mut result, invocation.receipt_handle.as_deref());
+        services.redactor.redact_result(&mut result);
 
         let mut usage = guest.usage();
         let log_usage = guest.log.finish();

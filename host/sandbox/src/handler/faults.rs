@@ -1,7 +1,7 @@
 //! Explains to the handler's author why a call gave no answer.
 
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::{Fault, FaultKind, ReceiptHandle};
+use pumphouse_contract::{Fault, FaultKind};
 use wasmtime::component::ResourceTableError;
 use wasmtime::{
     Error, GcHeapOutOfMemory, PoolConcurrencyLimitError, ThrownException, Trap, WasmBacktrace,
@@ -37,7 +37,6 @@ pub(super) struct FaultContext<'a> {
     pub(super) denied: Option<DeniedGrowth>,
     pub(super) meter: &'a Meter,
     pub(super) redactor: &'a Redactor,
-    pub(super) receipt_handle: Option<&'a ReceiptHandle>,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
 }
@@ -60,7 +59,7 @@ impl FaultContext<'_> {
     /// Creates the fault for an error that the handler returned.
     fn error_fault(self, text: &str) -> Fault {
         // Redact first: a secret that is shortened or escaped can't be recognized.
-        let text = self.redactor.redact_in_call(text, self.receipt_handle);
+        let text = self.redactor.redact(text);
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
 
         let fault = match self.denied {
@@ -368,16 +367,8 @@ mod tests {
         denied: Option<DeniedGrowth>,
     ) -> Fault {
         let (redactor, last_logs) = (&Redactor::default(), Vec::new());
-        FaultContext {
-            is_instantiated: false,
-            limits,
-            denied,
-            meter,
-            redactor,
-            receipt_handle: None,
-            last_logs,
-        }
-        .guest_fault(&error)
+        FaultContext { is_instantiated: false, limits, denied, meter, redactor, last_logs }
+            .guest_fault(&error)
     }
 
     fn returned(text: &str, denied: Option<DeniedGrowth>) -> Fault {

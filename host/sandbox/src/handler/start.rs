@@ -63,7 +63,6 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
         denied: guest.limiter.denied(),
         meter: &slicer.meter,
         redactor: &services.redactor,
-        receipt_handle: None,
         last_logs: guest.log.last_lines(),
     };
     let mut fault = match result {
@@ -87,7 +86,7 @@ fn no_message() -> Invocation {
         source: "".into(),
         subscription: "".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

@@ -259,7 +259,7 @@ mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            receipt_handle: None,
+            queue_arn: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let pairs = metadata(&invocation);

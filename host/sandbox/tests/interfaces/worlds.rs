@@ -35,7 +35,7 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(2),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

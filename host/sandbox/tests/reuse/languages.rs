@@ -74,7 +74,7 @@ fn invocation(spec: MessageSpec) -> Invocation {
         source: spec.source.into(),
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

@@ -142,7 +142,7 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

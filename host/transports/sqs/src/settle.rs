@@ -8,7 +8,6 @@ use aws_sdk_sqs::types::{
 };
 use futures_util::future::{join, join_all};
 use pumphouse_contract::Mono;
-use pumphouse_contract::lambda::REDACTED_HANDLE;
 use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 use pumphouse_transport::{ErrorKind, ceil_seconds, saturating_i32};
 
@@ -24,6 +23,9 @@ pub(crate) const MAX_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// Allows for the time that a request takes to reach SQS, which checks [`MAX_LEASE`] on arrival.
 const LATENCY_MARGIN: Duration = Duration::from_secs(1);
+
+/// Replaces a receipt handle in errors.
+const REDACTED_HANDLE: &str = "[receipt handle]";
 
 /// Why entries weren't settled, by their index in the batch. The index is also the entry's id.
 type Failures = HashMap<usize, (SettleFailure, String)>;

@@ -8,7 +8,7 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Delivery, Lease, Message, Receipt, ReceiptHandle};
+use pumphouse_contract::{Delivery, Lease, Message, Receipt};
 use pumphouse_transport::{ceil_seconds, saturating_i32};
 
 use crate::calls::call_aws;
@@ -117,9 +117,8 @@ impl Source for SqsSource {
         &self.capabilities
     }
 
-    fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
-        let handle = receipt.and_then(receipt::decode).map_or("", |(_, handle)| handle);
-        Some(ReceiptHandle::new(self.arn.clone(), handle))
+    fn queue_arn(&self) -> Option<Arc<str>> {
+        self.arn.clone()
     }
 
     fn receive(

@@ -164,7 +164,7 @@ async fn call(handler: &CountingHandler, delivery: &Delivery) {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     });
 }

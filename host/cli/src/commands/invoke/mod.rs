@@ -145,7 +145,7 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
-        receipt_handle: None,
+        queue_arn: None,
         effects: Effects::default(),
     }
 }

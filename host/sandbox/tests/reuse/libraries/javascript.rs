@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pumphouse_contract::ports::{Handler as _, Invocation};
-use pumphouse_contract::{FaultKind, Outcome, ReceiptHandle};
+use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{
     Grants, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
 };
@@ -220,17 +220,14 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn a_function_for_lambda_gets_its_receipt_handle_but_cannot_log_it() {
+async fn a_function_for_lambda_gets_its_queue_and_a_receipt_handle_from_the_host() {
     let (component, limits) = (built("lambda-ts.wasm"), common::deadline_ms(60_000));
     let handler = common::load("lambda-ts-handle", &component, limits).await.unwrap();
     let arn = "arn:aws:sqs:eu-west-1:123456789012:orders";
-    let receipt_handle =
-        Some(Arc::new(ReceiptHandle::new(Some(arn.into()), &"AQEB+/".repeat(170))));
 
-    let invocation = Invocation { receipt_handle, ..common::invocation("quotes", "") };
+    let invocation = Invocation { queue_arn: Some(arn.into()), ..common::invocation("quotes", "") };
     let fault = handler.version().call(invocation).await.result.unwrap_err();
-    assert!(fault.detail.ends_with(&format!("{arn} eu-west-1 [receipt handle]")), "{fault:?}");
-    assert_eq!(fault.last_logs, ["Info: [receipt handle]"]);
+    assert!(fault.detail.contains(&format!("{arn} eu-west-1 pumphouse-receipt-")), "{fault:?}");
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ against_both!(
     every_kind_of_header_and_body_comes_back,
     plain_messages_of_other_programs_are_read,
     a_stale_receipt_harms_nothing,
-    a_handler_can_delete_its_message_with_the_receipt_handle,
+    a_source_has_an_arn_and_its_errors_hide_receipt_handles,
     a_batch_has_one_result_per_entry_in_order,
     a_receive_from_an_empty_queue_waits_for_the_requested_time,
 );
@@ -104,28 +104,23 @@ async fn a_stale_receipt_harms_nothing(endpoint: &str) {
     assert!(is_empty(source.as_ref()).await);
 }
 
-async fn a_handler_can_delete_its_message_with_the_receipt_handle(endpoint: &str) {
+async fn a_source_has_an_arn_and_its_errors_hide_receipt_handles(endpoint: &str) {
     use pumphouse_contract::ports::SettleFailure;
     let (sqs, queue) = (connect(endpoint).await, unique("handle"));
     let source = source(&sqs, &queue).await;
     send(endpoint, &queue, json!({ "MessageBody": "hello" })).await;
     let got = receive_one(source.as_ref(), LEASE).await;
 
-    let delivery = source.receipt_handle(Some(&got.receipt)).expect("a delivery");
-    let (arn, handle) = (delivery.queue_arn().expect("an ARN"), delivery.reveal_handle());
+    let arn = source.queue_arn().expect("an ARN");
     assert!(arn.starts_with("arn:aws:sqs:") && arn.ends_with(&queue), "{arn}");
-    let url = common::url(endpoint, &queue).await;
-    common::call_raw(
-        endpoint,
-        "DeleteMessage",
-        json!({ "QueueUrl": url, "ReceiptHandle": handle }),
-    )
-    .await;
+    ack(source.as_ref(), &got).await;
 
     let released = settle(source.as_ref(), &got, Action::Release(Duration::ZERO)).await;
     let error = released.expect_err("a deleted message");
     assert_eq!(error.failure, SettleFailure::Gone, "{}", error.text);
-    assert!(!error.text.contains(handle), "{}", error.text);
+    // A receipt ends with the handle.
+    let receipt = got.receipt.as_text();
+    assert!(!error.text.contains(&receipt[receipt.len() - 16..]), "{}", error.text);
 }
 
 async fn a_batch_has_one_result_per_entry_in_order(endpoint: &str) {
