@@ -59,7 +59,7 @@ groups:
           description: "They are handled again until this works or the broker deletes them. Check that the destination exists and that the host may write to it."
 
       - alert: PumphouseRedriveFails
-        expr: sum by (subscription, result) (increase(pumphouse_redrive_messages_total{result=~"failed|not-removed"}[15m])) > 0
+        expr: sum by (subscription, result) (increase(pumphouse_redrive_messages_total{result=~"failed|unknown|not-removed"}[15m])) > 0
         labels:
           severity: warning
         annotations:

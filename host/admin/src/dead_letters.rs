@@ -37,6 +37,8 @@ pub(crate) struct ListQuery {
     since: Option<Timestamp>,
     /// The latest time of rejection.
     until: Option<Timestamp>,
+    /// Only those whose last redrive had the result `duplicate`.
+    duplicates: Option<bool>,
     /// Selects from the dead letters that only this host's index still has.
     missing: Option<bool>,
     /// For lists: the previous page's `next`.
@@ -47,10 +49,23 @@ pub(crate) struct ListQuery {
 
 impl From<ListQuery> for Filter {
     fn from(query: ListQuery) -> Self {
+        let duplicates = query.duplicates.unwrap_or(false);
         let missing = query.missing.unwrap_or(false);
         let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
         let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
-        Self { ids, group, subscription, handler, reason, text, since, until, missing, owner: None }
+        Self {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            since,
+            until,
+            duplicates,
+            missing,
+            owner: None,
+        }
     }
 }
 

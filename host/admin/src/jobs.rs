@@ -90,8 +90,11 @@ pub(crate) struct RedriveRequest {
     rate: Option<NonZeroU32>,
     /// `handler` by default.
     via: Option<Via>,
-    /// The subscription for dead letters that name none.
+    /// The subscription for dead letters that name none, or one that no longer exists.
     to: Option<String>,
+    /// The handlers for dead letters that name none, or one that no longer exists.
+    #[serde(default)]
+    to_handlers: Vec<String>,
     /// A corrected body. The filter must have exactly one id.
     body_base64: Option<String>,
 }
@@ -105,6 +108,9 @@ pub(crate) struct DiscardRequest {
     /// Allows a filter without a condition, which selects all dead letters that the caller may see.
     #[serde(default)]
     all: bool,
+    /// Allows a filter without ids. It also selects dead letters that arrived after an export.
+    #[serde(default)]
+    unsaved: bool,
     /// Only report what would be removed.
     #[serde(default)]
     dry_run: bool,
@@ -132,7 +138,7 @@ pub struct RunningJob {
     pub selected: u64,
     /// The number of results so far.
     pub finished: u64,
-    /// The number of results that are `failed`, `not-found` or `not-removed`.
+    /// The number of results that are `failed`, `unknown`, `duplicate`, `not-found` or `not-removed`.
     pub failures: u64,
 }
 
@@ -169,7 +175,8 @@ pub(crate) async fn redrive(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
+    let RedriveRequest { filter, all, dry_run, rate, via, to, to_handlers, body_base64 } =
+        parse(body)?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
         return Err(invalid("a corrected body needs exactly one id".into()));
@@ -188,7 +195,8 @@ pub(crate) async fn redrive(
     let body =
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
     let via = via.unwrap_or_default();
-    let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
+    let operation =
+        Operation::Redrive(Redrive { rate, via, to, to_handlers, body: body.map(Into::into) });
     start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
 }
 
@@ -204,8 +212,13 @@ pub(crate) async fn discard(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let DiscardRequest { filter, all, dry_run } = parse(body)?;
+    let DiscardRequest { filter, all, unsaved, dry_run } = parse(body)?;
     check_selection(&filter, all)?;
+    if filter.ids.is_none() && !unsaved && !dry_run {
+        let error = r#"the filter may select dead letters that nobody has saved; send their ids, or "unsaved": true"#;
+        return Err(invalid(error.into()));
+    }
+
     let request = job_request(&caller, Operation::Discard, filter, dry_run);
     start(ports, request, query?.0).await
 }

@@ -77,14 +77,26 @@ fn constraints() -> Value {
     let conditions =
         ["ids", "group", "subscription", "handler", "reason", "text", "since", "until"];
     let has_condition = conditions.map(|name| json!({ "required": [name] }));
+    let is_true =
+        |name: &str| json!({ "required": [name], "properties": { name: { "const": true } } });
     let selection = json!([
-        { "required": ["all"], "properties": { "all": { "const": true } } },
+        is_true("all"),
+        { "required": ["filter"], "properties": { "filter": is_true("duplicates") } },
         { "required": ["filter"], "properties": { "filter": { "anyOf": has_condition } } },
     ]);
     let one_id = json!({ "required": ["ids"], "properties": { "ids": { "maxItems": 1 } } });
 
     json!({
-        "DiscardRequest": { "anyOf": selection },
+        "DiscardRequest": {
+            "allOf": [
+                { "anyOf": selection },
+                { "anyOf": [
+                    is_true("unsaved"),
+                    is_true("dry_run"),
+                    { "required": ["filter"], "properties": { "filter": { "required": ["ids"] } } },
+                ] },
+            ],
+        },
         "RedriveRequest": {
             "properties": {
                 "body_base64": base64,

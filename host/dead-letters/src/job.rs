@@ -38,6 +38,19 @@ impl Resolution {
     }
 }
 
+/// An error that says why a dead letter stays.
+impl From<String> for Resolution {
+    fn from(error: String) -> Self {
+        Self::new(DeadLetterResult::Failed, error)
+    }
+}
+
+impl From<&str> for Resolution {
+    fn from(error: &str) -> Self {
+        error.to_owned().into()
+    }
+}
+
 impl Job {
     pub(crate) fn new(request: JobRequest, started_at: Timestamp) -> Self {
         let rate = match request.redrive() {

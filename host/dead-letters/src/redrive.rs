@@ -1,6 +1,6 @@
 //! Hands one dead letter back to the subscription that rejected it (D-1 to D-5).
 //!
-//! Errors are texts for the operator. They say why the dead letter stays.
+//! Errors tell the operator why the dead letter stays.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use pumphouse_contract::dead_letters::{
 };
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::{Message, Outgoing};
 use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
 use tokio::sync::Mutex;
@@ -30,6 +31,9 @@ const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
 const UNMATCHED: &str =
     "it matches the `when` of no handler; change the configuration, or use --with-body";
+const UNMATCHED_BY_NAMED: &str = "it matches the `when` of no handler in --to-handler";
+const DUPLICATE: &str = "a message with the same `deduplicate.key` has been handled; \
+    `discard --duplicates` selects this one";
 
 /// A source that is open for publishing, or why it can't be opened.
 type Publisher = Result<Arc<dyn Sink>, String>;
@@ -62,7 +66,7 @@ impl<'a> Redriver<'a> {
         &self,
         entry: &Entry,
         owners: &OwnerCheck<'_>,
-    ) -> Result<Resolution, String> {
+    ) -> Result<Resolution, Resolution> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(|error| error.to_string())?.ok_or(NO_ROOM)?;
 
@@ -70,7 +74,8 @@ impl<'a> Redriver<'a> {
         let target = self.check_target(&letter, &subscription, owners).await?;
         let pump = target.pump.as_ref().ok_or(NOT_STARTED)?;
 
-        let to = recipients(entry, &letter.message);
+        let chosen = self.choose_handlers(entry, &subscription, &target)?;
+        let to = recipients(entry, &letter.message, chosen.as_deref());
         let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
@@ -84,7 +89,7 @@ impl<'a> Redriver<'a> {
 
     /// The `concurrency` of the subscription that gets a dead letter, if it runs.
     pub(crate) fn max_calls(&self, entry: &Entry) -> Option<usize> {
-        Some(self.pump(self.options.subscription_for(entry)?)?.max_calls())
+        Some(self.pump(self.subscription_for(entry).ok()?)?.max_calls())
     }
 
     /// Counts a result in the metrics of the dead letter's handler, or else of its subscription, or
@@ -112,7 +117,9 @@ impl<'a> Redriver<'a> {
     }
 
     fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, String> {
-        self.options.subscription_for(entry).ok_or_else(|| {
+        let own = entry.subscription.as_deref();
+        let existing = own.filter(|name| self.context.catalog.target(name).is_some());
+        existing.or(self.options.to.as_deref()).or(own).ok_or_else(|| {
             let choices = shorten(&self.destination.subscriptions.join(" or "), MAX_TEXT_BYTES);
             format!("it names no subscription; add --to {choices}")
         })
@@ -128,7 +135,7 @@ impl<'a> Redriver<'a> {
     ) -> Result<Target, String> {
         let DestinationInfo { name: destination, subscriptions, .. } = self.destination;
         let Some(target) = self.context.catalog.target(name) else {
-            return Err(format!("subscription {name} does not exist"));
+            return Err(format!("subscription {name} does not exist; if it was renamed, add --to"));
         };
         if !subscriptions.iter().any(|subscription| subscription == name) {
             return Err(format!("{destination} is not a destination of subscription {name}"));
@@ -151,6 +158,42 @@ impl<'a> Redriver<'a> {
             check_metadata(letter, name, &target)?;
         }
         Ok(target)
+    }
+
+    /// The full names of the handlers for a dead letter that names none of the subscription's.
+    /// `None` if it does. The host never guesses, because some handlers may have succeeded (D-3).
+    fn choose_handlers(
+        &self,
+        entry: &Entry,
+        subscription: &str,
+        target: &Target,
+    ) -> Result<Option<Vec<String>>, String> {
+        let choices = || shorten(&target.handlers.join(" or "), MAX_TEXT_BYTES);
+        let find = |name: &String| {
+            let with_tenant = format!("{}/{name}", target.tenant());
+            let found = target.handlers.iter().find(|it| *it == name || **it == with_tenant);
+            found.cloned().ok_or_else(|| {
+                let name = shorten(name, MAX_TEXT_BYTES);
+                format!("subscription {subscription} has no handler {name}; use {}", choices())
+            })
+        };
+
+        let named = &self.options.to_handlers;
+        match entry.handler.as_deref() {
+            Some(own) if target.has_handler(own) => Ok(None),
+            _ if !named.is_empty() => named.iter().map(find).collect::<Result<_, _>>().map(Some),
+            Some(own) => Err(format!(
+                "handler {own} no longer exists in subscription {subscription}; \
+                if it was renamed, add --to-handler {}",
+                choices()
+            )),
+            None if target.handlers.len() == 1 => Ok(Some(target.handlers.clone())),
+            None => Err(format!(
+                "it names no handler, and some may have handled it; \
+                add --to-handler for each one that hasn't: {}",
+                choices()
+            )),
+        }
     }
 
     /// Decodes the message with the subscription's current settings, which may have been wrong when
@@ -177,11 +220,13 @@ impl<'a> Redriver<'a> {
         pump: &Pump,
         message: Message,
         to: Recipients<'_>,
-    ) -> Result<Resolution, String> {
+    ) -> Result<Resolution, Resolution> {
         let handlers = match to {
             Recipients::Handler(name) => name.to_owned(),
-            Recipients::Unfinished | Recipients::Matching => {
-                matching_handlers(pump, &message).ok_or(UNMATCHED)?
+            Recipients::Unfinished => matching_handlers(pump, &message, None).ok_or(UNMATCHED)?,
+            Recipients::Named { handlers, .. } => {
+                matching_handlers(pump, &message, None).ok_or(UNMATCHED)?;
+                matching_handlers(pump, &message, Some(handlers)).ok_or(UNMATCHED_BY_NAMED)?
             }
         };
         if self.request.dry_run {
@@ -191,15 +236,26 @@ impl<'a> Redriver<'a> {
         let detail = format!("by {handlers} as {}", message.id);
         match pump.redrive(message, to).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
-            Err(RedriveError::Host(error)) => Err(error.to_owned()),
+            Err(RedriveError::Host(error)) => Err(error.into()),
+            Err(RedriveError::Unknown(error)) => {
+                Err(Resolution::new(DeadLetterResult::Unknown, error))
+            }
+            Err(RedriveError::Duplicate) => {
+                self.record_failure(entry, Entry::DUPLICATE).await;
+                Err(Resolution::new(DeadLetterResult::Duplicate, DUPLICATE))
+            }
             Err(RedriveError::Handler(error)) => {
                 let error = shorten(&error, MAX_TEXT_BYTES);
-                // If the index fails, the operator still sees the error in the result.
-                let (index, lease) = (&self.context.index, self.lease.key_lease());
-                let _ = index.add_failure(lease, entry.id.clone(), error.clone()).await;
-                Err(error)
+                self.record_failure(entry, &error).await;
+                Err(error.into())
             }
         }
+    }
+
+    /// If the index fails, the operator still sees the error in the result.
+    async fn record_failure(&self, entry: &Entry, error: &str) {
+        let (index, lease) = (&self.context.index, self.lease.key_lease());
+        let _ = index.add_failure(lease, entry.id.clone(), error.to_owned()).await;
     }
 
     async fn publish(
@@ -207,26 +263,26 @@ impl<'a> Redriver<'a> {
         subscription: &str,
         source: &str,
         message: Message,
-    ) -> Result<Resolution, String> {
+    ) -> Result<Resolution, Resolution> {
+        let sink = timeout(PUBLISH_TIMEOUT, self.publisher(subscription)).await;
+        let sink = sink.map_err(|_| format!("the broker of {source} did not answer in time"))??;
         if self.request.dry_run {
-            let opened = timeout(PUBLISH_TIMEOUT, self.publisher(subscription)).await;
-            opened.map_err(|_| format!("the broker of {source} did not answer in time"))??;
             let detail = format!("to publish to {source}");
             return Ok(Resolution::new(DeadLetterResult::Planned, detail));
         }
 
         let message = Outgoing { deduplication_id: Some(message.id.clone()), ..message.into() };
-        let publish = async {
-            self.publisher(subscription).await?.publish(message).await.map_err(
-                |error| match error {
-                    PublishError::Refused(..) => format!("{error}; use --via handler"),
-                    _ => error.to_string(),
-                },
-            )
+        let id = match timeout(PUBLISH_TIMEOUT, sink.publish(message)).await {
+            Ok(Ok(id)) => id,
+            Ok(Err(error @ PublishError::Unavailable(..))) => {
+                return Err(unconfirmed(&error.to_string()));
+            }
+            Ok(Err(error @ PublishError::Refused(..))) => {
+                return Err(format!("{error}; use --via handler").into());
+            }
+            Ok(Err(error)) => return Err(error.to_string().into()),
+            Err(_) => return Err(unconfirmed(&format!("{source} did not confirm it in time"))),
         };
-
-        let id = timeout(PUBLISH_TIMEOUT, publish).await;
-        let id = id.map_err(|_| format!("{source} did not confirm it in time"))??;
         Ok(Resolution::new(DeadLetterResult::Published, format!("to {source} as {id}")))
     }
 
@@ -243,10 +299,15 @@ impl<'a> Redriver<'a> {
     }
 }
 
-/// Checks that the subscription `name` still has the handler and the source in the metadata.
+fn unconfirmed(error: &str) -> Resolution {
+    let detail = format!("{error}; it may have been published, and another redrive may double it");
+    Resolution::new(DeadLetterResult::Unknown, detail)
+}
+
+/// Checks that the subscription `name` still has the tenant and the source in the metadata.
 fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<(), String> {
     let handler = letter.entry.handler.as_deref().unwrap_or_default();
-    if !target.has_handler(handler) {
+    if tenant_of(handler) != target.tenant() {
         return Err(format!("handler {handler} no longer exists in subscription {name}"));
     }
 
@@ -259,22 +320,30 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
 }
 
 /// The handlers that get a dead letter (D-3).
-fn recipients<'a>(entry: &'a Entry, message: &Message) -> Recipients<'a> {
-    match entry.handler.as_deref() {
-        Some(name) if !is_all_handlers(name) => Recipients::Handler(name),
-        // The copy had no room for the name. The handler that rejected it counts as done.
-        None if is_dead_letter(&message.headers) => Recipients::Matching,
-        Some(_) | None => Recipients::Unfinished,
+fn recipients<'a>(
+    entry: &'a Entry,
+    message: &Message,
+    chosen: Option<&'a [String]>,
+) -> Recipients<'a> {
+    match (chosen, entry.handler.as_deref()) {
+        // The original's states list the handler that rejected it as done.
+        (Some(handlers), _) if is_dead_letter(&message.headers) => {
+            Recipients::Named { handlers, id: &entry.id }
+        }
+        (Some(handlers), _) => Recipients::Named { handlers, id: &entry.message_id },
+        (None, Some(name)) if !is_all_handlers(name) => Recipients::Handler(name),
+        (None, _) => Recipients::Unfinished,
     }
 }
 
 /// The names of the handlers that match a message, as a text. `None` if none does.
-fn matching_handlers(pump: &Pump, message: &Message) -> Option<String> {
+fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -> Option<String> {
     let mut fields = MessageFields::new(message);
     let bindings = pump.subscription().bindings.iter();
     let matching = bindings.filter(|binding| binding.condition.matches(&mut fields));
 
-    let names: Vec<_> = matching.map(BindingSettings::handler_name).collect();
+    let mut names: Vec<_> = matching.map(BindingSettings::handler_name).collect();
+    names.retain(|name| among.is_none_or(|among| among.iter().any(|other| **other == **name)));
     (!names.is_empty()).then(|| names.join(", "))
 }
 

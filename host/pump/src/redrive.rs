@@ -36,8 +36,13 @@ pub enum Recipients<'a> {
     Handler(&'a str),
     /// Those that match, except the ones that were done with the original message.
     Unfinished,
-    /// All that match.
-    Matching,
+    /// Those that the operator has chosen, if they match and aren't done.
+    Named {
+        /// Their full names.
+        handlers: &'a [String],
+        /// The message id under which the store lists the handlers that are done.
+        id: &'a str,
+    },
 }
 
 /// Why a redriven message wasn't handled.
@@ -45,29 +50,30 @@ pub enum Recipients<'a> {
 pub enum RedriveError {
     /// The handler failed, deferred or rejected.
     Handler(String),
-    /// The handler wasn't called, or its call was aborted.
+    /// The handler wasn't called.
     Host(&'static str),
+    /// The handler may have done its work.
+    Unknown(&'static str),
+    /// The handler has handled another message with the same `deduplicate.key`.
+    Duplicate,
 }
 
 const STOPPING: RedriveError = RedriveError::Host("the subscription is stopping; try again");
-const ABORTED: RedriveError = RedriveError::Host(
+const ABORTED: RedriveError = RedriveError::Unknown(
     "the subscription stopped after the handler had started; it may have done its work, and another redrive calls it again",
 );
-const TIMED_OUT: RedriveError = RedriveError::Host(
+const TIMED_OUT: RedriveError = RedriveError::Unknown(
     "the handler or the state store is busy; the handler may have done its work, and another redrive calls it again",
 );
-const OUTAGE: RedriveError = RedriveError::Host(
+const OUTAGE: RedriveError = RedriveError::Unknown(
     "the subscription waits for a store, database or destination; the handler may have done its work; try again when `pumphouse status` shows no problem",
 );
 const BUSY: RedriveError = RedriveError::Host("the handler or the state store is busy; try again");
-const DUPLICATE: RedriveError = RedriveError::Host(
-    "a message with the same `deduplicate.key` has been handled; discard this one",
-);
 const REMOVED: RedriveError = RedriveError::Host("its handler was removed from the subscription");
 const UNMATCHED: RedriveError = RedriveError::Host(
     "it matches the `when` of no handler; change the configuration, or discard it",
 );
-const STORE_FAILED: RedriveError = RedriveError::Host(
+const STORE_FAILED: RedriveError = RedriveError::Unknown(
     "the state store failed; some handlers may have done their work, and another redrive may call them again",
 );
 
@@ -91,7 +97,8 @@ pub(crate) async fn redrive(
         Recipients::Handler(name) => {
             Route::One(context.bindings.iter().find(|it| it.name() == name).ok_or(REMOVED)?)
         }
-        Recipients::Unfinished | Recipients::Matching => route(context, &message, false),
+        Recipients::Unfinished => route(context, &message, false),
+        Recipients::Named { handlers, .. } => route(context, &message, false).only(handlers),
     };
     let finished = match route {
         Route::Unmatched { .. } => return Err(UNMATCHED),
@@ -101,14 +108,14 @@ pub(crate) async fn redrive(
             redrive_to_unfinished(context, &bindings, &message, key).await?
         }
     };
-    if finished == Finished::Duplicate { Err(DUPLICATE) } else { Ok(()) }
+    if finished == Finished::Duplicate { Err(RedriveError::Duplicate) } else { Ok(()) }
 }
 
-/// The original's id finds the states that it had at its source. The new id finds only those of
-/// earlier tries of this redrive.
+/// The original's id finds the states that it had at its source.
 fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKey {
     let id = match (to, message.headers.text(names::REDRIVEN_FROM)) {
         (Recipients::Unfinished, Some(original_id)) => original_id,
+        (Recipients::Named { id, .. }, _) => id,
         _ => &message.id,
     };
     MessageKey::new(context.subscription.routing.scope.clone(), id, message)
@@ -142,7 +149,7 @@ async fn redrive_to_unfinished(
         }
         results.push(result.map_err(|error| match error {
             RedriveError::Handler(text) => RedriveError::Handler(context.about(name, &text)),
-            RedriveError::Host(_) => error,
+            RedriveError::Host(_) | RedriveError::Unknown(_) | RedriveError::Duplicate => error,
         }));
     }
 

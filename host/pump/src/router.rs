@@ -16,6 +16,21 @@ pub(crate) enum Route<'a> {
     Shared(Vec<&'a Binding>),
 }
 
+impl Route<'_> {
+    /// Keeps only the bindings of these handlers.
+    pub(crate) fn only(self, handlers: &[String]) -> Self {
+        let is_named = |binding: &&Binding| handlers.iter().any(|name| name == binding.name());
+        match self {
+            Self::One(binding) if is_named(&binding) => self,
+            Self::Shared(bindings) if bindings.iter().any(is_named) => {
+                Self::Shared(bindings.into_iter().filter(is_named).collect())
+            }
+            Self::One(_) | Self::Shared(_) => Self::Unmatched { has_unreadable_body: false },
+            Self::Unmatched { .. } => self,
+        }
+    }
+}
+
 /// The route of a message that can be decoded. `is_new` means that no binding has seen it yet.
 pub(crate) fn route<'a>(context: &'a Context, message: &Message, is_new: bool) -> Route<'a> {
     let mut fields = MessageFields::new(message);

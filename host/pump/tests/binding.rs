@@ -87,7 +87,7 @@ async fn a_redriven_call_survives_a_drain_but_not_an_abort() {
 
         match result {
             Ok(()) => assert!(!is_aborted),
-            Err(error) => assert!(is_aborted && matches!(error, RedriveError::Host(_))),
+            Err(error) => assert!(is_aborted && matches!(error, RedriveError::Unknown(_))),
         }
     }
 }

@@ -524,7 +524,10 @@ async fn t_7_a_redrive_publishes_the_stored_messages_and_does_not_outwait_an_out
 
     ledger.records().is_database_away = true;
     let error = pump.redrive(redriven("a"), Unfinished).await.unwrap_err();
-    assert!(matches!(error, RedriveError::Host(text) if text.contains("waits for")), "{error:?}");
+    assert!(
+        matches!(error, RedriveError::Unknown(text) if text.contains("waits for")),
+        "{error:?}"
+    );
 
     ledger.records().is_database_away = false;
     pump.redrive(redriven("a"), Unfinished).await.unwrap();

@@ -116,7 +116,8 @@ test("another site can't frame the page, or act for its user", async ({
   expect(page.frames()[1].url()).toBe("chrome-error://chromewebdata/");
 
   await page.evaluate(async (url) => {
-    const request = { method: "POST", body: '{"all": true}', credentials: "include" };
+    const body = '{"all": true, "unsaved": true}';
+    const request = { method: "POST", body, credentials: "include" };
     const headers = { "content-type": "application/json" };
     await Promise.allSettled([
       fetch(url, { ...request, mode: "no-cors" }),

@@ -6,6 +6,7 @@ import { hexByte, INVISIBLE, utf8 } from "./bytes.js";
 /** Such as `command("rollback", { handler: "acme/billing" }, ["7"])`. Skips empty options. */
 export function command(name, options = {}, values = []) {
   const flags = Object.entries(options)
+    .flatMap(([name, values]) => [values].flat().map((value) => [name, value]))
     .filter(([, value]) => value)
     .map(flag);
   const words = values.map(quote);

@@ -14,7 +14,7 @@ export const MAX_IDS = 100_000;
 const WAIT_MS = 500;
 const RETRY_MS = 2_000;
 const PAGE_SIZE = 1_000;
-const FAILURES = ["failed", "not-found", "not-removed"];
+const FAILURES = ["failed", "unknown", "duplicate", "not-found", "not-removed"];
 
 const CONCURRENT_READS = 4;
 

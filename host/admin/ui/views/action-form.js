@@ -1,6 +1,7 @@
-// Asks for what a redrive needs before its preview: a corrected body, or a subscription.
+// Asks for what a redrive needs before its preview: a corrected body, or who gets it.
 
 import { useState } from "preact/hooks";
+import { handlersOf } from "../lib/bindings.js";
 import { isJson, toBase64, utf8 } from "../lib/bytes.js";
 import { size } from "../lib/format.js";
 import { html } from "../lib/html.js";
@@ -18,7 +19,11 @@ export function ActionForm({ action: { message, needsTarget }, status, onSubmit,
     const { body, to } = event.target.elements;
 
     try {
-      onSubmit({ to: to?.value || undefined, body_base64: body && toBase64(await readBody(body)) });
+      onSubmit({
+        to: to?.value || undefined,
+        to_handlers: new FormData(event.target).getAll("handler"),
+        body_base64: body && toBase64(await readBody(body)),
+      });
     } catch (error) {
       setError(error);
     }
@@ -26,22 +31,37 @@ export function ActionForm({ action: { message, needsTarget }, status, onSubmit,
 
   return html`<form class="stack" onSubmit=${submit}>
     ${message && html`<${BodyField} original=${message.body} />`}
-    ${
-      needsTarget &&
-      html`<label class="field">
-        Subscription for dead letters that name none
-        <select name="to">
-          <option value="">Leave them out</option>
-          ${status.subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
-        </select>
-      </label>`
-    }
+    ${needsTarget && html`<${TargetFields} subscriptions=${status.subscriptions} />`}
     <${ErrorNotice} error=${error} />
     <div class="dialog-actions">
       <${Button} onClick=${onClose}>Cancel<//>
       <${Button} type="submit" kind="primary">Preview<//>
     </div>
   </form>`;
+}
+
+function TargetFields({ subscriptions }) {
+  const [to, setTo] = useState("");
+  const handlers = subscriptions.filter(({ name }) => name === to).flatMap(handlersOf);
+
+  return html`
+    <label class="field">
+      Subscription for dead letters that name none
+      <select name="to" onChange=${(event) => setTo(event.target.value)}>
+        <option value="">Leave them out</option>
+        ${subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+      </select>
+    </label>
+    ${
+      handlers.length > 1 &&
+      html`<div key=${to} class="stack tight" role="group" aria-labelledby="to-handlers">
+        <p id="to-handlers">Handlers that haven't handled them yet</p>
+        ${handlers.map(
+          (name) => html`<label><input type="checkbox" name="handler" value=${name} /> ${name}</label>`,
+        )}
+      </div>`
+    }
+  `;
 }
 
 function BodyField({ original }) {

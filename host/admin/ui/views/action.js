@@ -139,6 +139,7 @@ function Steps({ action: { name, filter }, options, onClose }) {
 
   const equivalent = deadLetterCommand(verb === "save" ? "export" : verb, filter, {
     to: options.to,
+    "to-handler": options.to_handlers,
     rate: rate && Number(rate),
     "with-body": name === "correct" && "corrected.json",
   });

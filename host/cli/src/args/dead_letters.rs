@@ -90,9 +90,12 @@ pub(crate) struct DiscardOptions {
     /// Only show what would be removed
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Don't ask for confirmation; with --save, the command never asks
+    /// Don't ask before removing the given ids; with --save, the command never asks
     #[arg(long, short)]
     pub(crate) yes: bool,
+    /// Don't ask before removing all that match, including those that arrived after an export
+    #[arg(long, conflicts_with = "save")]
+    pub(crate) unsaved: bool,
 }
 
 #[derive(Debug, Args)]
@@ -111,9 +114,12 @@ pub(crate) struct RedriveOptions {
     /// Call the handler that failed, or publish to the source of a subscription with one handler
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
-    /// The subscription for dead letters that name none, such as those that the broker moved
+    /// The subscription for dead letters that the broker moved, or whose subscription was renamed
     #[arg(long, value_name = "SUBSCRIPTION")]
     pub(crate) to: Option<String>,
+    /// A handler for dead letters that the broker moved, or whose handler was renamed; repeatable
+    #[arg(long = "to-handler", value_name = "HANDLER")]
+    pub(crate) to_handlers: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -133,7 +139,7 @@ pub(crate) struct FilterOptions {
     #[arg(long, global = true, value_name = "NAME")]
     subscription: Option<String>,
     /// Only messages that this handler rejected; `TENANT/*` for those that no handler got
-    #[arg(long, global = true, value_name = "TENANT/NAME")]
+    #[arg(long, global = true, value_name = "[TENANT/]NAME")]
     handler: Option<String>,
     /// Only messages that were rejected for this reason
     #[arg(long, global = true, value_parser = Reason::ALL.map(Reason::label))]
@@ -147,6 +153,9 @@ pub(crate) struct FilterOptions {
     /// Only messages that were rejected until then
     #[arg(long, global = true, value_name = "TIME", value_parser = time)]
     until: Option<Timestamp>,
+    /// Only messages whose last redrive had the result `duplicate`
+    #[arg(long, global = true)]
+    duplicates: bool,
     /// The dead letters that only the index still has, or whose destination was renamed
     #[arg(long, global = true, conflicts_with = "scan")]
     missing: bool,
@@ -154,7 +163,7 @@ pub(crate) struct FilterOptions {
 
 impl FilterOptions {
     pub(crate) fn with_ids(&self, ids: &[String]) -> Filter {
-        let Self { group, subscription, handler, reason, text, since, until, missing } =
+        let Self { group, subscription, handler, reason, text, since, until, duplicates, missing } =
             self.clone();
         let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
         Filter {
@@ -166,6 +175,7 @@ impl FilterOptions {
             text,
             since,
             until,
+            duplicates,
             missing,
             owner: None,
         }

@@ -18,7 +18,7 @@ pub(super) fn connect(options: &HandlerOptions) -> Result<(Client, String)> {
 }
 
 /// Without a name, the current folder's counts. `pumphouse build` gives it to the component too.
-fn find_handler(client: &Client, given: Option<&str>) -> Result<String> {
+pub(super) fn find_handler(client: &Client, given: Option<&str>) -> Result<String> {
     let wanted = match given {
         Some(name) => name.to_owned(),
         None => folder_name()?,

@@ -49,7 +49,7 @@ pub struct Entry {
     pub redrives: u32,
     /// When and why it was first rejected, if it has been through its source again since.
     pub first_error: Option<String>,
-    /// Why the handler didn't acknowledge its last redrive.
+    /// Why the handler didn't acknowledge its last redrive: an error, or `duplicate`.
     pub redrive_error: Option<String>,
     /// The queue whose own policy moved it to the destination, if the broker reports that.
     pub moved_from: Option<String>,
@@ -74,6 +74,10 @@ pub enum EntryState {
 }
 
 impl Entry {
+    /// The `redrive_error` of a duplicate. The index stores it. A handler can't forge it, because
+    /// the host puts its own words before a handler's error.
+    pub const DUPLICATE: &str = "duplicate";
+
     /// Whether a transport couldn't decode the message. Its body is then not the one that the
     /// sender meant.
     #[must_use]
@@ -276,6 +280,9 @@ pub struct Filter {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub until: Option<Timestamp>,
+    /// Only those whose last redrive had the result `duplicate`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub duplicates: bool,
     /// Selects from the dead letters that only this host's index still has, instead of those in the
     /// destinations.
     #[serde(default)]
@@ -323,8 +330,19 @@ impl Filter {
     /// Whether it selects this dead letter.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
-        let Self { ids, group, subscription, handler, reason, text, since, until, missing, owner } =
-            self;
+        let Self {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            since,
+            until,
+            duplicates,
+            missing,
+            owner,
+        } = self;
         *missing == (entry.state == EntryState::Missing)
             && owner.as_ref().is_none_or(|owner| owner.owns(entry))
             && ids
@@ -334,6 +352,7 @@ impl Filter {
             && (handler.is_none() || *handler == entry.handler)
             && (reason.is_none() || *reason == entry.reason)
             && text.as_ref().is_none_or(|text| entry.error.contains(text))
+            && (!duplicates || entry.redrive_error.as_deref() == Some(Entry::DUPLICATE))
             && since.is_none_or(|since| entry.rejected_at >= since)
             && until.is_none_or(|until| entry.rejected_at <= until)
             && group.as_ref().is_none_or(|group| *group == entry.group_id())

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Entry, Filter};
+use super::Filter;
 
 /// What a job does.
 #[derive(Debug, Clone)]
@@ -110,18 +110,13 @@ pub struct Redrive {
     pub rate: Option<NonZeroU32>,
     /// How messages reach the handler.
     pub via: Via,
-    /// The subscription for dead letters that name none.
+    /// The subscription for dead letters that name none, or one that no longer exists.
     pub to: Option<String>,
+    /// The handlers for dead letters that name none, or one that no longer exists. The tenant in
+    /// their names is optional.
+    pub to_handlers: Vec<String>,
     /// Replaces the body.
     pub body: Option<Bytes>,
-}
-
-impl Redrive {
-    /// The name of the subscription that gets a dead letter.
-    #[must_use]
-    pub fn subscription_for<'a>(&'a self, entry: &'a Entry) -> Option<&'a str> {
-        entry.subscription.as_deref().or(self.to.as_deref())
-    }
 }
 
 /// How a redriven message reaches its handler (D-1).
@@ -153,13 +148,18 @@ pub enum DeadLetterResult {
     NotRemoved,
     /// The dead letter wasn't in its destination.
     NotFound,
+    /// The handler has handled another message with the same `deduplicate.key`, and wasn't called.
+    /// The dead letter stays.
+    Duplicate,
+    /// The message may have been handled or published. The dead letter stays.
+    Unknown,
     /// The dead letter stays in its destination.
     Failed,
 }
 
 impl DeadLetterResult {
     /// Every result.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Handled,
         Self::Published,
         Self::Discarded,
@@ -167,6 +167,8 @@ impl DeadLetterResult {
         Self::Planned,
         Self::NotRemoved,
         Self::NotFound,
+        Self::Duplicate,
+        Self::Unknown,
         Self::Failed,
     ];
 
@@ -181,6 +183,8 @@ impl DeadLetterResult {
             Self::Planned => "planned",
             Self::NotRemoved => "not-removed",
             Self::NotFound => "not-found",
+            Self::Duplicate => "duplicate",
+            Self::Unknown => "unknown",
             Self::Failed => "failed",
         }
     }
@@ -188,7 +192,10 @@ impl DeadLetterResult {
     /// Whether the job did everything that it should for the dead letter.
     #[must_use]
     pub fn is_success(self) -> bool {
-        !matches!(self, Self::NotRemoved | Self::NotFound | Self::Failed)
+        matches!(
+            self,
+            Self::Handled | Self::Published | Self::Discarded | Self::Removed | Self::Planned
+        )
     }
 }
 
@@ -224,7 +231,7 @@ pub struct JobStatus {
     pub selected: u64,
     /// The number of results so far, including those that aren't in this response.
     pub finished: u64,
-    /// The number of results that are `failed`, `not-found` or `not-removed`.
+    /// The number of results that are `failed`, `unknown`, `duplicate`, `not-found` or `not-removed`.
     pub failures: u64,
     /// What it waits for, if that may take long.
     pub waiting_for: Option<String>,

@@ -335,7 +335,7 @@ impl<'a> Pass<'a> {
                 match attempt {
                     Ok(plan) if self.job.request.dry_run => self.finish(entry, plan),
                     Ok(resolution) => resolved.push(Resolved { entry: entry.clone(), resolution }),
-                    Err(why) => self.finish(entry, Resolution::new(DeadLetterResult::Failed, why)),
+                    Err(why) => self.finish(entry, why),
                 }
             }
             self.remove(reader, resolved).await?;
@@ -348,15 +348,15 @@ impl<'a> Pass<'a> {
         &self,
         reader: Option<&Reader<'_>>,
         entry: &Entry,
-    ) -> Result<Resolution, String> {
+    ) -> Result<Resolution, Resolution> {
         if let Some(first) = self.state.failed_predecessor(entry) {
-            return Err(format!("{first} has the same ordering key and must succeed first"));
+            return Err(format!("{first} has the same ordering key and must succeed first").into());
         }
 
         self.job.wait_for_rate().await;
         // Another host may have received it meanwhile.
         if reader.is_some_and(|reader| reader.has_lost(&entry.id)) {
-            return Err("its lease ended before its turn; repeat the command".to_owned());
+            return Err("its lease ended before its turn; repeat the command".into());
         }
         if self.redriver.is_none() && entry.state != EntryState::Resolved {
             self.owners.check_selection(&self.job.request.filter, entry).await?;

@@ -258,9 +258,12 @@ impl<'a> PassState<'a> {
         if !result.is_success() {
             self.failures.ids.insert(entry.id.clone());
         }
-        if matches!(result, DeadLetterResult::Failed | DeadLetterResult::NotFound)
-            && let Some(group) = self.ordering_group(entry)
-        {
+        // A duplicate's work is done, so the later ones can't overtake it.
+        let may_be_undone = matches!(
+            result,
+            DeadLetterResult::Failed | DeadLetterResult::Unknown | DeadLetterResult::NotFound
+        );
+        if may_be_undone && let Some(group) = self.ordering_group(entry) {
             let first = self.failures.first_of_group.entry(group).or_insert_with(|| entry.clone());
             if entry.rejected_at < first.rejected_at {
                 first.clone_from(entry);
@@ -393,10 +396,12 @@ impl<'a> PassState<'a> {
     /// `None` if the dead letter needs no order.
     fn ordering_group(&self, entry: &Entry) -> Option<OrderingGroup> {
         let key = entry.ordering_key.as_ref()?;
-        let target = self.selection.request.redrive()?.subscription_for(entry)?;
+        // `to` gets it if its own subscription was renamed.
+        let targets = [&entry.subscription, &self.selection.request.redrive()?.to];
 
-        self.ordered_subscriptions
-            .contains(target)
+        let is_ordered =
+            targets.into_iter().flatten().any(|it| self.ordered_subscriptions.contains(it));
+        is_ordered
             .then(|| OrderingGroup { subscription: entry.subscription.clone(), key: key.clone() })
     }
 

@@ -6,7 +6,7 @@
 
 use pumphouse_contract::Message;
 use pumphouse_contract::dead_letters::DeadLetterResult::{
-    Failed, Handled, NotFound, NotRemoved, Planned,
+    Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Unknown,
 };
 use pumphouse_contract::dead_letters::{DeadLetter, Filter, JobRequest, Redrive};
 
@@ -300,6 +300,8 @@ fn d_1_no_dead_letter_overtakes_a_failed_one_with_its_key() {
         ("discard", "k1", "k1", Failed, "k2", None),
         // The handler has got it.
         ("redrive", "k1", "k1", NotRemoved, "k2", None),
+        ("redrive", "k1", "k1", Duplicate, "k2", None),
+        ("redrive", "k1", "k1", Unknown, "k2", Some("k1")),
         // A missing one holds back only later ones, and the earliest one counts.
         ("redrive", "", "k3", NotFound, "k2", None),
         ("redrive", "", "k3 k1 k4", NotFound, "k2", Some("k1")),

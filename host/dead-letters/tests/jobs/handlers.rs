@@ -68,6 +68,13 @@ async fn details(host: &Host, request: JobRequest) -> Vec<String> {
     host.run(request).await.results.into_iter().map(|report| report.detail).collect()
 }
 
+/// Redrives all with `--to work`, and with `--to-handler` for each name.
+fn redrive_to(handlers: &[&str]) -> JobRequest {
+    let to_handlers = handlers.iter().map(|name| (*name).to_owned()).collect();
+    let options = Redrive { to: Some("work".into()), to_handlers, ..Redrive::default() };
+    job(Operation::Redrive(options), &[])
+}
+
 fn dry_run() -> JobRequest {
     JobRequest { dry_run: true, ..job(redrive(), &[]) }
 }
@@ -132,9 +139,59 @@ async fn d_3_a_copy_without_room_for_its_handler_reaches_the_one_that_rejected_i
     let original = MessageKey::new("acme/work".into(), FOR_ALL, &original);
     two.host.binding_states.save(&original, "acme/work", BindingState::Done).await.unwrap();
 
-    let to_work = Operation::Redrive(Redrive { to: Some("work".into()), ..Redrive::default() });
-    assert_eq!(two.host.results(job(to_work, &[])).await, [Handled]);
-    assert_eq!(two.calls(), [1, 1]);
+    assert_eq!(two.host.results(redrive_to(&[])).await, [Failed]);
+
+    two.stock.set_deferring(true);
+    assert_eq!(two.host.results(redrive_to(&["work", "stock"])).await, [Failed]);
+    two.stock.set_deferring(false);
+    assert_eq!(two.host.results(redrive_to(&["work", "stock"])).await, [Handled]);
+    assert_eq!(two.calls(), [1, 2]);
+}
+
+#[tokio::test]
+async fn d_3_a_moved_message_goes_only_to_the_handlers_that_the_operator_names() {
+    let two = TwoHandlers::start().await;
+    two.host.move_message(FOR_ALL).await;
+
+    for (handlers, error) in [(&[][..], "add --to-handler"), (&["stock", "x"], "no handler x")] {
+        for dry_run in [true, false] {
+            let failures = details(&two.host, JobRequest { dry_run, ..redrive_to(handlers) }).await;
+            assert!(failures[0].contains(error), "{failures:?}");
+        }
+    }
+
+    two.host.move_message(FOR_WORK).await;
+    assert_eq!(two.host.results(redrive_to(&["acme/stock"])).await, [Failed, Handled]);
+    assert_eq!(two.calls(), [0, 1]);
+}
+
+#[tokio::test]
+async fn d_3_a_moved_message_skips_a_named_handler_that_is_known_to_be_done() {
+    let two = TwoHandlers::start().await;
+    let id = two.host.move_message(FOR_ALL).await;
+    let original = Message { body: FOR_ALL.into(), ..Message::default() };
+    let original = MessageKey::new("acme/work".into(), &id, &original);
+    two.host.binding_states.save(&original, "acme/work", BindingState::Done).await.unwrap();
+
+    assert_eq!(two.host.results(redrive_to(&["work", "stock"])).await, [Handled]);
+    assert_eq!(two.calls(), [0, 1]);
+}
+
+#[tokio::test]
+async fn d_3_new_names_replace_only_those_that_no_longer_exist() {
+    for (rejected_by, result, calls) in [
+        ("work/acme/old@0", Handled, [0, 1]),
+        ("old/acme/old@0", Handled, [0, 1]),
+        ("old/acme/work@0", Handled, [1, 0]),
+        ("work/acme/work@0", Handled, [1, 0]),
+        ("old/other/stock@0", Failed, [0, 0]),
+    ] {
+        let two = TwoHandlers::start().await;
+        two.host.reject_by(rejected_by, FOR_ALL).await;
+
+        let results = two.host.results(redrive_to(&["stock"])).await;
+        assert_eq!((results, two.calls()), (vec![result], calls), "{rejected_by}");
+    }
 }
 
 #[tokio::test]

@@ -119,6 +119,12 @@ impl Host {
         self.entries().await.pop().unwrap()
     }
 
+    /// Like [`reject`](Self::reject), for a message that was sent a second time.
+    pub(crate) async fn reject_resent(&self, key: Option<&str>, body: &str) {
+        let letter = Outgoing { deduplication_id: None, ..self.dead_letter(key, body) };
+        self.indexing_sink.publish(letter).await.unwrap();
+    }
+
     /// Like [`reject`](Self::reject), with another `rejectedBy`.
     pub(crate) async fn reject_by(&self, rejected_by: &str, body: &str) -> Entry {
         self.indexing_sink.publish(self.dead_letter_of(rejected_by, None, body)).await.unwrap();
@@ -139,6 +145,12 @@ impl Host {
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
+    /// Adds a message without metadata, as a broker's own policy does. Returns its id.
+    pub(crate) async fn move_message(&self, body: &'static str) -> String {
+        let message = Outgoing { body: body.into(), ..Outgoing::default() };
+        self.indexing_sink.sink.publish(message).await.unwrap()
+    }
+
     /// Adds a dead letter that the index doesn't know.
     pub(crate) async fn reject_elsewhere(&self, key: Option<&str>, body: &str) {
         self.indexing_sink.sink.publish(self.dead_letter(key, body)).await.unwrap();
@@ -152,6 +164,7 @@ impl Host {
         let message = Message {
             id: body.to_owned(),
             ordering_key: key.map(str::to_owned),
+            headers: [("body", body)].into_iter().collect(),
             body: body.to_owned().into(),
             ..Message::default()
         };

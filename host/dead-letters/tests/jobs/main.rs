@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::dead_letters::DeadLetterResult::{
-    Discarded, Failed, Handled, NotFound, NotRemoved, Planned, Published, Removed,
+    Discarded, Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Published, Removed,
 };
 use pumphouse_contract::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive, Via};
 use pumphouse_contract::ports::ReceiveRequest;
+use pumphouse_pump::{Deduplicate, DeduplicationKey};
 
 use crate::host::{Host, job};
 
@@ -86,6 +87,31 @@ async fn d_4_a_failed_dead_letter_stays_and_holds_back_its_key() {
 
     assert_eq!((host.handler.calls(), host.depth("dead")), (vec!["bad".to_owned()], 2));
     assert!(host.entries().await[0].redrive_error.is_some());
+}
+
+#[tokio::test]
+async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected() {
+    let directory = tempfile::tempdir().unwrap();
+    let deduplicate = Deduplicate {
+        state: pumphouse_state::open(directory.path()).unwrap().state,
+        scope: "acme/work".into(),
+        key: DeduplicationKey::Header("body".into()),
+        ttl: Duration::from_hours(1),
+    };
+    let host = Host::start_with(|it| it.bindings[0].deduplicate = Some(deduplicate)).await;
+    host.reject(Some("k"), "first").await;
+    host.reject_resent(Some("k"), "first").await;
+    host.reject(Some("k"), "second").await;
+
+    // The queue doesn't deliver the last one while the duplicate is ahead of it.
+    assert_eq!(host.results(job(redrive(), &[])).await, [Handled, Duplicate, NotRemoved]);
+    assert_eq!(host.handler.calls(), ["first", "second"]);
+
+    let other = host.reject(None, "other").await;
+    let filter = Filter { duplicates: true, ..Filter::default() };
+    let discard = JobRequest { filter, ..job(Operation::Discard, &[]) };
+    assert_eq!(host.results(discard).await, [Discarded]);
+    assert_eq!((host.entries().await, host.depth("dead")), (vec![other], 1));
 }
 
 #[tokio::test]

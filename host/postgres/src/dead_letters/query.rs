@@ -29,7 +29,8 @@ const MATCHES: &str = "
     AND ($8 IS NULL OR position($8 IN error) > 0)
     AND ($9 IS NULL OR rejected_at >= $9)
     AND ($10 IS NULL OR rejected_at <= $10)
-    AND ($11 IS NULL OR destination = ANY ($11) AND (handler IS NULL OR position($12 IN handler) = 1))";
+    AND ($11 IS NULL OR destination = ANY ($11) AND (handler IS NULL OR position($12 IN handler) = 1))
+    AND ($13 IS NULL OR redrive_error = $13)";
 
 const SELECT_COUNTS: &str = "
     SELECT destination, state, count(*), min(rejected_at) AS oldest FROM pumphouse.dead_letters
@@ -87,7 +88,7 @@ pub(super) async fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let statement = select_page(MATCHES, "$13", limit);
+    let statement = select_page(MATCHES, "$14", limit);
     let rows = run(database, &statement, query, &[(&as_bytes(&after), Type::BYTEA)]).await?;
     read_all(database, &rows, Columns::entry)
 }
@@ -131,26 +132,39 @@ fn select_page(condition: &str, after: &str, limit: usize) -> String {
     )
 }
 
-/// Runs a statement that contains [`MATCHES`]. `others` are the parameters from `$13` on.
+/// Runs a statement that contains [`MATCHES`]. `others` are the parameters from `$14` on.
 async fn run(
     database: &Database,
     statement: &str,
     Query { filter, configured }: &Query,
     others: &[Parameter<'_>],
 ) -> Result<Vec<Row>> {
-    let Filter { ids, group, subscription, handler, reason, text, since, until, missing, owner } =
-        filter;
+    let Filter {
+        ids,
+        group,
+        subscription,
+        handler,
+        reason,
+        text,
+        since,
+        until,
+        duplicates,
+        missing,
+        owner,
+    } = filter;
     let ids = ids.as_ref().map(all_as_bytes);
     let texts = [group, subscription, handler, reason, text].map(as_bytes);
     let times = [since, until].map(|time| time.map(|time| to_sql(time.0)));
     let destinations = owner.as_ref().map(|owner| &owner.destinations);
     let prefix = owner.as_ref().map(|owner| owner.handler_prefix().into_bytes());
+    let redrive_error = duplicates.then_some(Entry::DUPLICATE.as_bytes());
 
     let mut parameters: Vec<Parameter<'_>> =
         vec![(missing, Type::BOOL), (configured, Type::TEXT_ARRAY), (&ids, Type::BYTEA_ARRAY)];
     parameters.extend(texts.iter().map(|text| (text as _, Type::BYTEA)));
     parameters.extend(times.iter().map(|time| (time as _, Type::INT8)));
     parameters.extend([(&destinations as _, Type::TEXT_ARRAY), (&prefix as _, Type::BYTEA)]);
+    parameters.push((&redrive_error, Type::BYTEA));
     parameters.extend_from_slice(others);
     database.query(statement, &parameters).await
 }

@@ -44,7 +44,8 @@ pub(super) fn counts(sql: &Connection) -> Result<Vec<EntryCount>> {
 
 pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
     // The index has no errors, and reading them in its order is slower than sorting.
-    let index = query.filter.text.is_none().then_some("entries_by_group");
+    let reads_errors = query.filter.text.is_some() || query.filter.duplicates;
+    let index = (!reads_errors).then_some("entries_by_group");
     let (matches, values) = select(query, index);
     let statement = format!(
         "SELECT *,
@@ -107,8 +108,19 @@ fn read_page(
 /// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no
 /// statistics to choose one.
 fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String, Vec<Value>) {
-    let Filter { ids, group, subscription, handler, reason, text, since, until, missing, owner } =
-        filter;
+    let Filter {
+        ids,
+        group,
+        subscription,
+        handler,
+        reason,
+        text,
+        since,
+        until,
+        duplicates,
+        missing,
+        owner,
+    } = filter;
     let owner = owner.as_ref();
     let conditions = [
         (if *missing { IS_MISSING } else { IS_WAITING }, json!(configured).to_string().into()),
@@ -118,6 +130,7 @@ fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String,
         ("handler = ?", handler.clone().into()),
         ("reason = ?", reason.clone().into()),
         ("instr(error, ?) > 0", text.clone().into()),
+        ("redrive_error = ?", duplicates.then(|| Entry::DUPLICATE.to_owned()).into()),
         ("rejected_at >= ?", since.map(to_sql).into()),
         ("rejected_at <= ?", until.map(to_sql).into()),
         (IS_IN_DESTINATIONS, owner.map(|it| json!(it.destinations).to_string()).into()),

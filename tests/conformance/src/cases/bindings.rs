@@ -227,18 +227,17 @@ async fn redrives(fixture: Fixture) -> Result<Verdict> {
 
     let sink = operator.queues.sink(Role::DeadLetter).await?;
     let without_metadata = sink.publish(message("c", "refund", 1, ack())).await?;
-    let redrive = Redrive { to: Some(operator.host.name.clone()), ..Redrive::default() };
+    let to_handlers = ["by-header", "by-body"].map(String::from).into();
+    let redrive =
+        Redrive { to: Some(operator.host.name.clone()), to_handlers, ..Redrive::default() };
     let mut rest = job(Operation::Redrive(redrive), &[&a_second, &b_second]);
     rest.filter.ids.get_or_insert_default().insert(without_metadata);
     operator.run(rest, &[Handled; 3]).await?;
     operator.wait_for_depth(0).await?;
 
     let called = ["a", "b", "c"].map(|tag| handlers(&operator.host, tag));
-    let expected = [
-        "done by-header by-body by-header by-body",
-        "done by-header by-body by-body",
-        "done by-body",
-    ];
+    let expected =
+        ["done by-header by-body by-header by-body", "done by-header by-body by-body", "by-body"];
     ensure_eq("handlers", called, expected.map(String::from))?;
     Ok(Holds)
 }

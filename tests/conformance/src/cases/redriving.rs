@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, Handled, Published};
+use pumphouse_contract::dead_letters::DeadLetterResult::{Duplicate, Failed, Handled, Published};
 use pumphouse_contract::dead_letters::{Operation, Redrive, Via};
 use pumphouse_contract::{
     Count, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
@@ -201,10 +201,11 @@ async fn target(fixture: Fixture) -> Result<Verdict> {
     }
     ensure_eq("calls", operator.host.calls.len(), 0)?;
     let named = Redrive { to: Some(name.clone()), ..Redrive::default() };
-    let results = [Handled, Failed, Failed, Failed, Failed];
+    // `to` also replaces the subscription that no longer exists.
+    let results = [Handled, Handled, Failed, Failed, Failed];
     operator.run(job(Operation::Redrive(named), &[]), &results).await?;
     operator.host.wait_for_ack("plain").await?;
-    operator.wait_for_depth(4).await?;
+    operator.wait_for_depth(3).await?;
     Ok(Holds)
 }
 
@@ -221,7 +222,8 @@ async fn stays(fixture: Fixture) -> Result<Verdict> {
     operator.queues.send_message(with_header("resent", ack())).await?;
     operator.host.wait_for_ack("resent").await?;
 
-    let status = operator.run(job(via(Via::Handler), &[]), &[Failed; 5]).await?;
+    let results = [Duplicate, Failed, Failed, Failed, Failed];
+    let status = operator.run(job(via(Via::Handler), &[]), &results).await?;
     ensure!(
         !status.is_success() && format!("{status:?}").contains("deduplicate.key"),
         "{status:?}"
@@ -232,7 +234,7 @@ async fn stays(fixture: Fixture) -> Result<Verdict> {
     }
     let calls = operator.host.calls.counts("behind").len();
     ensure_eq("calls behind a failure", calls, if operator.is_ordered() { 1 } else { 2 })?;
-    ensure_eq("counted", operator.host.events.count("Redriven { result: Failed"), 5)?;
+    ensure_eq("counted", operator.host.events.count("Redriven { result: Failed"), 4)?;
     operator.wait_for_depth(5).await?;
     Ok(Holds)
 }

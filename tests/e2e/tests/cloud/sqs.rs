@@ -27,6 +27,8 @@ pumphouse_e2e::tests! {
     d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy,
     the_index_of_dead_letters_leaves_room_on_a_small_disk,
     a_removal_without_an_answer_is_reported_as_unknown,
+    d_7_a_publish_without_an_answer_is_reported_as_unknown,
+    d_3_a_message_that_sqs_moved_goes_only_to_the_named_handler,
     // Runs alone.
     [a_shared_dead_letter_queue_is_checked_once],
 }
@@ -323,7 +325,7 @@ fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
 
     for command in [
         "export --subscription b",
-        "discard --handler b/work --yes",
+        "discard --handler b/work --unsaved",
         "discard --subscription b --save saved.json",
     ] {
         let output = env.dead_letters(&Vec::from_iter(command.split(' ')));
@@ -371,6 +373,56 @@ fn a_removal_without_an_answer_is_reported_as_unknown() {
     assert!(output.code == 1 && output.stdout.contains("it is unknown whether"), "{output:?}");
     let output = env.dead_letters(&[]);
     assert!(!output.stderr.contains("but this host knows"), "{output:?}");
+}
+
+fn d_7_a_publish_without_an_answer_is_reported_as_unknown() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("10s", ""));
+    let host = env.start();
+    let id = sqs.send("standard", "", &reject_until_redriven(&done()));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+
+    let _rules = ["SendMessage", "SendMessageBatch"].map(|name| sqs.proxy.on(name).drop_after());
+    let output = env.dead_letters(&["redrive", &id, "--via", "source"]);
+
+    assert!(output.code == 1 && output.stdout.ends_with("1 unknown\n"), "{output:?}");
+    host.wait_until(TIMEOUT, "the published message", || env.done_ids().len() == 1);
+    assert_eq!(depth(&format!("dead-{}", sqs.queue("standard"))), 1);
+}
+
+fn d_3_a_message_that_sqs_moved_goes_only_to_the_named_handler() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    let (queue, dead) = (&sqs.prefix, format!("dead-{}", sqs.prefix));
+    let config = format!(
+        r#"
+[tenants.acme.handlers]
+a = {{ component = "{{guests}}/conformance.wasm", grants.config.role = "a" }}
+b = {{ component = "{{guests}}/conformance.wasm", grants.config.role = "failing" }}
+
+[subscriptions.s]
+source.sqs.queue = "{queue}"
+handlers = [{{ name = "acme/a" }}, {{ name = "acme/b" }}]
+native = {{ max_receive_count = 1, dead_letter.sqs.queue = "{dead}" }}
+"#
+    );
+    env.configure(&(sqs.section() + &config));
+    let host = env.start();
+    let defer = json!({ "do": "defer", "ms": 1 });
+    send(queue, "", &json!({ "do": "by-role", "a": done(), "failing": defer, "fixed": done() }));
+    host.wait_until(RECOVERY_TIMEOUT, "the moved message", || depth(&dead) == 1);
+    host.kill();
+
+    env.configure(&(sqs.section() + &config.replace("failing", "fixed")));
+    let host = env.start();
+    let refused = env.dead_letters(&["redrive", "--all", "--to", "s"]);
+    assert!(refused.code == 1 && refused.stdout.contains("--to-handler"), "{refused:?}");
+
+    let output = env.dead_letters(&["redrive", "--all", "--to", "s", "--to-handler", "b"]).ok();
+    assert!(output.stdout.contains("handled by acme/b as"), "{output:?}");
+    host.wait_until(TIMEOUT, "one success of each handler", || env.done_ids().len() == 2);
+    assert_eq!((env.calls().len(), depth(&dead)), (3, 0));
 }
 
 /// The number of requests grows linearly with the number of queues. The host is ready only if all

@@ -20,7 +20,7 @@ pumphouse_e2e::tests! {
     d_8_the_description_the_documentation_and_the_api_agree,
     ctrl_c_stops_a_redrive_and_a_repeat_finishes_it,
     a_rate_allows_no_burst_at_the_start,
-    an_unknown_subscription_is_an_error_unless_it_has_dead_letters,
+    an_unknown_name_is_an_error_unless_it_has_dead_letters,
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
     dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk,
     a_discard_repairs_and_locks_its_file,
@@ -111,22 +111,28 @@ fn a_rate_allows_no_burst_at_the_start() {
     assert!(start.elapsed() >= Duration::from_millis(200), "{:?}", start.elapsed());
 }
 
-fn an_unknown_subscription_is_an_error_unless_it_has_dead_letters() {
+fn an_unknown_name_is_an_error_unless_it_has_dead_letters() {
     let env = TestEnv::new(&work(DEAD_LETTER));
     let host = env.start();
     let _ = env.dead_letters(&["list", "--subscription", "work"]).ok();
     let ids = poison(&env, &host, &[reject()]);
     for command in [&[][..], &["list"], &["show"], &["export"], &["redrive"], &["discard", "-y"]] {
-        let output = env.dead_letters(&[command, &["--subscription", "wrok"]].concat());
-        assert!(output.code == 1 && output.stderr.contains("unknown subscription"), "{output:#?}");
+        for filter in ["--subscription", "--handler", "--group"] {
+            let output = env.dead_letters(&[command, &[filter, "wrok"]].concat());
+            assert!(output.code == 1 && output.stderr.contains("wrok"), "{output:#?}");
+        }
     }
+    assert!(env.dead_letters(&["export", "--handler", "work"]).ok().stdout.contains(&ids[0]));
+    let _ = env.dead_letters(&["--handler", "acme/*"]).ok();
 
-    env.configure(&work(DEAD_LETTER).replace("subscriptions.work", "subscriptions.renamed"));
+    env.configure(&work(DEAD_LETTER).replace(".work]", ".new]").replace("acme/work", "acme/new"));
     host.wait_until(TIMEOUT, "the reload", || {
         env.command("status", &["--subscription", "work"]).code == 1
     });
-    let exported = env.dead_letters(&["export", "--subscription", "work"]).ok().stdout;
-    assert!(exported.contains(&ids[0]), "{exported}");
+    for (filter, name) in [("--subscription", "work"), ("--handler", "acme/work")] {
+        let exported = env.dead_letters(&["export", filter, name]).ok().stdout;
+        assert!(exported.contains(&ids[0]), "{exported}");
+    }
 }
 
 fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
@@ -144,13 +150,17 @@ fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
     assert!(audit.text.contains(r#""replaces_body":true"#), "{audit:?}");
 
     assert_eq!(env.dead_letters(&["discard", "--yes"]).code, 64);
-    assert!(env.dead_letters(&["discard", "--all"]).stderr.contains("add --yes"));
-    let _ = env.dead_letters(&["discard", "--yes", "--until", "1h"]).ok();
+    assert!(env.dead_letters(&["discard", "--all"]).stderr.contains("--unsaved"));
+    assert_eq!(env.dead_letters(&["discard", "--all", "--yes"]).code, 64);
+    let url = env.admin() + "/v1/dead-letters/discard";
+    assert_eq!(post(&url, &json!({ "all": true })).status, 400);
+    let _ = env.dead_letters(&["discard", "--unsaved", "--duplicates"]).ok();
+    let _ = env.dead_letters(&["discard", "--unsaved", "--until", "1h"]).ok();
     assert_eq!(
         env.dead_letters(&["export", "--text", "on purpose"]).ok().stdout.lines().count(),
         1
     );
-    let _ = env.dead_letters(&["discard", "--yes", "--since", "1h"]).ok();
+    let _ = env.dead_letters(&["discard", "--unsaved", "--since", "1h"]).ok();
     assert!(env.peek("dead").is_empty());
 }
 
@@ -170,7 +180,7 @@ fn dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk() {
         &["export", "--all"][..],
         &["discard", &ids[0], &unknown[0], "--save", "saved.json"],
         &["redrive", &ids[1], &unknown[1], "--to", "work"],
-        &["discard", "--all", "--yes"],
+        &["discard", "--all", "--unsaved"],
     ] {
         disk.fill();
         std::thread::scope(|scope| {
@@ -211,7 +221,10 @@ fn a_stop_says_that_a_redriven_message_may_have_been_handled() {
     host.wait_until(TIMEOUT, "the second call", || env.calls().len() == 2);
     let _ = host.stop();
     let stdout = String::from_utf8(command.wait_with_output().unwrap().stdout).unwrap();
-    assert!(stdout.contains("it may have done its work"), "{stdout}");
+    assert!(
+        stdout.contains("unknown: ") && stdout.contains("it may have done its work"),
+        "{stdout}"
+    );
 }
 
 fn an_export_fails_if_dead_letters_are_hidden_behind_others() {
@@ -269,7 +282,7 @@ fn a_discard_removes_no_hidden_dead_letters_unless_it_saves_them() {
         let message = json!({ "ordering_key": "k", "body": number.to_string() });
         let _ = post(&(env.admin() + "/v1/queues/dead/messages"), &message);
     }
-    for (option, totals) in [("--dry-run", "\n1 planned\n"), ("--yes", "\n1 discarded\n")] {
+    for (option, totals) in [("--dry-run", "\n1 planned\n"), ("--unsaved", "\n1 discarded\n")] {
         let output = env.dead_letters(&["discard", "--all", option]);
         assert!(output.code == 1 && output.stdout.ends_with(totals), "{output:?}");
     }
@@ -314,7 +327,7 @@ fn each_command_fails_while_another_reader_holds_dead_letters() {
         "export --all",
         "redrive --all",
         "discard --all --dry-run",
-        "discard --all --yes",
+        "discard --all --unsaved",
         "discard --all --save saved.json",
     ] {
         let output = env.dead_letters(&Vec::from_iter(command.split(' ')));
@@ -360,12 +373,17 @@ fn an_empty_filter_selects_nothing() {
     bodies.extend(filters.into_iter().map(|filter| json!({ "filter": filter })));
     for body in bodies {
         for operation in ["discard", "redrive"] {
+            let mut body = body.clone();
+            if operation == "discard" && body.is_object() {
+                body["unsaved"] = true.into();
+            }
             let response = post(&format!("{}/v1/dead-letters/{operation}", env.admin()), &body);
             assert_eq!(response.status, 400, "{operation} {body}");
         }
     }
     assert_eq!(env.peek("dead").len(), 1);
-    let _ = post(&(env.admin() + "/v1/dead-letters/discard"), &json!({ "all": true }));
+    let _ =
+        post(&(env.admin() + "/v1/dead-letters/discard"), &json!({ "all": true, "unsaved": true }));
     host.wait_until(TIMEOUT, "the discard", || env.peek("dead").is_empty());
 }
 

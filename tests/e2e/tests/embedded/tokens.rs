@@ -105,7 +105,11 @@ impl Names {
 
         match operation["operationId"].as_str().unwrap() {
             "scan" => bodies(&[&filters[..], &[json!({})]].concat()),
-            "discard" => bodies(&[&filters[..], &[json!({ "all": true })]].concat()),
+            "discard" => {
+                let mut all = [&filters[..], &[json!({ "all": true })]].concat();
+                all.iter_mut().for_each(|body| body["unsaved"] = true.into());
+                bodies(&all)
+            }
             "redrive" => {
                 let all = [json!({ "all": true }), json!({ "all": true, "to": subscription })];
                 bodies(&[&filters[..], &all].concat())

@@ -20,6 +20,7 @@ on_every_store!(
     pages_are_sorted_by_time_and_continue_after_a_removed_entry,
     a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
+    duplicates_can_be_selected,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
     an_import_keeps_the_most_advanced_state,
@@ -98,6 +99,20 @@ async fn a_rejection_is_visible_with_all_its_bytes(hosts: Hosts) {
     assert_eq!(listed, std::slice::from_ref(&letter.entry));
     let found = b.dead_letters.get(letter.entry.message_id.clone()).await.unwrap();
     assert_eq!(found, Some(DeadLetter { is_own: true, ..letter }));
+}
+
+async fn duplicates_can_be_selected(hosts: Hosts) {
+    let letters = vec![plain("a", 1), plain("b", 2), plain("c", 3)];
+    let entries = add(&hosts.a, letters).await;
+    let (index, lease) = (&hosts.a.dead_letters, job_lease(&hosts.a).await);
+    for (entry, error) in entries.iter().zip([Entry::DUPLICATE, "failed: duplicate key"]) {
+        index.add_failure(&lease, entry.id.clone(), error.into()).await.unwrap();
+    }
+
+    let duplicates = query(Filter { duplicates: true, ..Filter::default() });
+    let listed = index.list(duplicates.clone(), None, 10).await.unwrap();
+    assert_eq!(Vec::from_iter(listed.iter().map(|it| &it.message_id)), ["a"]);
+    assert_eq!(index.groups(duplicates).await.unwrap()[0].count, 1);
 }
 
 async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not(hosts: Hosts) {

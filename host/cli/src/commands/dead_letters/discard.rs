@@ -29,18 +29,24 @@ struct LastRound {
 
 impl Selected<'_> {
     pub(super) fn discard(&self, options: &DiscardOptions) -> Result<Exit> {
+        let run = || self.run_and_print("discard", &self.request(options.dry_run));
         match options {
-            DiscardOptions { dry_run: true, .. } => {
-                self.run_and_print("discard", &self.request(true))
-            }
+            DiscardOptions { dry_run: true, .. } => run(),
             DiscardOptions { save: Some(path), .. } => self.save_and_discard(path),
-            DiscardOptions { yes: true, .. } => self.run_and_print("discard", &self.request(false)),
+            DiscardOptions { unsaved: true, .. } => run(),
+            DiscardOptions { yes: true, .. } if self.filter.ids.is_some() => run(),
+            DiscardOptions { yes: true, .. } => {
+                note(
+                    "error: --yes needs ids, because more dead letters may have arrived since an export; use --save FILE or --unsaved",
+                );
+                Ok(Exit::Usage)
+            }
             DiscardOptions { .. } => self.confirm_and_discard(),
         }
     }
 
     fn request(&self, dry_run: bool) -> Value {
-        json!({ "filter": self.filter, "all": self.all, "dry_run": dry_run })
+        json!({ "filter": self.filter, "all": self.all, "dry_run": dry_run, "unsaved": true })
     }
 
     fn request_for(&self, ids: BTreeSet<String>) -> Value {
@@ -49,9 +55,10 @@ impl Selected<'_> {
     }
 
     fn confirm_and_discard(&self) -> Result<Exit> {
+        let flag = if self.filter.ids.is_some() { "--yes" } else { "--unsaved" };
         ensure!(
             stdin().is_terminal(),
-            "can't ask for confirmation without a terminal; add --yes or --save FILE"
+            "can't ask for confirmation without a terminal; add --save FILE or {flag}"
         );
         let mut ids = Vec::new();
         let plan =

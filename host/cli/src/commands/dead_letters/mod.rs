@@ -5,6 +5,7 @@ mod interrupt;
 mod job;
 mod jobs;
 mod leftovers;
+mod names;
 mod save_test;
 mod show;
 
@@ -22,7 +23,6 @@ use serde_json::{Value, json};
 use self::job::{Ending, Results};
 use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
 use crate::commands::client::{Client, encode};
-use crate::commands::status::find_subscription;
 use crate::exit::{Exit, note, print, try_print};
 
 const PAGE_SIZE: usize = 1_000;
@@ -49,8 +49,8 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     }
 
     let client = Client::find(&arguments.host)?;
-    let selected = Selected { client: &client, filter, all, as_json: arguments.json };
-    selected.check_subscription()?;
+    let mut selected = Selected { client: &client, filter, all, as_json: arguments.json };
+    selected.resolve_names(arguments.scan)?;
 
     let must_scan = match &arguments.command {
         Some(Redrive(options)) => return selected.redrive(options),
@@ -110,20 +110,6 @@ impl Selected<'_> {
     /// Whether messages that the host doesn't know can't change the selection.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
-    }
-
-    /// Fails if the filter names an unknown subscription and matches nothing. A removed
-    /// subscription may still have dead letters.
-    fn check_subscription(&self) -> Result<()> {
-        let Some(name) = &self.filter.subscription else { return Ok(()) };
-        let Err(error) =
-            find_subscription(&self.client.get(super::hosts::LOCAL_STATUS)?, name).map(drop)
-        else {
-            return Ok(());
-        };
-
-        let Page { entries, withheld, .. } = self.entries(1)?;
-        if entries.is_empty() && withheld.is_empty() { Err(error) } else { Ok(()) }
     }
 
     /// Fails after a signal, because that must also stop what follows the scan.
@@ -223,11 +209,12 @@ impl Selected<'_> {
     }
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
-        let RedriveOptions { dry_run, rate, with_body, via, to, .. } = options;
+        let RedriveOptions { dry_run, rate, with_body, via, to, to_handlers, .. } = options;
         let body = with_body.as_deref().map(super::read).transpose()?;
         let request = json!({
             "filter": self.filter, "all": self.all, "dry_run": dry_run, "rate": rate, "via": via,
-            "to": to, "body_base64": body.map(|body| STANDARD.encode(body)),
+            "to": to, "to_handlers": to_handlers,
+            "body_base64": body.map(|body| STANDARD.encode(body)),
         });
         self.run_and_print("redrive", &request)
     }

@@ -6,6 +6,7 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::dead_letters::{DestinationCount, Entry, Summary};
 use pumphouse_telemetry::Escaped;
+use serde::de::IgnoredAny;
 
 use crate::args::dead_letters::BodyFormat;
 use crate::commands::table::Column::{Left, Right};
@@ -16,6 +17,8 @@ pub(super) const NONE_KNOWN: &str = "this host knows no dead letters, but there 
 pub(super) const NO_MATCH: &str =
     "no dead letter matches; `pumphouse dead-letters` shows all groups";
 const MAX_CAUSE_BYTES: usize = 160;
+/// Without a limit, a sender's deeply nested body would fill the memory with spaces.
+const MAX_INDENT_LEVELS: usize = 32;
 
 pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
     let columns = [
@@ -115,12 +118,50 @@ fn body(bytes: &[u8], format: Option<BodyFormat>) -> String {
         Some(BodyFormat::Hex) => return hex(bytes),
         None if std::str::from_utf8(bytes).is_err() => return hex(bytes),
         None | Some(BodyFormat::Text) => String::from_utf8_lossy(bytes).into_owned(),
-        Some(BodyFormat::Json) => match serde_json::from_slice::<serde_json::Value>(bytes) {
-            Ok(json) => format!("{json:#}"),
+        Some(BodyFormat::Json) => match serde_json::from_slice::<IgnoredAny>(bytes) {
+            Ok(_) => indent_json(&String::from_utf8_lossy(bytes)),
             Err(error) => format!("the body isn't JSON: {error}"),
         },
     };
     text.lines().map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
+}
+
+/// Changes only the white space of valid JSON. A parser would round numbers and drop repeated keys.
+fn indent_json(json: &str) -> String {
+    let mut indented = String::new();
+    let mut depth = 0_usize;
+    let mut previous = ' ';
+    let mut chars = json.chars();
+
+    while let Some(next) = chars.find(|it| !it.is_ascii_whitespace()) {
+        let (has_opened, closes) = (matches!(previous, '{' | '['), matches!(next, '}' | ']'));
+        depth = (depth + usize::from(has_opened)).saturating_sub(usize::from(closes));
+        // An empty object or array stays on one line.
+        if has_opened != closes || previous == ',' {
+            indented.push('\n');
+            indented.push_str(&"  ".repeat(depth.min(MAX_INDENT_LEVELS)));
+        }
+
+        indented.push(next);
+        match next {
+            ':' => indented.push(' '),
+            '"' => copy_rest_of_string(&mut chars, &mut indented),
+            _ => {}
+        }
+        previous = next;
+    }
+    indented
+}
+
+fn copy_rest_of_string(chars: &mut impl Iterator<Item = char>, to: &mut String) {
+    while let Some(next) = chars.next() {
+        to.push(next);
+        match next {
+            '\\' => to.extend(chars.next()),
+            '"' => break,
+            _ => {}
+        }
+    }
 }
 
 /// Like `hexdump -C`.
@@ -161,6 +202,22 @@ fn time(at: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn json_changes_only_in_its_white_space() {
+        let json =
+            br#" {"z":[ ], "a":[123456789012345.123456,1e999],"p":1.10,"p":"\u0041 \",{\\"}"#;
+        let expected = r#"{
+  "z": [],
+  "a": [
+    123456789012345.123456,
+    1e999
+  ],
+  "p": 1.10,
+  "p": "\u0041 \",{\\"
+}"#;
+        assert_eq!(body(json, Some(BodyFormat::Json)), expected);
+    }
 
     #[test]
     fn a_body_is_shown_as_text_json_or_hex_and_cannot_control_the_terminal() {

@@ -9,12 +9,14 @@ use super::Subscription;
 use crate::metrics::NATIVE;
 use crate::metrics::series::{CounterVec, Scope, Timer};
 
-const REDRIVE_RESULTS: [DeadLetterResult; 6] = [
+const REDRIVE_RESULTS: [DeadLetterResult; 8] = [
     DeadLetterResult::Handled,
     DeadLetterResult::Published,
     DeadLetterResult::Removed,
     DeadLetterResult::NotRemoved,
     DeadLetterResult::NotFound,
+    DeadLetterResult::Duplicate,
+    DeadLetterResult::Unknown,
     DeadLetterResult::Failed,
 ];
 

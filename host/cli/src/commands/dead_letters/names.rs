@@ -1,0 +1,65 @@
+//! Checks the names in a filter, so that a typo doesn't look like an empty destination.
+
+use anyhow::{Result, ensure};
+use pumphouse_contract::dead_letters::{Filter, Page};
+use pumphouse_contract::routing::all_handlers;
+use pumphouse_contract::tokens::tenant_of;
+
+use super::Selected;
+use crate::commands::handler_name::find_handler;
+use crate::commands::hosts::LOCAL_STATUS;
+use crate::commands::render::{list, text};
+use crate::commands::status::find_subscription;
+
+impl Selected<'_> {
+    /// Completes a handler's short name. Fails if neither the configuration nor the index has one of
+    /// the filter's names. A removed subscription or handler may still have dead letters.
+    pub(super) fn resolve_names(&mut self, may_scan: bool) -> Result<()> {
+        let Filter { subscription, handler, group, .. } = self.filter.clone();
+
+        if let Some(name) = &subscription
+            && let Err(error) = find_subscription(&self.client.get(LOCAL_STATUS)?, name)
+            && !self
+                .is_in_index(&Filter { subscription: Some(name.clone()), ..Filter::default() })?
+        {
+            return Err(error);
+        }
+
+        if let Some(name) = &handler
+            && !self.is_in_index(&Filter { handler: Some(name.clone()), ..Filter::default() })?
+            && !self.is_all_handlers_of_tenant(name)?
+        {
+            self.filter.handler = Some(find_handler(self.client, Some(name))?);
+        }
+
+        if let Some(id) = &group {
+            let filter = Filter { group: Some(id.clone()), ..Filter::default() };
+            if may_scan && !self.is_in_index(&filter)? {
+                self.scan()?.report();
+            }
+            ensure!(
+                self.is_in_index(&filter)?,
+                "unknown group {id:?}; `pumphouse dead-letters --scan` shows all groups"
+            );
+        }
+        Ok(())
+    }
+
+    fn is_all_handlers_of_tenant(&self, name: &str) -> Result<bool> {
+        let status = self.client.get(LOCAL_STATUS)?;
+        let mut handlers = list(&status, "handlers").iter().map(|it| text(it, "name"));
+        Ok(handlers.any(|handler| name == all_handlers(tenant_of(&handler))))
+    }
+
+    /// Whether a waiting or missing dead letter matches.
+    fn is_in_index(&self, filter: &Filter) -> Result<bool> {
+        for missing in [false, true] {
+            let selected = Selected { filter: Filter { missing, ..filter.clone() }, ..*self };
+            let Page { entries, withheld, .. } = selected.entries(1)?;
+            if !entries.is_empty() || !withheld.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
