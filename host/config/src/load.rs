@@ -36,7 +36,16 @@ pub struct Loaded {
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
 pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics> {
-    parse_and_check(&read_text(path)?, path, transports, |_, report| report.check_files())
+    parse_and_check(&read_text(path)?, path, transports, check_for_host)
+}
+
+/// What `check`, a start and a reload add to the findings of [`parse`].
+fn check_for_host(config: &Config, report: &Report<'_>) {
+    report.check_files();
+    if config.subscriptions.is_empty() && !report.has_error("subscriptions") {
+        let message = "the file has no subscriptions: a host would handle nothing, and one that has subscriptions refuses to reload it";
+        report.add(Severity::Warning, "", 0..0, Problem::new(Code::Missing, message));
+    }
 }
 
 /// Does the same as [`load`], and also checks each handler's component and secrets.
@@ -52,7 +61,7 @@ pub fn check(
     check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, transports, |config, report| {
-        report.check_files();
+        check_for_host(config, report);
         check_admin_token(config, report);
         if let Some(url) = &config.host.store {
             check_database_url(

@@ -149,10 +149,6 @@ impl Builder {
     /// settings of a handler are wrong. If another broker can't be used, its subscriptions wait.
     pub async fn start(self) -> Result<Host> {
         let config = self.config;
-        if config.subscriptions.is_empty() {
-            tracing::warn!("no subscriptions configured");
-        }
-
         let lock = StateLock::acquire(&config.host.state).await?;
         // Bind before any message is received, so that a port in use costs no deliveries.
         let listeners = Listeners::bind(&config.host, self.admin_listener).await?;

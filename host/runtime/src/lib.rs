@@ -70,4 +70,5 @@ pub use pumphouse_broker::EmbeddedTransport;
 pub use pumphouse_contract::store::Store;
 pub use pumphouse_pump::Stopped;
 pub use pumphouse_transport::Transports;
+pub use reload::log_warnings;
 pub use watch::FileWatcher;

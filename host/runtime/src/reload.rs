@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use pumphouse_config::{Changes, Config, Delta, Subscription};
+use pumphouse_config::{Changes, Code, Config, Delta, Loaded, Subscription};
+use pumphouse_contract::Rule;
 
 use crate::active::{ActiveConfig, Services};
 use crate::error::{Error, Result, name_handler_if_several, run_blocking};
@@ -18,6 +19,7 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
     let (file, transports) = (path.to_owned(), old.config.transports.clone());
     let loaded = run_blocking(move || pumphouse_config::load(&file, &transports)).await?;
     let loaded = loaded.map_err(Error::Config)?;
+    log_warnings(&loaded);
 
     // The file may be empty by mistake or still being written. That must not stop all
     // subscriptions.
@@ -43,8 +45,24 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
             "state kept in memory, because the host started with only a broker in memory; restart it to use the disk"
         );
     }
+    for (subscription, handler) in Config::forgotten_handlers(&old.config, &new.config) {
+        tracing::warn!(
+            subscription,
+            handler,
+            "handled messages forgotten, because a name, `deduplicate` or `grants.database` changed; duplicates and redeliveries are handled again"
+        );
+    }
     apply(&changes, services, new, attempts, registry);
     Ok(())
+}
+
+/// Logs the warnings of a configuration. Call it before the start; a reload calls it itself.
+pub fn log_warnings(loaded: &Loaded) {
+    // F-3 is logged when a subscription opens, because its broker may know more than the file.
+    let logged_later = Code::Rule(Rule::F3);
+    for warning in loaded.warnings.iter().filter(|warning| warning.code != logged_later) {
+        tracing::warn!(finding = %warning, "configuration warning");
+    }
 }
 
 /// Does everything that can fail before the old configuration is touched. Opens sources and

@@ -5,9 +5,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_config::{Code, Config, Loaded};
-use pumphouse_contract::Rule;
-use pumphouse_runtime::{FileWatcher, Host};
+use pumphouse_config::{Config, Loaded};
+use pumphouse_runtime::{FileWatcher, Host, log_warnings};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
@@ -82,14 +81,6 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
         builder = builder.store(store::open(&url).await?);
     }
     Ok(builder.start().await?)
-}
-
-fn log_warnings(loaded: &Loaded) {
-    // F-3 is logged when a subscription opens, because its broker may know more than the file.
-    let logged_later = Code::Rule(Rule::F3);
-    for warning in loaded.warnings.iter().filter(|warning| warning.code != logged_later) {
-        tracing::warn!(finding = %warning, "configuration warning");
-    }
 }
 
 /// Reloads the configuration when its file changes, and on SIGHUP. Never returns.

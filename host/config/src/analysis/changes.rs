@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::sections::binding::Binding;
 use crate::sections::root::Config;
 use crate::sections::subscription::Subscription;
 
@@ -70,6 +71,55 @@ impl Config {
             at_restart: keys.into_iter().map(|(key, _)| key).collect(),
         }
     }
+
+    /// The handlers whose marks, states or identities of published messages no longer apply after a
+    /// reload, although their work goes on. Returns the old names of the subscription and handler.
+    #[must_use]
+    pub fn forgotten_handlers<'a>(old: &'a Self, new: &Self) -> Vec<(&'a str, &'a str)> {
+        let mut forgotten = Vec::new();
+        for before in &old.subscriptions {
+            let Some(after) = successor(before, old, new) else { continue };
+            let has_new_handler = after.handlers().any(|name| !has_handler(before, name));
+
+            for Binding { handler, publishes_to, .. } in &before.bindings {
+                let marks = mark_settings(before, handler, old);
+                let depends_on_names =
+                    marks.is_some() || before.bindings.len() > 1 || !publishes_to.is_empty();
+
+                let is_kept = has_handler(after, handler);
+                let is_renamed = if is_kept { before.name != after.name } else { has_new_handler };
+                let loses_marks = marks.is_some() && marks != mark_settings(after, handler, new);
+                if (is_renamed && depends_on_names) || (is_kept && loses_marks) {
+                    forgotten.push((before.name.as_str(), handler.as_str()));
+                }
+            }
+        }
+        forgotten
+    }
+}
+
+/// The subscription with the same name, or else an added one with the same source.
+fn successor<'a>(before: &Subscription, old: &Config, new: &'a Config) -> Option<&'a Subscription> {
+    let is_renamed = |after: &&Subscription| {
+        after.source.endpoint.resource == before.source.endpoint.resource
+            && old.subscriptions.iter().all(|other| other.name != after.name)
+    };
+    let same_name = new.subscriptions.iter().find(|after| after.name == before.name);
+    same_name.or_else(|| new.subscriptions.iter().find(is_renamed))
+}
+
+fn has_handler(subscription: &Subscription, name: &str) -> bool {
+    subscription.bindings.iter().any(|binding| binding.handler == name)
+}
+
+/// The key of a handler's marks, and whether they are in its database.
+fn mark_settings(
+    subscription: &Subscription,
+    handler: &str,
+    config: &Config,
+) -> Option<impl PartialEq + use<>> {
+    let key = subscription.deduplicate.as_ref()?.key.clone();
+    Some((key, config.handlers.get(handler)?.grants.database.is_some()))
 }
 
 fn embedded(config: &Config) -> Option<impl PartialEq> {

@@ -87,6 +87,14 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
         let message = "`semantics = \"deduplicated\"` needs `deduplicate`";
         report.error(&subscription.key_path("semantics"), Problem::new(Code::S1, message));
     }
+    // The original is removed when its copy or its handler's message is confirmed.
+    let in_memory = subscription.endpoints().find(|it| it.connection.section.is_volatile);
+    if let (Some(_), Some(endpoint)) = (semantics, in_memory) {
+        let message = format!(
+            "{endpoint} is in memory, and loses its messages when the host stops; remove `semantics`, or set `embedded.store = \"durable\"`"
+        );
+        report.error(&subscription.key_path("semantics"), Problem::new(Code::S1, message));
+    }
     if *ordering == Some(Ordering::Key) && source.capabilities.ordering == Ordering::None {
         let source = &source.endpoint;
         let remedy = source.transport().ordering_advice;

@@ -112,3 +112,33 @@ fn a_memory_limit_up_to_the_default_needs_no_restart() {
     assert!(changes(&with("1MiB"), &with("64MiB")).at_restart.is_empty());
     assert_eq!(changes(&with("1MiB"), &with("65MiB")).at_restart, ["limits.memory"]);
 }
+
+#[test]
+fn a_reload_names_the_handlers_whose_marks_or_states_it_forgets() {
+    let plain = with_subscription("");
+    let marks = with_subscription("deduplicate = {}\n");
+    let several = plain.replace(
+        r#"handler = "acme/orders""#,
+        r#"handlers = [{ name = "acme/orders" }, { name = "acme/stats" }]"#,
+    );
+    let parse = |text: &str| {
+        parse_valid(&format!("{text}[tenants.acme.handlers.stats]\n[tenants.acme.handlers.new]\n"))
+    };
+
+    for (old, from, to, expected) in [
+        (&plain, "acme/orders", "acme/new", ""),
+        (&marks, "acme/orders", "acme/new", "acme/orders"),
+        (&marks, "subscriptions.orders", "subscriptions.new", "acme/orders"),
+        (&marks, "{}", r#"{ key = "header:id" }"#, "acme/orders"),
+        (&marks, "{}", r#"{ ttl = "48h" }"#, ""),
+        (&marks, "component", "grants.database.url.env = \"URL\"\ncomponent", "acme/orders"),
+        (&several, "acme/stats", "acme/new", "acme/stats"),
+        (&several, r#", { name = "acme/stats" }"#, "", ""),
+        (&several, "subscriptions.orders", "subscriptions.new", "acme/orders acme/stats"),
+    ] {
+        let (old, new) = (parse(old), parse(&old.replace(from, to)));
+        let forgotten = Config::forgotten_handlers(&old, &new);
+        let handlers: Vec<_> = forgotten.into_iter().map(|(_, handler)| handler).collect();
+        assert_eq!(handlers.join(" "), expected, "{from} -> {to}");
+    }
+}

@@ -30,6 +30,18 @@ fn s_1_unsupported_semantics_are_refused() {
     }
 }
 
+#[test]
+fn s_1_a_queue_in_memory_gives_no_guarantee() {
+    let in_memory = |text: String| errors(&format!("embedded.store = \"memory\"\n{text}"));
+    let (declared, refused) = ("semantics = \"at-least-once\"\n", at_key("semantics", Code::S1));
+    assert_eq!(in_memory(with_subscription(declared)), refused);
+    assert_eq!(in_memory(with_subscription("")), []);
+
+    let dead_letter = format!("{declared}dead_letter.embedded.queue = \"dead\"\n");
+    assert_eq!(in_memory(with_sqs("queue = \"q\"", &dead_letter)), refused);
+    assert_eq!(in_memory(with_sqs("queue = \"q\"", declared)), []);
+}
+
 /// S-2: SQS counts a delay from the receive, so the handler's deadline shortens the maximum.
 #[test]
 fn s_2_a_delay_above_the_brokers_maximum_is_refused() {

@@ -8,6 +8,8 @@ use crate::common::work;
 pumphouse_e2e::tests! {
     an_unknown_key_prevents_the_start,
     the_host_logs_configuration_warnings,
+    a_reload_logs_warnings_too,
+    check_and_the_start_warn_about_a_file_without_subscriptions,
     check_prints_subscriptions_and_warnings,
 }
 
@@ -41,6 +43,30 @@ fn the_host_logs_configuration_warnings() {
         "{line:?}"
     );
     assert_eq!(host.stop(), 0);
+}
+
+fn a_reload_logs_warnings_too() {
+    let keys = "max_deliveries = 3\ndeduplicate = {}\ndead_letter.embedded.queue = \"dead\"";
+    let env = TestEnv::new(&work(keys));
+    let host = env.start();
+
+    env.configure(&work("max_deliveries = 3"));
+
+    let line = host.wait_for_line("configuration warning");
+    assert!(line.field("finding").contains("F-5"), "{line:?}");
+    assert_eq!(host.wait_for_line("handled messages forgotten").field("handler"), "acme/work");
+}
+
+fn check_and_the_start_warn_about_a_file_without_subscriptions() {
+    let env = TestEnv::new("");
+    let host = env.start();
+    let line = host.wait_for_line("configuration warning");
+    assert!(line.field("finding").contains("no subscriptions"), "{line:?}");
+    assert_eq!(host.stop(), 0);
+
+    std::fs::write(env.path("pumphouse.toml"), "").unwrap();
+    let printed = env.command("check", &[]).ok().stdout;
+    assert!(printed.contains("no subscriptions") && printed.contains("1 warning"), "{printed}");
 }
 
 /// S-1, F-4, F-5, F-6: `check` prints warnings but still succeeds.
