@@ -20,6 +20,10 @@ const cases = {
   async quotes({ eventSourceARN, awsRegion, receiptHandle }) {
     throw new Error(`${eventSourceARN} ${awsRegion} ${receiptHandle}`);
   },
+  wrapped() {
+    const recordErrors = [new Error("invalid order", { cause: new RangeError("[\n  amount\n]") })];
+    throw Object.assign(new Error("All records failed"), { recordErrors });
+  },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
   "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),
   defers: async () => defer(),

@@ -5,6 +5,7 @@ import { addAdvice } from "./advice.js";
 import { throwIfBuilding } from "./snapshot.js";
 import { translateStack } from "./stack.js";
 
+const MAX_CAUSES = 20;
 const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
 const MAX_SHORT_TEXT = 300;
@@ -16,14 +17,31 @@ const forHost = (text) => text.slice(0, MAX_LENGTH).toWellFormed();
 /** Returns `TypeError: what went wrong (handler.js:17)`, followed by the stack trace and the causes. */
 export function describeError(error, parents = []) {
   if (!(error instanceof Error)) return forHost(`thrown value: ${inspect(error)}`);
+
+  const chain = [error];
+  while (chain.length < MAX_CAUSES) {
+    const cause = causeOf(chain.at(-1));
+    if (cause == null || chain.includes(cause)) break;
+    chain.push(cause);
+  }
+  const describe = (value) => (value instanceof Error ? describeWithoutCause(value) : inspect(value, [...parents, error]));
+  return forHost(chain.map(describe).join("\ncaused by "));
+}
+
+/** Powertools' batch processor has its causes in `recordErrors`. */
+function causeOf(error) {
+  if (!(error instanceof Error)) return undefined;
+  return error.cause ?? (error instanceof AggregateError ? error.errors : error.recordErrors)?.[0];
+}
+
+function describeWithoutCause(error) {
   const stack = translateStack(String(error.stack ?? "")).match(/\n {4}at .*/g)?.join("") ?? "";
   const places = Array.from(stack.matchAll(/^ {4}at (?:.* \()?(.+:\d+)\)?$/gm), (found) => found[1]);
   const place = places.find((place) => !place.includes("node_modules/")) ?? places[0];
-  const cause = error.cause === undefined ? "" : `\ncaused by ${inspect(error.cause, [...parents, error])}`;
   const [text, where] = [addAdvice(String(error.message)), place ? ` (${place})` : ""];
   // The place must stay in the first line, also when the host shortens it.
   const isShort = text.length <= MAX_SHORT_TEXT && !text.includes("\n");
-  return forHost((isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack + cause);
+  return (isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack;
 }
 
 function inspect(value, parents = []) {

@@ -34,9 +34,7 @@ def describe(error: BaseException) -> str:
 
 
 def describe_lines(error: BaseException) -> list[str]:
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-
+    error = first_member(error)
     frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     frames = [(code, line) for code, line in reversed(frames) if not code.co_filename.startswith(OUR_FOLDERS)]
     own_frames = [(code, line) for code, line in frames if not code.co_filename.startswith(LIBRARY_FOLDERS)]
@@ -53,6 +51,16 @@ def describe_lines(error: BaseException) -> list[str]:
     if cause := first_cause(error):
         lines.insert(1, f"caused by {type(cause).__name__}: {cause}")
     return lines
+
+
+def first_member(error: BaseException) -> BaseException:
+    """Unwraps a group of errors. Powertools' batch processor has its own kind of group."""
+    if isinstance(error, BaseExceptionGroup):
+        return first_member(error.exceptions[0])
+    match vars(error).get("child_exceptions"):
+        case [(_, BaseException() as child, _), *_]:
+            return first_member(child)
+    return error
 
 
 def first_cause(error: BaseException) -> BaseException | None:

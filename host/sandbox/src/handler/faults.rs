@@ -9,6 +9,7 @@ use wasmtime::{
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
+use super::error_text;
 use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
 use crate::guest::{
@@ -21,7 +22,7 @@ use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
 
 const MAX_NAME_BYTES: usize = 200;
-const MAX_DETAIL_BYTES: usize = 600;
+pub(super) const MAX_DETAIL_BYTES: usize = 600;
 
 /// A backtrace of maximum length with at most this many different functions indicates a recursion.
 const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;
@@ -60,18 +61,20 @@ impl FaultContext<'_> {
     fn error_fault(self, text: &str) -> Fault {
         // Redact first: a secret that is shortened or escaped can't be recognized.
         let text = self.redactor.redact(text);
-        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        let lines: Vec<_> = lines.collect();
 
-        let fault = match self.denied {
+        let (fault, rest) = match self.denied {
             // Interpreters turn a failed allocation into an exception.
-            Some(denied) => self.explain_denied_growth(denied),
+            Some(denied) => (self.explain_denied_growth(denied), lines.as_slice()),
             None => {
-                let line = lines.next().unwrap_or("the handler returned an error without a text");
-                Fault::new(FaultKind::Error, error_detail(line))
+                let (detail, rest) = error_text::summarize(&lines);
+                (Fault::new(FaultKind::Error, detail), rest)
             }
         };
 
-        let frames = lines.take(MAX_BACKTRACE_FRAMES).map(|line| escape(line, MAX_NAME_BYTES));
+        let frames =
+            rest.iter().take(MAX_BACKTRACE_FRAMES).map(|line| escape(line, MAX_NAME_BYTES));
         Fault { backtrace: frames.collect(), last_logs: self.last_logs, ..fault }
     }
 
@@ -248,15 +251,6 @@ impl FaultContext<'_> {
     }
 }
 
-/// Escapes the first line of an error. Shortens it in the middle, because it ends with the file and
-/// line.
-fn error_detail(line: &str) -> String {
-    let (start, end) =
-        line.split_at(line.ceil_char_boundary(line.len().saturating_sub(MAX_NAME_BYTES / 2)));
-    let end = escape(end, MAX_NAME_BYTES);
-    escape(start, MAX_DETAIL_BYTES - end.len()) + &end
-}
-
 /// Whether the operating system failed while no guest code was running. A guest must not be able to
 /// blame the host, because the host's faults don't count towards `max_deliveries`.
 fn is_system_error(error: &Error) -> bool {
@@ -376,11 +370,12 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_split_into_its_first_line_and_its_stack_trace() {
-        let fault = returned("KeyError: '\u{1b}' (a.py:17)\r\n\tin price\n\n  in\rhandle\n", None);
+    fn an_error_is_split_into_its_message_and_its_stack_trace() {
+        let fault =
+            returned("KeyError: '\u{1b}' (a.py:17)\r\n\tprice (a.py:17)\n\n  in\rhandle\n", None);
         assert_eq!(fault.kind, FaultKind::Error);
         assert_eq!(fault.detail, "KeyError: '\\u{1b}' (a.py:17)");
-        assert_eq!(fault.backtrace, ["in price", "in\\rhandle"]);
+        assert_eq!(fault.backtrace, ["price (a.py:17)", "in\\rhandle"]);
         assert!(returned("\n", None).detail.contains("without a text"));
     }
 

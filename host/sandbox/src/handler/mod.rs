@@ -5,6 +5,7 @@ mod call;
 mod canary;
 mod component;
 mod deploy;
+mod error_text;
 mod faults;
 mod start;
 mod version;

@@ -97,7 +97,7 @@ async fn secrets_are_removed_from_logs_rejections_and_faults() {
         failed.detail.starts_with("failed with [secret token] (secrets/src/lib.rs:"),
         "{failed:?}"
     );
-    assert!(failed.backtrace[0].ends_with("x[secret…"), "{failed:?}");
+    assert!(failed.detail.ends_with("x[secret token]"), "{failed:?}");
     let exited = fault(&handler, "exit").await;
     assert_eq!(exited.last_logs, ["left with [secret token]"]);
     let output = format!("{rejected:?} {panicked:?} {exited:?}");

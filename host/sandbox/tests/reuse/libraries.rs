@@ -144,6 +144,7 @@ async fn a_long_error_keeps_its_place(language: &'static str) {
     for text in ["boom\nagain".to_owned(), format!("boom{}", "漢".repeat(400_000))] {
         let Fault { detail, .. } = probe.fault("fail", &text).await;
         assert!(detail.contains(&format!("{}: boom", probe.place("fail"))), "{detail}");
+        assert!(detail.ends_with("boom again") || !text.contains("again"), "{detail}");
     }
 }
 

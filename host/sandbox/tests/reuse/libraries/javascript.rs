@@ -216,6 +216,12 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
         let fault = call(id).await.unwrap_err();
         assert!(fault.detail.starts_with(start), "{fault:?}");
     }
+
+    let detail = call("wrapped").await.unwrap_err().detail;
+    assert!(
+        detail.contains("; caused by RangeError") && detail.ends_with("[ amount ]"),
+        "{detail}"
+    );
 }
 
 #[tokio::test]
