@@ -10,8 +10,8 @@ use std::time::Duration;
 use common::{
     CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually, setup,
 };
-use pumphouse_contract::ports::{Capabilities, SettleFailure};
-use pumphouse_contract::{Fault, FaultKind, Outcome};
+use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::Capabilities;
 use tokio::time::{Instant, sleep};
 
 /// A subscription with a deadline of two hours and one message, whose call takes one hour.

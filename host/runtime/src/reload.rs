@@ -49,7 +49,8 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
         tracing::warn!(
             subscription,
             handler,
-            "handled messages forgotten, because a name, `deduplicate` or `grants.database` changed; duplicates and redeliveries are handled again"
+            problem = "a name, `deduplicate` or `grants.database` changed, so duplicates and redeliveries are handled again",
+            "handled messages forgotten"
         );
     }
     apply(&changes, services, new, attempts, registry);

@@ -1,6 +1,6 @@
 // The story of docs/dead-letters.md, without a command.
 
-import { service } from "../support/config.js";
+import { handler, service } from "../support/config.js";
 import { waitFor } from "../support/host.js";
 import {
   button,
@@ -181,6 +181,31 @@ test("a scan finds another program's dead letter", async ({ page, startHost }) =
   await button(page, "Preview").click();
   await button(page, "Redrive 1 dead letter").click();
   await expectResult(page, "Done: 1 handled");
+});
+
+test("a dead letter that names no handler goes to the chosen ones", async ({ page, startHost }) => {
+  const handlers = handler("acme/a", "conformance") + handler("acme/b", "conformance");
+  const host = await startHost(`${handlers}
+[subscriptions.orders]
+source.embedded.queue = "orders"
+handlers = [{ handler = "acme/a" }, { handler = "acme/b" }]
+dead_letter.embedded.queue = "dead"
+`);
+  await host.publish("dead", { body: {} });
+  await host.run(["dead-letters", "--scan"]);
+  await signIn(page, host);
+  await goTo(page, "Dead letters");
+  await link(page, "another program put it there").click();
+  await page.getByLabel("Select this page").check();
+
+  await button(page, "Redrive 1 selected").click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByRole("combobox").selectOption("orders");
+  await dialog.getByLabel("acme/b").check();
+  await expectAccessible(page, "choose-handlers");
+  await button(page, "Preview").click();
+  await expect(dialog).toContainText("planned to call acme/b");
+  await expect(dialog).toContainText("--to orders --to-handler acme/b");
 });
 
 test("the keyboard is enough to discard one dead letter", async ({ page, startHost }) => {

@@ -119,7 +119,7 @@ fn a_reload_names_the_handlers_whose_marks_or_states_it_forgets() {
     let marks = with_subscription("deduplicate = {}\n");
     let several = plain.replace(
         r#"handler = "acme/orders""#,
-        r#"handlers = [{ name = "acme/orders" }, { name = "acme/stats" }]"#,
+        r#"handlers = [{ handler = "acme/orders" }, { handler = "acme/stats" }]"#,
     );
     let parse = |text: &str| {
         parse_valid(&format!("{text}[tenants.acme.handlers.stats]\n[tenants.acme.handlers.new]\n"))
@@ -133,7 +133,7 @@ fn a_reload_names_the_handlers_whose_marks_or_states_it_forgets() {
         (&marks, "{}", r#"{ ttl = "48h" }"#, ""),
         (&marks, "component", "grants.database.url.env = \"URL\"\ncomponent", "acme/orders"),
         (&several, "acme/stats", "acme/new", "acme/stats"),
-        (&several, r#", { name = "acme/stats" }"#, "", ""),
+        (&several, r#", { handler = "acme/stats" }"#, "", ""),
         (&several, "subscriptions.orders", "subscriptions.new", "acme/orders acme/stats"),
     ] {
         let (old, new) = (parse(old), parse(&old.replace(from, to)));

@@ -4,7 +4,9 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::dead_letters::DeadLetterResult::{Duplicate, Failed, Handled, Published};
+use pumphouse_contract::dead_letters::DeadLetterResult::{
+    Duplicate, Failed, Handled, Published, Unknown,
+};
 use pumphouse_contract::dead_letters::{Operation, Redrive, Via};
 use pumphouse_contract::{
     Count, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
@@ -91,7 +93,8 @@ async fn through_source(fixture: Fixture) -> Result<Verdict> {
     let operator = start_deduplicating(&fixture).await?;
     let entry = operator.poison("k", "a", ack()).await?;
     operator.host.faults.sink(&operator.queues.queue(Role::Source)).unconfirmed.store(1, SeqCst);
-    operator.run(job(via(Via::Source), &[&entry]), &[Failed]).await?;
+    let result = if operator.can_publish() { Unknown } else { Failed };
+    operator.run(job(via(Via::Source), &[&entry]), &[result]).await?;
     operator.wait_for_depth(1).await?;
     if !operator.can_publish() {
         return Ok(NotApplicable);

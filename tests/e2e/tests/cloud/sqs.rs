@@ -398,13 +398,13 @@ fn d_3_a_message_that_sqs_moved_goes_only_to_the_named_handler() {
     let config = format!(
         r#"
 [tenants.acme.handlers]
-a = {{ component = "{{guests}}/conformance.wasm", grants.config.role = "a" }}
-b = {{ component = "{{guests}}/conformance.wasm", grants.config.role = "failing" }}
+a = {{ component = "{{guests}}/conformance.wasm", grants.config.ROLE = "a" }}
+b = {{ component = "{{guests}}/conformance.wasm", grants.config.ROLE = "failing" }}
 
 [subscriptions.s]
 source.sqs.queue = "{queue}"
-handlers = [{{ name = "acme/a" }}, {{ name = "acme/b" }}]
-native = {{ max_receive_count = 1, dead_letter.sqs.queue = "{dead}" }}
+handlers = [{{ handler = "acme/a" }}, {{ handler = "acme/b" }}]
+native = {{ max_receive_count = 1, dead_letter.queue = "{dead}" }}
 "#
     );
     env.configure(&(sqs.section() + &config));
