@@ -4,12 +4,9 @@
 
 mod common;
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use common::{
-    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually, setup,
-};
+use common::{CAPABILITIES, CONCURRENT, Setup, always, counting_concurrency, eventually, setup};
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Capabilities;
 use tokio::time::{Instant, sleep};
