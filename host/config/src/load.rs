@@ -36,13 +36,15 @@ pub struct Loaded {
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
 pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics> {
-    parse_and_check(&read_text(path)?, path, transports, check_for_host)
+    parse_and_check(&read_text(path)?, path, transports, |config, report| {
+        report.check_files();
+        check_subscriptions(config, report);
+    })
 }
 
-/// What `check`, a start and a reload add to the findings of [`parse`].
-fn check_for_host(config: &Config, report: &Report<'_>) {
-    report.check_files();
-    if config.subscriptions.is_empty() && !report.has_error("subscriptions") {
+/// Must come last, because an error may be the reason why there are none.
+fn check_subscriptions(config: &Config, report: &Report<'_>) {
+    if config.subscriptions.is_empty() && !report.has_any_error() {
         let message = "the file has no subscriptions: a host would handle nothing, and one that has subscriptions refuses to reload it";
         report.add(Severity::Warning, "", 0..0, Problem::new(Code::Missing, message));
     }
@@ -61,7 +63,7 @@ pub fn check(
     check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, transports, |config, report| {
-        check_for_host(config, report);
+        report.check_files();
         check_admin_token(config, report);
         if let Some(url) = &config.host.store {
             check_database_url(
@@ -88,6 +90,7 @@ pub fn check(
                 None => {}
             }
         }
+        check_subscriptions(config, report);
     })
 }
 

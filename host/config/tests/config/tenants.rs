@@ -254,8 +254,13 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
     let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["config", "http"].into()));
     let warnings: Vec<_> =
         loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
-    assert_eq!(warnings.len(), 3, "{warnings:#?}");
-    for part in ["no `grants.config`", "PUMPHOUSE_TEST_UNSET", "localhost will be denied"] {
+    assert_eq!(warnings.len(), 4, "{warnings:#?}");
+    for part in [
+        "no `grants.config`",
+        "PUMPHOUSE_TEST_UNSET",
+        "localhost will be denied",
+        "no subscriptions",
+    ] {
         assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");
     }
     assert!(pumphouse_config::check(&path, &build, None, |_| Err("unusable".into())).is_err());

@@ -194,6 +194,11 @@ impl<'a> Report<'a> {
         })
     }
 
+    /// Whether any key has an error.
+    pub fn has_any_error(&self) -> bool {
+        self.diagnostics.borrow().iter().any(|it| it.severity == Severity::Error)
+    }
+
     /// Returns everything that was reported, without secrets.
     pub fn finish(self) -> Diagnostics {
         let secrets =

@@ -258,12 +258,13 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_of_postgres() {
 }
 
 fn check_reports_an_unusable_url_of_postgres() {
+    // One warning is about the missing subscriptions.
     let env = TestEnv::with_host("store.file = \"url\"", "");
-    assert!(run(&env, "check", &[]).contains("0 errors, 1 warning"));
+    assert!(run(&env, "check", &[]).contains("0 errors, 2 warnings"));
 
     // Nothing listens there, because `check` doesn't connect.
     fs::write(env.path("url"), "postgres://user:hunter2@127.0.0.1:1/app").unwrap();
-    assert!(run(&env, "check", &[]).contains("0 errors, 0 warnings"));
+    assert!(run(&env, "check", &[]).contains("0 errors, 1 warning"));
 
     fs::write(env.path("url"), "mysql://user:hunter2@127.0.0.1:1/app").unwrap();
     let output = env.command("check", &[]);
