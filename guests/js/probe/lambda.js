@@ -18,8 +18,11 @@ const cases = {
   malformed: async () => ({ batchItemFailures: [{}] }),
   throws: async (record, context) => Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
   async quotes({ eventSourceARN, awsRegion, receiptHandle }) {
-    console.log(receiptHandle);
     throw new Error(`${eventSourceARN} ${awsRegion} ${receiptHandle}`);
+  },
+  wrapped() {
+    const recordErrors = [new Error("invalid order", { cause: new RangeError("[\n  amount\n]") })];
+    throw Object.assign(new Error("All records failed"), { recordErrors });
   },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
   "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),

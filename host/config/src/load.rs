@@ -36,7 +36,18 @@ pub struct Loaded {
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
 pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics> {
-    parse_and_check(&read_text(path)?, path, transports, |_, report| report.check_files())
+    parse_and_check(&read_text(path)?, path, transports, |config, report| {
+        report.check_files();
+        check_subscriptions(config, report);
+    })
+}
+
+/// Must come last, because an error may be the reason why there are none.
+fn check_subscriptions(config: &Config, report: &Report<'_>) {
+    if config.subscriptions.is_empty() && !report.has_any_error() {
+        let message = "the file has no subscriptions: a host would handle nothing, and one that has subscriptions refuses to reload it";
+        report.add(Severity::Warning, "", 0..0, Problem::new(Code::Missing, message));
+    }
 }
 
 /// Does the same as [`load`], and also checks each handler's component and secrets.
@@ -79,6 +90,7 @@ pub fn check(
                 None => {}
             }
         }
+        check_subscriptions(config, report);
     })
 }
 

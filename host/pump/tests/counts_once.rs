@@ -100,7 +100,10 @@ impl World {
     fn check_rejections(&mut self, setup: &Setup) {
         for copy in setup.dead_letter.copies.lock().unwrap().iter() {
             let rejection = copy.rejection.clone().unwrap();
-            assert!(!rejection.message.contains("away") || self.may_fail_a_canary(), "{rejection:?}");
+            assert!(
+                !rejection.message.contains("away") || self.may_fail_a_canary(),
+                "{rejection:?}"
+            );
             if rejection.message.contains("cut off") {
                 let records = self.ledger.records();
                 let calls = records.calls.iter().filter(|it| it.0 == rejection.original_message_id);
