@@ -119,9 +119,10 @@ impl Host {
         self.entries().await.pop().unwrap()
     }
 
-    /// Like [`reject`](Self::reject), for a message that was sent a second time.
-    pub(crate) async fn reject_resent(&self, key: Option<&str>, body: &str) {
-        let letter = Outgoing { deduplication_id: None, ..self.dead_letter(key, body) };
+    /// Like [`reject`](Self::reject), with the ordering key `k` and the header `order`.
+    pub(crate) async fn reject_order(&self, order: &'static str, body: &str) {
+        let mut letter = self.dead_letter(Some("k"), body);
+        letter.headers.set("order", order);
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
@@ -164,7 +165,6 @@ impl Host {
         let message = Message {
             id: body.to_owned(),
             ordering_key: key.map(str::to_owned),
-            headers: [("body", body)].into_iter().collect(),
             body: body.to_owned().into(),
             ..Message::default()
         };

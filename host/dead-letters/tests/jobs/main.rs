@@ -95,13 +95,13 @@ async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected(
     let deduplicate = Deduplicate {
         state: pumphouse_state::open(directory.path()).unwrap().state,
         scope: "acme/work".into(),
-        key: DeduplicationKey::Header("body".into()),
+        key: DeduplicationKey::Header("order".into()),
         ttl: Duration::from_hours(1),
     };
     let host = Host::start_with(|it| it.bindings[0].deduplicate = Some(deduplicate)).await;
-    host.reject(Some("k"), "first").await;
-    host.reject_resent(Some("k"), "first").await;
-    host.reject(Some("k"), "second").await;
+    for (order, body) in [("1", "first"), ("1", "resent"), ("2", "second")] {
+        host.reject_order(order, body).await;
+    }
 
     // The queue doesn't deliver the last one while the duplicate is ahead of it.
     assert_eq!(host.results(job(redrive(), &[])).await, [Handled, Duplicate, NotRemoved]);
