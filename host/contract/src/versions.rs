@@ -227,11 +227,11 @@ pub enum ChangeError {
     #[error("several versions begin with {0:?}; give more digits")]
     AmbiguousVersion(String),
     /// A rollback has no version to return to.
-    #[error("the handler has no earlier version that wasn't rolled back")]
+    #[error("the handler has no earlier version to return to; see `pumphouse history`")]
     NoEarlierVersion,
     /// Another rollback would undo a second change, perhaps by accident.
     #[error(
-        "the latest change was already a rollback, and version {} is active; to go further back, name a version from `pumphouse history`",
+        "the latest change was already a rollback, and version {} is active; to go further back, use `pumphouse rollback NUMBER` with a number from `pumphouse history`",
         .0.short()
     )]
     AlreadyRolledBack(Digest),

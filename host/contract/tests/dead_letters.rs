@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, common_cause};
+use pumphouse_contract::decide::COMMITTED_MARKER;
 use pumphouse_contract::{
     Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
     to_dead_letter,
@@ -171,4 +172,18 @@ fn c_11_an_empty_description_is_omitted_from_the_copy_and_empty_in_its_entry() {
     let letter = DeadLetter::new("dead", Message { headers, ..Message::default() }, now);
     assert_eq!(letter.message.headers.get("rejectionMessage"), None);
     assert_eq!(letter.entry.error, "");
+}
+
+#[test]
+fn t_7_an_error_that_only_quotes_the_host_is_not_a_commit() {
+    let text = format!("handler failed (host): {COMMITTED_MARKER}refused");
+    let entry = DeadLetter::new("dead", Message::default(), Timestamp(0)).entry;
+
+    for (prefix, is_committed) in [("", true), ("unknown order: ", false)] {
+        let error = format!("{prefix}{text}");
+        for redrive_error in [error.clone(), format!("acme/work: {error}")].map(Some) {
+            assert_eq!(Entry { redrive_error, ..entry.clone() }.is_committed(), is_committed);
+        }
+        assert_eq!(Entry { error, ..entry.clone() }.is_committed(), is_committed);
+    }
 }

@@ -33,7 +33,7 @@ const UNMATCHED: &str =
     "it matches the `when` of no handler; change the configuration, or use --with-body";
 const UNMATCHED_BY_NAMED: &str = "it matches the `when` of no handler in --to-handler";
 const DUPLICATE: &str = "a message with the same `deduplicate.key` has been handled; \
-    `discard --duplicates` selects this one";
+    this one stays until you use `discard --duplicates`";
 
 /// A source that is open for publishing, or why it can't be opened.
 type Publisher = Result<Arc<dyn Sink>, String>;
@@ -70,6 +70,10 @@ impl<'a> Redriver<'a> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(|error| error.to_string())?.ok_or(NO_ROOM)?;
         let is_committed = letter.entry.is_committed();
+        // Its original's mark may be gone by now, after the `ttl` or a rename.
+        if letter.entry.redrive_error.as_deref() == Some(Entry::DUPLICATE) && !self.options.force {
+            return Err(Resolution::new(DeadLetterResult::Duplicate, DUPLICATE));
+        }
 
         let subscription = self.subscription_for(&letter.entry)?.to_owned();
         let target = self.check_target(&letter, &subscription, owners).await?;
@@ -78,8 +82,8 @@ impl<'a> Redriver<'a> {
         let chosen = self.choose_handlers(entry, &subscription, &target)?;
         let to = recipients(entry, &letter.message, chosen.as_deref());
         let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
-        if is_committed {
-            self.check_mark(pump, &message, to).await?;
+        if is_committed || self.options.body.is_some() {
+            self.check_mark(pump, &message, to, is_committed).await?;
         }
         self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
@@ -170,12 +174,13 @@ impl<'a> Redriver<'a> {
         pump: &Pump,
         message: &Message,
         to: Recipients<'_>,
+        is_committed: bool,
     ) -> Result<(), &'static str> {
         match pump.has_mark(message, to).await {
             Some(true) if self.options.body.is_some() => Err(
                 "its transaction is committed, so the handler won't be called; redrive it without --with-body",
             ),
-            Some(false) if !self.options.force => Err(
+            Some(false) if is_committed && !self.options.force => Err(
                 "its transaction is committed and has no mark now, so a redrive would apply it twice; discard it, or add --force",
             ),
             Some(_) => Ok(()),
@@ -201,17 +206,20 @@ impl<'a> Redriver<'a> {
             })
         };
 
-        let named = &self.options.to_handlers;
+        // If several handlers were renamed, a wider selection would mix up their dead letters.
+        let (named, filter) = (&self.options.to_handlers, &self.request.filter);
+        let is_one_rename = named.len() == 1
+            && (filter.handler.is_some() || filter.group.is_some() || filter.ids.is_some());
         match entry.handler.as_deref() {
             Some(own) if target.has_handler(own) => Ok(None),
-            _ if !named.is_empty() => named.iter().map(find).collect::<Result<_, _>>().map(Some),
-            Some(own) => Err(format!(
+            Some(own) if !is_one_rename => Err(format!(
                 "handler {own} no longer exists in subscription {subscription}; \
-                if it was renamed, add --to-handler {}",
+                if it was renamed, use --handler {own} --to-handler {}",
                 choices()
             )),
-            None if target.handlers.len() == 1 => Ok(Some(target.handlers.clone())),
-            None => Err(format!(
+            _ if !named.is_empty() => named.iter().map(find).collect::<Result<_, _>>().map(Some),
+            _ if target.handlers.len() == 1 => Ok(Some(target.handlers.clone())),
+            _ => Err(format!(
                 "it names no handler, and some may have handled it; \
                 add --to-handler for each one that hasn't: {}",
                 choices()
@@ -264,7 +272,10 @@ impl<'a> Redriver<'a> {
                 Err(Resolution::new(DeadLetterResult::Unknown, error))
             }
             Err(RedriveError::Duplicate) => {
-                self.record_failure(entry, Entry::DUPLICATE).await;
+                // `discard --duplicates` must not remove the only record of unsent messages.
+                if !entry.is_committed() {
+                    self.record_failure(entry, Entry::DUPLICATE).await;
+                }
                 Err(Resolution::new(DeadLetterResult::Duplicate, DUPLICATE))
             }
             Err(RedriveError::Handler(error)) => {

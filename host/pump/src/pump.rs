@@ -199,8 +199,9 @@ impl Pump {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether a redrive would find a mark in its handler's database, and so repeat no transaction
-    /// (T-7). Finding a mark delays its removal. `None` if the database doesn't answer.
+    /// Whether a redrive would find the message's own mark in its handler's database, and so
+    /// repeat no transaction (T-7). Finding a mark delays its removal. `None` if the database
+    /// doesn't answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::decide::COMMITTED_MARKER;
 use pumphouse_contract::ports::Event;
 use pumphouse_contract::routing::{BindingState, MessageKey};
 use pumphouse_contract::{
-    Count, Decision, DeliveryInfo, LeaseBudget, Message, Mono, Outcome, RejectionCause,
+    Count, Decision, DeliveryInfo, FaultKind, LeaseBudget, Message, Mono, Outcome, RejectionCause,
 };
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -138,7 +139,6 @@ async fn redrive_to_unfinished(
     for binding in bindings {
         let name = binding.name();
         if saved.get(name) == Some(&BindingState::Done) {
-            results.push(Ok(Finished::Handled));
             continue;
         }
 
@@ -153,10 +153,14 @@ async fn redrive_to_unfinished(
     }
 
     let finished = results.into_iter().collect::<Result<Vec<_>, _>>()?;
+    if finished.contains(&Finished::Duplicate) && !finished.contains(&Finished::Handled) {
+        // The dead letter stays, so its states must stay too.
+        return Ok(Finished::Duplicate);
+    }
     if let Some(states) = states {
         states.forget(key);
     }
-    Ok(if finished.contains(&Finished::Handled) { Finished::Handled } else { Finished::Duplicate })
+    Ok(Finished::Handled)
 }
 
 /// Calls one handler once, with the subscription's limits, order and deduplication.
@@ -173,11 +177,22 @@ async fn redrive_to(
     let slot = timeout(time_limit, wait_for_turn(context, binding, key.as_deref()));
     let slot = context.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
 
-    let result = timeout(time_limit, handle(context, binding, message.clone(), slot)).await;
+    let mut attempt = Attempt::new(slot);
+    let result = timeout(time_limit, handle(context, binding, message.clone(), &mut attempt)).await;
+    let has_committed = attempt.has_committed;
+    drop(attempt);
     if let Some(key) = key {
         context.lanes.leave(&key, &None);
     }
-    result.unwrap_or_else(|_| Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }))
+
+    match result {
+        Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {
+            let detail = format!("{COMMITTED_MARKER}a destination didn't confirm them in time");
+            Err(RedriveError::Handler(RejectionCause::Fault(FaultKind::Host, detail).to_string()))
+        }
+        Err(_) => Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }),
+        Ok(result) => result,
+    }
 }
 
 /// If the recipient isn't known, any handler with a database may have committed, so each needs a mark.
@@ -191,8 +206,12 @@ pub(crate) async fn has_mark(
 
     let mut found = Vec::new();
     for binding in &context.bindings {
-        let is_excluded = matches!(to, Recipients::Handler(name) if name != binding.name());
-        if !is_excluded && binding.settings().grants.database.is_some() {
+        let is_recipient = match to {
+            Recipients::Handler(name) => name == binding.name(),
+            Recipients::Named { handlers, .. } => handlers.iter().any(|it| it == binding.name()),
+            Recipients::Unfinished => true,
+        };
+        if is_recipient && binding.settings().grants.database.is_some() {
             found.push(timeout(MIN_TIME_LIMIT, binding.has_mark(&redriven)).await.ok()??);
         }
     }
@@ -221,21 +240,20 @@ async fn handle(
     context: &Context,
     binding: &Binding,
     message: Arc<Message>,
-    slot: Slot,
+    attempt: &mut Attempt,
 ) -> Result<Finished, RedriveError> {
     let span = DeliverySpan::default();
     let mut redriven = Redriven { context, message, started: context.now(), span };
     let _in_progress = context.progress.begin(&redriven.message, redriven.started);
 
-    let mut attempt = Attempt::new(slot);
-    let Ok(decision) = binding.handle(&mut redriven, &mut attempt).await else {
+    let Ok(decision) = binding.handle(&mut redriven, attempt).await else {
         return Err(if attempt.call().is_some() { ABORTED } else { STOPPING });
     };
-    binding.end_span(&decision, &mut redriven, &attempt);
+    binding.end_span(&decision, &mut redriven, attempt);
 
     let result = match attempt.call() {
         Some(call) => result_of_call(call, &decision),
-        None => result_without_call(&attempt, &decision),
+        None => result_without_call(attempt, &decision),
     };
     let is_handled = matches!(result, Ok(Finished::Handled));
     if is_handled {
@@ -247,7 +265,7 @@ async fn handle(
         Decision::Reject(reason, cause) => rejection(*reason, cause),
         Decision::Ack | Decision::Release { .. } => Outcome::Defer(None),
     };
-    binding.show_in_tail(&redriven, &mut attempt, outcome);
+    binding.show_in_tail(&redriven, attempt, outcome);
     result
 }
 

@@ -66,6 +66,11 @@ pub enum DeploymentError {
         "the handler takes no uploads, because it runs a file on the host; the operator can remove `component` from its configuration"
     )]
     HasFile,
+    /// Nothing would keep the messages that a failed canary has committed but not published.
+    #[error(
+        "a canary with a database could lose messages that it publishes; deploy without --canary, or let the operator set `deduplicate` for subscription {0}"
+    )]
+    CanaryWithoutMarks(String),
     /// The tenant has this many in progress on this host.
     #[error("the tenant already has {0} deployments in progress; try again when one has ended")]
     TooManyInProgress(usize),
@@ -104,7 +109,9 @@ impl From<DeploymentError> for ApiError {
         let status = match &error {
             Error::Change(ChangeError::Store(error)) => return error.clone().into(),
             Error::Change(ChangeError::UnknownVersion(_)) => StatusCode::NOT_FOUND,
-            Error::HasFile | Error::Change(_) => StatusCode::CONFLICT,
+            Error::HasFile | Error::CanaryWithoutMarks(_) | Error::Change(_) => {
+                StatusCode::CONFLICT
+            }
             Error::TooManyInProgress(_) | Error::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
             Error::Upload(error) => error.status(),
             Error::Refused(_) => StatusCode::UNPROCESSABLE_ENTITY,

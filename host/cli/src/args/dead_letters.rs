@@ -93,7 +93,7 @@ pub(crate) struct DiscardOptions {
     /// Don't ask before removing the given ids; with --save, the command never asks
     #[arg(long, short)]
     pub(crate) yes: bool,
-    /// Don't ask before removing all that match, including those that arrived after an export
+    /// Remove all that match, without asking and without a copy
     #[arg(long, conflicts_with = "save")]
     pub(crate) unsaved: bool,
 }
@@ -114,7 +114,7 @@ pub(crate) struct RedriveOptions {
     /// Call the handler that failed, or publish to the source of a subscription with one handler
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
-    /// Call the handler even if that repeats a committed transaction
+    /// Redrive even if that may repeat a committed transaction or a known duplicate
     #[arg(long)]
     pub(crate) force: bool,
     /// The subscription for dead letters that the broker moved, or whose subscription was renamed

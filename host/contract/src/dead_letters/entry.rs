@@ -8,9 +8,9 @@ use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use crate::copy::{clean, is_dead_letter, names, shorten};
-use crate::decide::{COMMITTED_MARKER, UNDECODABLE_MARKER};
+use crate::decide::{COMMITTED_MARKER, RejectionCause, UNDECODABLE_MARKER};
 use crate::routing::is_all_handlers;
-use crate::{HeaderValue, Message, Reason, Timestamp};
+use crate::{FaultKind, HeaderValue, Message, Reason, Timestamp};
 
 /// The maximum length of an entry's texts, in bytes. The message has the whole texts.
 const MAX_TEXT: usize = 2_048;
@@ -81,7 +81,15 @@ impl Entry {
     /// Whether its delivery or its last redrive has committed a transaction (T-6).
     #[must_use]
     pub fn is_committed(&self) -> bool {
-        self.redrive_error.iter().chain([&self.error]).any(|it| it.contains(COMMITTED_MARKER))
+        // Only the start counts, because a handler's error may quote its message.
+        let start = RejectionCause::Fault(FaultKind::Host, COMMITTED_MARKER.to_owned()).to_string();
+        let redrive_error = self.redrive_error.as_deref().unwrap_or_default();
+        let redrive_error = match redrive_error.split_once(": ") {
+            // A redrive to several handlers names the one that failed.
+            Some((handler, error)) if !handler.contains(' ') => error,
+            _ => redrive_error,
+        };
+        self.error.starts_with(&start) || redrive_error.starts_with(&start)
     }
 
     /// Whether a transport couldn't decode the message. Its body is then not the one that the

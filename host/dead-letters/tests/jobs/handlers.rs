@@ -187,9 +187,10 @@ async fn d_3_new_names_replace_only_those_that_no_longer_exist() {
         ("old/other/stock@0", Failed, [0, 0]),
     ] {
         let two = TwoHandlers::start().await;
-        two.host.reject_by(rejected_by, FOR_ALL).await;
+        let entry = two.host.reject_by(rejected_by, FOR_ALL).await;
 
-        let results = two.host.results(redrive_to(&["stock"])).await;
+        let filter = Filter { handler: entry.handler, ..Filter::default() };
+        let results = two.host.results(JobRequest { filter, ..redrive_to(&["stock"]) }).await;
         assert_eq!((results, two.calls()), (vec![result], calls), "{rejected_by}");
     }
 }
@@ -220,4 +221,17 @@ async fn d_3_a_redrive_publishes_only_what_reaches_exactly_its_handler() {
     one.reject(None, "for nobody").await;
     assert_eq!(one.results(publish()).await, [Failed, Published]);
     assert_eq!((one.depth("work"), one.entries().await[0].message_id.as_str()), (1, "for nobody"));
+}
+
+#[tokio::test]
+async fn d_3_a_renamed_handler_needs_its_old_name_and_one_new_name() {
+    let two = TwoHandlers::start().await;
+    let entry = two.host.reject_by("work/acme/old@0", FOR_ALL).await;
+
+    let filter = Filter { handler: entry.handler, ..Filter::default() };
+    for request in [redrive_to(&["stock"]), JobRequest { filter, ..redrive_to(&["work", "stock"]) }]
+    {
+        assert!(details(&two.host, request).await[0].contains("--handler acme/old"));
+    }
+    assert_eq!(two.calls(), [0, 0]);
 }

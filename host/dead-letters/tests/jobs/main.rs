@@ -107,6 +107,10 @@ async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected(
     assert_eq!(host.results(job(redrive(), &[])).await, [Handled, Duplicate, NotRemoved]);
     assert_eq!(host.handler.calls(), ["first", "second"]);
 
+    let duplicates = Filter { duplicates: true, ..Filter::default() };
+    let dry_run = JobRequest { filter: duplicates, dry_run: true, ..job(redrive(), &[]) };
+    assert_eq!(host.results(dry_run).await, [Duplicate]);
+
     let other = host.reject(None, "other").await;
     let filter = Filter { duplicates: true, ..Filter::default() };
     let discard = JobRequest { filter, ..job(Operation::Discard, &[]) };

@@ -48,6 +48,7 @@ pub(super) struct MarkRow {
     key: String,
     id: IdHash,
     ttl: Duration,
+    created_at: Instant,
 }
 
 impl MarkRow {
@@ -56,7 +57,19 @@ impl MarkRow {
         let is_plain = key.len() <= MAX_PLAIN_KEY_BYTES
             && key.bytes().all(|byte| byte.is_ascii_graphic())
             && !key.starts_with(HASH_PREFIX);
-        Self { scope, key: if is_plain { key } else { hash(&key) }, id, ttl }
+        Self {
+            scope,
+            key: if is_plain { key } else { hash(&key) },
+            id,
+            ttl,
+            created_at: Instant::now(),
+        }
+    }
+
+    /// Whether the call has used up a part of the `ttl` that matters. The commit then starts the
+    /// `ttl` again. Doing that for every call would cost a statement and an entry in the index.
+    pub(super) fn needs_renewal(&self) -> bool {
+        self.created_at.elapsed() > self.ttl / 100
     }
 
     /// The key of the row that keeps a replaced mark. No other key contains a space.
@@ -92,8 +105,10 @@ impl MarkStatements {
         );
         // An `UPDATE` would search the index, which makes serializable transactions conflict.
         let store = format!(
-            "INSERT INTO {name} (scope, key, expires_at, id_hash, messages) VALUES ($1, $2, {EXPIRY}, $4, $5)
-             ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages"
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
+             VALUES ($1, $2, {EXPIRY}, $4, $5)
+             ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages,
+                expires_at = CASE WHEN $6 THEN excluded.expires_at ELSE mark.expires_at END"
         );
         Self { table, insert, store }
     }
@@ -182,7 +197,8 @@ impl MarkStatements {
     ) -> Result<Reply, WireError> {
         let [_, store] = self.all();
         let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
-        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, messages];
+        let renews = [u8::from(mark.needs_renewal())];
+        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, messages, &renews];
         connection.commit(Some((store, &values))).await
     }
 }

@@ -21,8 +21,9 @@ const SESSION: &str = "
     SELECT pg_catalog.current_schemas(false),
         pg_catalog.quote_ident(COALESCE(pg_catalog.current_schema(), 'public')),
         pg_catalog.quote_ident(current_user)";
-/// Returns the table that lists the handler `$2`, or else the first in the search path `$1`. A table
-/// that another handler may own isn't trusted: its triggers would run with this role.
+/// Returns the table that lists the handler `$2`, or else the first in the search path `$1`, or else
+/// one that the role may write to. A table that another handler may own isn't trusted: its triggers
+/// would run with this role.
 const FIND: &str = "
     SELECT quote_ident(nspname), quote_ident(rolname), description, is_trusted,
         NOT lists_handler AND pg_has_role(session_user, relowner, 'USAGE')
@@ -34,11 +35,14 @@ const FIND: &str = "
             rolsuper OR rolcreaterole OR pg_has_role(session_user, relowner, 'MEMBER') AS is_trusted
     ) AS checks
     WHERE relname = 'pumphouse_marks' AND relpersistence <> 't'
-        AND (lists_handler OR is_trusted AND nspname = ANY ($1::name[]))
+        AND (lists_handler OR is_trusted AND (nspname = ANY ($1::name[])
+            OR has_table_privilege(session_user, pg_class.oid, 'INSERT')
+                AND has_schema_privilege(session_user, relnamespace, 'USAGE')))
     ORDER BY lists_handler DESC, is_trusted DESC, array_position($1::name[], nspname), pg_class.oid
     LIMIT 1";
 
 /// A table of marks, and the role that uses it. Both names are quoted.
+#[derive(Clone)]
 pub(super) struct MarksTable {
     /// With its schema.
     pub(super) name: String,
@@ -77,11 +81,14 @@ impl MarksTable {
         format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {}", self.name, self.role)
     }
 
-    fn refuse(&self, owner: &str) -> WireError {
+    /// Any role can list the handler in a comment, so the error must not simply advise the grant.
+    fn refuse(&self, owner: &str, handler: &str, own: &Self) -> WireError {
         let Self { name, role } = self;
         let message = format!(
-            "the handler's marks are in {name}, which the role {owner} owns; if that was the \
-             handler's role, let an administrator run `GRANT {owner} TO {role}`"
+            "{name} claims to have the handler's marks, but the role {owner} owns it; only if that \
+             was this handler's role, let an administrator run `GRANT {owner} TO {role}` and keep \
+             the old search_path; otherwise, run this as {role}: `{}`",
+            own.definition(handler).join("; ")
         );
         let error = Box::new(SqlError::new(INSUFFICIENT_PRIVILEGE, message));
         WireError::Refused(ServerError { error, was_raised: false })
@@ -105,14 +112,15 @@ pub(super) async fn find_or_create(pooled: &mut PooledConnection) -> Result<Mark
 
     pooled.wire().execute_once(SESSION, &[]);
     let session = pooled.run(MAX_REPLY_BYTES).await?;
-    let (search_path, role) = (session.value(0), session.text(2));
+    let search_path = session.value(0);
+    let own = MarksTable::new(&session.text(1), &session.text(2));
 
-    let table = match find(pooled, handler, search_path, &role).await? {
+    let table = match find(pooled, handler, search_path, &own).await? {
         Some(table) => table,
-        None => match create(pooled, MarksTable::new(&session.text(1), &role)).await {
+        None => match create(pooled, own.clone()).await {
             // Another connection may have created it in the meantime.
             Err(error @ WireError::Refused(_)) => {
-                find(pooled, handler, search_path, &role).await?.ok_or(error)?
+                find(pooled, handler, search_path, &own).await?.ok_or(error)?
             }
             created => created?,
         },
@@ -121,11 +129,12 @@ pub(super) async fn find_or_create(pooled: &mut PooledConnection) -> Result<Mark
     Ok(table)
 }
 
+/// `own` is the table that the role would create.
 async fn find(
     connection: &mut Connection,
     handler: &str,
     search_path: &[u8],
-    role: &str,
+    own: &MarksTable,
 ) -> Result<Option<MarksTable>, WireError> {
     connection.wire().execute_in_catalog(FIND, &[search_path, handler.as_bytes()]);
     let row = connection.run(MAX_REPLY_BYTES).await?;
@@ -133,10 +142,11 @@ async fn find(
         return Ok(None);
     }
 
-    let (table, owner, comment) = (MarksTable::new(&row.text(0), role), row.text(1), row.text(2));
+    let (table, owner, comment) =
+        (MarksTable::new(&row.text(0), &own.role), row.text(1), row.text(2));
     let (is_trusted, should_list_handler) = (row.value(3) == [1], row.value(4) == [1]);
     if !is_trusted {
-        return Err(table.refuse(&owner));
+        return Err(table.refuse(&owner, handler, own));
     }
     if should_list_handler {
         connection.wire().execute_in_catalog(&table.comment(&format!("{comment} {handler}")), &[]);

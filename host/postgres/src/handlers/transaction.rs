@@ -139,7 +139,7 @@ impl PostgresTransaction {
                 let text = "the outgoing messages need more than 32 MiB in the table of marks";
                 return Err(CommitError::Refused(text.to_owned()));
             }
-            (Some(mark), Some(statements)) if !messages.is_empty() => {
+            (Some(mark), Some(statements)) if !messages.is_empty() || mark.needs_renewal() => {
                 statements.commit(&mut pooled, mark, messages).await
             }
             _ => pooled.commit(None).await,

@@ -37,6 +37,7 @@ pub(crate) struct Attempt {
     pub(super) transaction_problem: Option<Arc<String>>,
     pub(super) retries_after_hold: bool,
     pub(super) is_duplicate: bool,
+    pub(crate) has_committed: bool,
     /// Whether the handler has failed, or deferred without choosing a delay.
     pub(crate) uses_backoff: bool,
 }
@@ -58,6 +59,7 @@ impl Attempt {
             transaction_problem: None,
             retries_after_hold: false,
             is_duplicate: false,
+            has_committed: false,
             uses_backoff: false,
         }
     }

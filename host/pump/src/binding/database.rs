@@ -40,6 +40,14 @@ pub(super) struct HandlerDatabase {
     pub(super) failures: parking_lot::Mutex<FailureHistory>,
 }
 
+/// Which message has written the mark of a key.
+#[derive(PartialEq, Eq)]
+pub(super) enum FoundMark {
+    Missing,
+    Own,
+    OfDuplicate,
+}
+
 impl HandlerDatabase {
     /// `None` without `grants.database`.
     pub(super) fn new(
@@ -84,15 +92,17 @@ impl HandlerDatabase {
         }
     }
 
-    /// Whether an earlier mark stops the message. `None` if the database is unavailable. Cancel-safe.
-    pub(super) async fn has_mark(&self, mark: Mark) -> Option<bool> {
-        match self.database.begin(Some(mark)).await.ok()? {
-            Begun::Handled(_) => Some(true),
+    /// Finds the mark that stops the message. `None` if the database is unavailable. Cancel-safe.
+    pub(super) async fn find_mark(&self, mark: Mark) -> Option<FoundMark> {
+        let id = mark.id;
+        Some(match self.database.begin(Some(mark)).await.ok()? {
+            Begun::Handled(found) if found.id == id => FoundMark::Own,
+            Begun::Handled(_) => FoundMark::OfDuplicate,
             Begun::Open(transaction) => {
                 transaction.roll_back();
-                Some(false)
+                FoundMark::Missing
             }
-        }
+        })
     }
 
     /// Checks the database before the first receive, and during an outage until that ends.

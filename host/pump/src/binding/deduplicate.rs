@@ -10,6 +10,7 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{Event, Mark};
 use pumphouse_contract::store::{IdHash, Key, KeyKind};
 
+use super::database::FoundMark;
 use super::{Attempt, Binding, Input, MustRelease};
 use crate::log;
 use crate::settings::{BindingSettings, Deduplicate, DeduplicationKey};
@@ -50,11 +51,11 @@ impl Binding {
         Ok((first != id).then_some(first))
     }
 
-    /// Whether a mark in the handler's database stops the message. `None` if the database is
+    /// Whether the handler's database has this very message's mark. `None` if the database is
     /// unavailable.
     pub(crate) async fn has_mark(&self, input: &impl Input) -> Option<bool> {
         match self.database.as_ref().zip(mark(&self.settings, input)) {
-            Some((database, mark)) => database.has_mark(mark).await,
+            Some((database, mark)) => Some(database.find_mark(mark).await? == FoundMark::Own),
             None => Some(false),
         }
     }

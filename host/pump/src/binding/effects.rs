@@ -161,7 +161,10 @@ impl Binding {
             let stored = if attempt.is_canary { add_canary_prefix(stored) } else { stored };
 
             match wait_with_grace(input, transaction.commit(stored, span)).await? {
-                Ok(()) => database.record_commit(),
+                Ok(()) => {
+                    attempt.has_committed = true;
+                    database.record_commit();
+                }
                 Err(CommitError::Interrupted(interruption)) => {
                     return Err(interrupted(interruption, report));
                 }
@@ -349,7 +352,11 @@ impl Binding {
     /// published (T-6).
     fn give_up_publishing(&self, why: &str, input: &impl Input, attempt: &mut Attempt) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
-        let detail = format!("{COMMITTED_MARKER}{why}");
+        let detail = if attempt.is_duplicate {
+            format!("it is a duplicate, and the messages of its original can't be published: {why}")
+        } else {
+            format!("{COMMITTED_MARKER}{why}")
+        };
 
         // Without a mark, each further delivery would repeat the transaction.
         let decision = if self.has_marks() && self.subscription.sinks.for_reason(reason).is_none() {

@@ -10,6 +10,7 @@ use pumphouse_contract::ports::Interruption;
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter};
 
+use super::database::FoundMark;
 use super::{Attempt, Binding, Input, MustRelease, deduplicate, random_jitter};
 use crate::health::OUTAGE_RETRY_DELAY;
 
@@ -101,7 +102,9 @@ impl Binding {
 
             // A commit whose answer was lost may have succeeded.
             match mark {
-                Some(mark) if is_to_blame => database.has_mark(mark).await == Some(false),
+                Some(mark) if is_to_blame => {
+                    database.find_mark(mark).await == Some(FoundMark::Missing)
+                }
                 Some(_) | None => is_to_blame,
             }
         };

@@ -80,6 +80,8 @@ async fn t_7_a_redrive_is_handled_by_its_own_mark_but_not_by_that_of_a_duplicate
         stop(&handle(&setup, "k no. 1").await).await;
         let pump = handle(&setup, "k no. 2").await;
 
+        assert_eq!(pump.has_mark(&redriven_with_key("k no. 1"), Unfinished).await, Some(false));
+        assert_eq!(pump.has_mark(&redriven_with_key("k no. 2"), Unfinished).await, Some(true));
         pump.redrive(redriven_with_key("k no. 1"), Unfinished).await.unwrap_err();
         pump.redrive(redriven_with_key("k no. 2"), Unfinished).await.unwrap();
         assert_eq!(ledger.records().calls.len(), 2);
@@ -96,4 +98,14 @@ async fn s_5_messages_without_the_header_are_counted() {
 
         assert_eq!(setup.events.count("KeyMissing"), 2);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_7_a_redrive_that_commits_but_cannot_publish_says_so() {
+    let (ledger, setup) = strict(Has::Database, &[Ending::Reject]);
+    let pump = handle(&setup, "a").await;
+
+    ledger.records().is_destination_away = true;
+    let error = pump.redrive(redriven("a"), Unfinished).await.unwrap_err();
+    assert!(format!("{error:?}").contains("the transaction is committed"), "{error:?}");
 }

@@ -82,7 +82,9 @@ impl WatchedFile {
         let mut tried = Some(tried);
         let mut failures = 0_u32;
         while let Some(handler) = self.handler.upgrade().filter(|handler| !handler.is_unloaded()) {
-            let retry_after = self.attempt(&handler, fallback.take(), failures).await;
+            let retry_after = self.attempt(&handler, fallback.clone(), failures).await;
+            // The earlier version can fail to start too, and then gets another try.
+            fallback = fallback.filter(|_| handler.current().is_none());
             failures = if retry_after.is_some() { failures.saturating_add(1) } else { 0 };
             drop((handler, tried.take()));
 

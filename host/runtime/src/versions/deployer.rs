@@ -49,6 +49,23 @@ impl Deployer {
         }
     }
 
+    /// A canary gives up on a new destination after its commit. Only a mark keeps its messages then.
+    fn check_canary_has_marks(&self, name: &str) -> Result<()> {
+        let config = &self.registry.active().config;
+        let grants = config.handlers.get(name).map(|handler| &handler.grants);
+        if grants.is_none_or(|grants| grants.database.is_none() || grants.publish.is_empty()) {
+            return Ok(());
+        }
+
+        for subscription in &config.subscriptions {
+            let has_handler = subscription.bindings.iter().any(|binding| binding.handler == name);
+            if has_handler && subscription.deduplicate.is_none() {
+                return Err(DeploymentError::CanaryWithoutMarks(subscription.name.clone()));
+            }
+        }
+        Ok(())
+    }
+
     /// A version may need a secret to start.
     async fn update_values(&self, handler: &str) {
         rotation::update_now(&self.registry, &self.services.values, vec![handler.to_owned()]).await;
@@ -133,6 +150,7 @@ impl Deployments for Deployer {
             }
             let change = match canary {
                 Some(plan) => {
+                    self.check_canary_has_marks(name)?;
                     // Before the upload, so that the store gets no component that nothing names.
                     history.check_new_canary(&digest)?;
                     VersionChange::StartCanary(digest.clone(), plan)

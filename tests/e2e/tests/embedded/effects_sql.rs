@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     a_reload_passes_the_role_and_its_only_connection_to_the_new_pool,
     dev_commits_and_shows_why_a_commit_fails,
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
+    a_canary_that_commits_and_publishes_needs_marks,
     t_7_a_redrive_repeats_a_committed_transaction_only_by_force,
 }
 
@@ -180,12 +181,10 @@ fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
     let host = env.start();
     host.wait_for_line("table of marks created");
 
-    // The repeat finds messages in the mark that it can't publish.
+    // The message finds its own mark, as after a crash, with messages that it can't publish.
+    execute("ALTER TABLE work.pumphouse_marks ALTER messages SET DEFAULT 'damaged'");
+    execute("ALTER TABLE work.pumphouse_marks ALTER kept_until SET DEFAULT now()");
     let script = sql("INSERT INTO calls DEFAULT VALUES", &[], &json!({ "do": "ack" }));
-    env.publish_with("work", &["--header", "key=k"], &script);
-    host.wait_until(TIMEOUT, "the mark", || {
-        execute("UPDATE work.pumphouse_marks SET messages = 'damaged'") == 1
-    });
     let id = env.publish_with("work", &["--header", "key=k"], &script);
     host.wait_for_line("message rejected");
 
@@ -197,11 +196,30 @@ fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
     let _ = redrive(&["--dry-run"]).ok();
     assert_refused(&["--with-body", env.config().to_str().unwrap()], "without --with-body");
 
+    execute("ALTER TABLE work.pumphouse_marks ALTER kept_until DROP DEFAULT");
     execute("DELETE FROM work.pumphouse_marks");
     assert_refused(&["--dry-run"], "add --force");
     assert_refused(&[], "add --force");
-    assert_eq!(execute("SELECT FROM calls"), 1);
+    assert_eq!(execute("SELECT FROM calls"), 0);
 
     let _ = redrive(&["--force"]).ok();
-    assert_eq!(execute("SELECT FROM calls"), 2);
+    assert_eq!(execute("SELECT FROM calls"), 1);
+}
+
+fn a_canary_that_commits_and_publishes_needs_marks() {
+    let mut env = TestEnv::new(
+        "[tenants.acme.handlers.work]
+        grants = { database.url.env = 'URL', publish.events.embedded.queue = 'events' }
+        [subscriptions.work]
+        handler = 'acme/work'
+        source.embedded.queue = 'work'",
+    );
+    env.set_var("URL", "postgres://work@127.0.0.1:1/unused");
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+
+    let file = pumphouse_e2e::guest("conformance");
+    let output =
+        env.for_handler("acme/work", &["deploy", file.to_str().unwrap(), "--canary", "10%"]);
+    assert!(output.code == 1 && output.stderr.contains("set `deduplicate`"), "{output:?}");
 }

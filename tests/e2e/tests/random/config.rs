@@ -103,8 +103,9 @@ impl File<'_> {
             "billing" => self.plan.has("long-freeze"),
             _ => false,
         };
-        // The revision makes each file differ from the previous one.
-        let deadline = if has_slow_calls { 20_000 } else { 3_000 } + self.revision.number;
+        // The revision makes each file differ from the previous one. A longer deadline wouldn't fit
+        // an existing subscription of Pub/Sub.
+        let deadline = if has_slow_calls { 20_000 } else { 3_000 } - self.revision.number;
         self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
         if self.random.random_bool(0.25) {
             self.add_limit("limits.concurrency", &[MAX_CONCURRENCY, 4, 2]);

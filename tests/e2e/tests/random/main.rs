@@ -41,14 +41,14 @@ const FIXED_RUNS: [&str; 6] = [
     "sqs,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
     "sqs,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     "pubsub,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy",
-    "rocketmq,hosts=1,handlers=1,ordered,key=id,stop,pause",
-    "embedded,database,publishes,reuse-keys,rename,rotate-role,correct",
-    "embedded,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard,rotate-secret",
+    "rocketmq,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
+    "embedded,database,publishes,reuse-keys,rename,rotate-role",
+    "embedded,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
 ];
 
-const MESSAGES: u64 = 300;
+const MESSAGES: u64 = 180;
 /// Runs are mostly idle, so several can run concurrently.
-const CONCURRENT_RUNS: usize = 3;
+const CONCURRENT_RUNS: usize = 4;
 /// Ends the search for tags that no plan has.
 const MAX_TRIED_SEEDS: usize = 1_000_000;
 

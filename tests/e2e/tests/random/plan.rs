@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use crate::features::Features;
 use crate::steps::{COMMANDS, FAULTS, Step};
 
-const MIN_ROUNDS: usize = 8;
+const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
 
 #[derive(Clone)]

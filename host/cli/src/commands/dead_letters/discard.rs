@@ -37,7 +37,7 @@ impl Selected<'_> {
             DiscardOptions { yes: true, .. } if self.filter.ids.is_some() => run(),
             DiscardOptions { yes: true, .. } => {
                 note(
-                    "error: --yes needs ids, because more dead letters may have arrived since an export; use --save FILE or --unsaved",
+                    "error: --yes needs ids; with a filter or --all, use --save FILE or --unsaved",
                 );
                 Ok(Exit::Usage)
             }

@@ -9,7 +9,10 @@ use crate::protocol::Call;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
-        nothing_is_lost(checker, history);
+        // Otherwise, the run has already failed, and messages are still in their source.
+        if checker.journal.is_complete {
+            nothing_is_lost(checker, history);
+        }
         failed_calls_leave_nothing(checker, history);
     }
     new_work_has_new_identities(checker);

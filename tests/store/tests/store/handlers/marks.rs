@@ -204,3 +204,42 @@ async fn a_handler_with_a_new_role_uses_its_old_table_or_is_refused() {
         assert_eq!(messages(&new.pool(1), mark("a")).await, Some(Bytes::new()));
     }
 }
+
+#[tokio::test]
+async fn a_false_claim_to_have_the_marks_can_be_ended_without_a_grant() {
+    let other = Role::new().await;
+    other.pool(1).check(true).await.unwrap();
+
+    let role = Role::in_database(&other.admin_url).await;
+    let error = role.pool(1).check(true).await.unwrap_err().to_string();
+    role.admin(&format!("SET ROLE @role; {}; RESET ROLE", error.split('`').nth(3).unwrap())).await;
+    role.pool(1).check(true).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_new_role_finds_an_administrators_table_that_does_not_list_the_handler() {
+    let old = Role::new().await;
+    Call::with_mark(&old.pool(1), mark("a")).await.commit().await.unwrap();
+    old.admin(
+        "ALTER TABLE @role.pumphouse_marks OWNER TO postgres;
+         COMMENT ON TABLE @role.pumphouse_marks IS NULL;
+         GRANT USAGE ON SCHEMA @role TO PUBLIC; GRANT ALL ON @role.pumphouse_marks TO PUBLIC",
+    )
+    .await;
+
+    let new = Role::in_database(&old.admin_url).await;
+    assert_eq!(messages(&new.pool(1), mark("a")).await, Some(Bytes::new()));
+}
+
+#[tokio::test]
+async fn the_ttl_of_a_slow_call_starts_at_its_commit() {
+    let role = Role::new().await;
+    let (pool, ttl) = (role.pool(1), HOUR / 60);
+
+    let call = Call::with_mark(&pool, Mark { ttl, ..mark("k") }).await;
+    call.run("UPDATE pumphouse_marks SET expires_at = now()").await;
+    tokio::time::sleep(ttl / 100).await;
+    call.commit().await.unwrap();
+
+    assert!(messages(&pool, Mark { id: IdHash(2), ..mark("k") }).await.is_some());
+}
