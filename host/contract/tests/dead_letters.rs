@@ -54,6 +54,7 @@ fn each_field_of_a_filter_can_exclude_an_entry() {
         since: Some(Timestamp(5)),
         until: Some(Timestamp(5)),
         missing: false,
+        duplicates: false,
         owner: None,
     };
     assert!(all().matches(&entry));

@@ -8,7 +8,7 @@ use anyhow::Result;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
 };
-use pumphouse_contract::{Delivery, Receipt, ReceiptHandle};
+use pumphouse_contract::{Delivery, Receipt};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -41,8 +41,8 @@ impl Source for TurnSource {
         self.inner.capabilities()
     }
 
-    fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
-        self.inner.receipt_handle(receipt)
+    fn queue_arn(&self) -> Option<Arc<str>> {
+        self.inner.queue_arn()
     }
 
     fn receive(

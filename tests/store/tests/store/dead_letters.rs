@@ -112,7 +112,7 @@ async fn duplicates_can_be_selected(hosts: Hosts) {
     let duplicates = query(Filter { duplicates: true, ..Filter::default() });
     let listed = index.list(duplicates.clone(), None, 10).await.unwrap();
     assert_eq!(Vec::from_iter(listed.iter().map(|it| &it.message_id)), ["a"]);
-    assert_eq!(index.groups(duplicates).await.unwrap()[0].count, 1);
+    assert_eq!(index.groups(duplicates).await.unwrap().remove(0).count, 1);
 }
 
 async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not(hosts: Hosts) {

@@ -62,7 +62,10 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let message = &checker.evidence.messages[first.number];
     let wait = checker.period_since_sent(first.number, first.time());
 
+    // A reload gives up a receive that the broker answers late. Its messages wait for their leases.
+    let has_lost_delivery = first.count > 0 && checker.is_affected(Effect::Releases, wait);
     if message.queue == Queue::Neighbour
+        && !has_lost_delivery
         && wait.seconds() > MAX_NEIGHBOUR_WAIT_SECONDS
         && !checker.is_interrupted(wait.widen(LONG_POLL_SECONDS, 0))
     {
