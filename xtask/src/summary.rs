@@ -149,6 +149,7 @@ mod tests {
 Missing: the Pub/Sub emulator
   not run:   pumphouse-pubsub/suite (1)
   not run:   pumphouse-e2e/cloud pubsub:: (1)
+  not run:   pumphouse-e2e/random pubsub:: (1)
   not run:   the conformance suite on pubsub
   cause:     no java
   to get it: {}
