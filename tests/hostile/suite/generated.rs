@@ -132,6 +132,91 @@ pub(crate) fn blocks() -> Result<Vec<Component>> {
     })
 }
 
+/// Computes only while it returns from a recursion. Traps if the host lets it finish.
+pub(crate) fn work_after_recursion() -> Result<Vec<Component>> {
+    let (call, work) = ("(call $down (i32.sub (local.get 0) (i32.const 1)))", slow_work());
+    let function = |end: &str, body: &str| {
+        format!(
+            "(tag $up) (func $down (param i32) (if (i32.eqz (local.get 0)) (then {end})) {body})"
+        )
+    };
+    let returns = function("(return)", &format!("{call} {work}"));
+    let catch = format!("(block $caught (try_table (catch $up $caught) {call}))");
+    let throws = function("(throw $up)", &format!("{catch} {work} (throw $up)"));
+
+    let run = "(call $down (i32.const 5000)) unreachable";
+    let at_start = format!("{returns} (func $start {run}) (start $start)");
+    [(returns, run), (throws, run), (at_start, "")]
+        .iter()
+        .map(|(fields, code)| handler_with("", fields, code))
+        .collect()
+}
+
+/// Each of these instructions calls into the engine, which doesn't check the time for them.
+fn slow_work() -> String {
+    "(drop (memory.grow (i32.const 0)))".repeat(2_000)
+}
+
+/// Logs 64 KiB thousands of times, without a loop. Traps if the host lets it finish.
+pub(crate) fn host_calls_without_loop() -> Result<Vec<Component>> {
+    let call =
+        "(call $log (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 65536))";
+    let calls = call.repeat(5_000);
+    let parts = format!(
+        r#"(import "wasi:logging/logging" (instance $logging
+            (type $level' (enum "trace" "debug" "info" "warn" "error" "critical"))
+            (export "level" (type $level (eq $level')))
+            (export "log" (func (param "level" $level) (param "context" string) (param "message" string)))))
+        (core module $text (memory (export "memory") 1))
+        (core instance $text (instantiate $text))
+        (alias core export $text "memory" (core memory $text))
+        (core func $log (canon lower (func $logging "log") (memory $text)))
+        (core module $part
+            (import "" "log" (func $log (param i32 i32 i32 i32 i32)))
+            (func $start {calls} unreachable)
+            (start $start))
+        (core instance (instantiate $part (with "" (instance (export "log" (func $log))))))"#
+    );
+    Ok(vec![handler_with(&parts, "", "")?])
+}
+
+pub(crate) fn passive_elements() -> Result<Vec<Component>> {
+    let module = format!("(core module $part (func) (elem func {}))", "0 ".repeat(100_000));
+    let parts = module + &"(core instance (instantiate $part))".repeat(60);
+    Ok(vec![handler_with(&parts, "", "")?])
+}
+
+pub(crate) fn tables() -> Result<Vec<Component>> {
+    Ok(vec![handler_with("", &"(table 100000 funcref)".repeat(16), "")?])
+}
+
+pub(crate) fn own_handles() -> Result<Vec<Component>> {
+    let parts = r#"(type $own (resource (rep i32)))
+        (core func $new (canon resource.new $own))
+        (core module $part
+            (import "" "new" (func $new (param i32) (result i32)))
+            (func $start
+                (loop $more (br_if $more (i32.lt_u (call $new (i32.const 0)) (i32.const 90000)))))
+            (start $start))
+        (core instance (instantiate $part (with "" (instance (export "new" (func $new))))))"#;
+    Ok(vec![handler_with(parts, "", "")?])
+}
+
+/// A handler that runs `code` and acknowledges. `parts` are added to its component, and `fields` to
+/// its module.
+fn handler_with(parts: &str, fields: &str, code: &str) -> Result<Component> {
+    let text = format!(
+        r#"{parts}
+        (core module $guest
+            (memory (export "memory") 1)
+            {fields}
+            (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
+            (func (export "handle") (param i32) (result i32) {code} (i32.const 16))
+            (func (export "post") (param i32)))"#
+    );
+    Ok(Component::Generated(wat::parse_str(wrap_in_handler(&text)?)?))
+}
+
 /// Adds fields to the module of the honest handler.
 fn extend_module(add: impl FnOnce(&mut String) -> Result<()>) -> Result<Vec<Component>> {
     let module = read_wat("handlers/ack")?;

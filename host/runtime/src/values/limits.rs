@@ -13,7 +13,7 @@ const MAX_VALUE_BYTES: usize = 8 * 1024;
 // Limits for all values of a handler together.
 const MAX_VALUES: usize = 64;
 const MAX_TOTAL_BYTES: usize = 32 * 1024;
-/// The host searches every log line for each line of each secret.
+/// Each line needs memory in the host, which searches logs for it.
 const MAX_SECRET_LINES: usize = 256;
 
 /// With these variables, the host leads a handler's AWS SDK to the keys of its role.

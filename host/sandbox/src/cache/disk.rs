@@ -20,6 +20,7 @@ use wasmtime::Engine;
 use wasmtime::component::Component;
 
 use super::files;
+use crate::engine::TIME_CHECKS_VERSION;
 use crate::errors::SandboxError;
 use crate::os::OPEN_FILES;
 use crate::util::sha256;
@@ -88,6 +89,7 @@ impl DiskCache {
         let index = index.map_err(|error| SandboxError::Cache(folder.to_owned(), error))?;
         let mut hasher = DefaultHasher::new();
         engine.precompile_compatibility_hash().hash(&mut hasher);
+        TIME_CHECKS_VERSION.hash(&mut hasher);
 
         Ok(Self {
             folder: folder.to_owned(),

@@ -1,10 +1,21 @@
-//! Finds out which features of WebAssembly a component needs.
+//! The features of WebAssembly that the engine allows, and those that a component needs.
 
 use wasmparser::{
     BinaryReader, CanonicalFunction, CanonicalOption, ComponentType, ComponentTypeDeclaration,
     Payload, Validator, WasmFeatures,
 };
 use wasmtime::Engine;
+
+/// The proposals that the supported toolchains need. Each further one is more code that a tenant
+/// can attack, so an update of the engine must not enable any. Tail calls and typed function
+/// references would also need support in `time_checks`.
+pub(super) const ALLOWED: WasmFeatures = WasmFeatures::WASM2
+    .union(WasmFeatures::EXTENDED_CONST)
+    .union(WasmFeatures::EXCEPTIONS)
+    // The engine's adapters between the parts of a composed component use this.
+    .union(WasmFeatures::MULTI_MEMORY)
+    .union(WasmFeatures::COMPONENT_MODEL)
+    .union(WasmFeatures::CM_ASYNC);
 
 /// How much of a type section the host reads. A parsed type needs up to 32 times its size in
 /// memory.
@@ -15,11 +26,10 @@ const MAX_TYPE_BYTES: usize = 1024 * 1024;
 ///
 /// Call this only where the compiler runs: a hostile component can overflow the validator's stack.
 pub(crate) fn explain_error(engine: &Engine, component: &[u8], error: &wasmtime::Error) -> String {
-    // The engine's own error doesn't keep the feature.
+    // The engine's own error doesn't keep the feature, and the added time checks shift its offsets.
     let result = Validator::new_with_features(engine.get_wasm_features()).validate_all(component);
-    let Some(feature) = result.err().and_then(|error| error.missing_wasm_feature()) else {
-        return format!("{error:#}");
-    };
+    let Err(invalid) = result else { return format!("{error:#}") };
+    let Some(feature) = invalid.missing_wasm_feature() else { return invalid.to_string() };
 
     let name = feature.iter_names().next().map_or("unknown", |(name, _)| name);
     let name = name.replace("CM_", "component-model-").replace('_', "-").to_lowercase();

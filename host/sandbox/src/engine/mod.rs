@@ -4,6 +4,7 @@
 mod features;
 mod profile;
 mod ticker;
+mod time_checks;
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -17,7 +18,8 @@ use crate::errors::SandboxError;
 use crate::settings::SandboxSettings;
 
 pub(crate) use profile::{HEAVY, Profile};
-pub(crate) use ticker::{TICK, Ticker};
+pub(crate) use ticker::Ticker;
+pub(crate) use time_checks::TIME_CHECKS_VERSION;
 
 pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
@@ -36,7 +38,8 @@ pub(crate) fn compile(
 ) -> Result<Vec<u8>, String> {
     let engine = without_pool(Profile::choose(component), functions)
         .map_err(|error| format!("{error:#}"))?;
-    let artifact = engine.precompile_component(component);
+    let with_checks = time_checks::add_to_component(component).map_err(wasmtime::Error::new);
+    let artifact = with_checks.and_then(|bytes| engine.precompile_component(&bytes));
     artifact.map_err(|error| features::explain_error(&engine, component, &error))
 }
 
@@ -63,9 +66,7 @@ fn compiler_config(profile: Profile) -> Config {
         .memory_init_cow(true)
         // Compile on one core only and leave the others to guests.
         .parallel_compilation(false)
-        .wasm_memory64(false)
-        // With these, the engine reports failed growth that the limiter never saw.
-        .wasm_custom_page_sizes(false)
+        .wasm_features(features::ALLOWED.complement(), false)
         // With line numbers, the host would have to parse a guest's debugging information.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         // Only debuggers of the host need this. Guests' backtraces work without it, and loading and
@@ -111,7 +112,7 @@ fn pool_config(
     let resident = if can_scan { KEEP_RESIDENT_BYTES } else { 0 };
     let memories = size.saturating_mul(limits.memories);
 
-    // The heap for exceptions and garbage-collected types takes the place of one more memory.
+    // The heap for exceptions takes the place of one more memory.
     let heaps = size.min(MAX_MEMORIES.saturating_sub(memories));
     let mut pool = PoolingAllocationConfig::new();
     pool.pagemap_scan(if can_scan { Enabled::Yes } else { Enabled::No })

@@ -11,7 +11,7 @@ use crate::errors::SandboxError;
 use crate::util::spawn_thread;
 
 /// How long a guest runs before it yields its thread.
-pub(crate) const TICK: Duration = Duration::from_millis(1);
+const TICK: Duration = Duration::from_millis(1);
 
 /// Ticks without a call before the thread sleeps. Waking it costs a call some microseconds.
 const IDLE_TICKS: u32 = 200;

@@ -7,6 +7,10 @@ use wasmtime::ResourceLimiter;
 use crate::engine::HEAVY;
 use crate::memory::MemoryBudget;
 
+/// The limit for all tables of an instance together. They don't count as its memory, and an element
+/// needs 8 bytes.
+const MAX_TOTAL_TABLE_ELEMENTS: u64 = HEAVY.table_elements;
+
 /// A request that exceeded a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DeniedGrowth {
@@ -20,15 +24,22 @@ pub(crate) enum DeniedGrowth {
 pub(crate) struct Limiter {
     pub(crate) memory: Arc<MemoryBudget>,
     max_table_elements: u64,
+    total_table_elements: u64,
     last_growth: u64,
-    /// The size of a table that was denied in this call.
+    /// The total size of the tables that was denied in this call.
     denied_table: Option<u64>,
 }
 
 impl Limiter {
     pub(super) fn new(max_memory: u64, max_table_elements: u64) -> Self {
         let memory = Arc::new(MemoryBudget::new(max_memory));
-        Self { memory, max_table_elements, last_growth: 0, denied_table: None }
+        Self {
+            memory,
+            max_table_elements,
+            total_table_elements: 0,
+            last_growth: 0,
+            denied_table: None,
+        }
     }
 
     /// Starts the accounting of the next call.
@@ -64,15 +75,22 @@ impl ResourceLimiter for Limiter {
 
     fn table_growing(
         &mut self,
-        _current: usize,
+        current: usize,
         desired: usize,
-        _maximum: Option<usize>,
+        maximum: Option<usize>,
     ) -> wasmtime::Result<bool> {
-        let requested = desired as u64;
-        if requested > self.max_table_elements {
-            self.denied_table = Some(requested);
+        let total =
+            self.total_table_elements.saturating_add(desired.saturating_sub(current) as u64);
+        if desired as u64 > self.max_table_elements || total > MAX_TOTAL_TABLE_ELEMENTS {
+            self.denied_table = Some(total);
             return Ok(false);
         }
+        // The engine would refuse this too, but only after it was counted.
+        if maximum.is_some_and(|maximum| desired > maximum) {
+            return Ok(false);
+        }
+
+        self.total_table_elements = total;
         Ok(true)
     }
 

@@ -3,15 +3,17 @@
 pub(crate) mod bindings;
 mod limiter;
 mod log;
+mod redactor;
 mod requests;
 mod services;
 mod state;
 
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, Stream};
+pub use redactor::MIN_SECRET_BYTES;
+pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
-pub use services::MIN_SECRET_BYTES;
-pub(crate) use services::{Redactor, Services};
+pub(crate) use services::Services;
 pub(crate) use state::{
     DeadlinePassed, Guest, MAX_RESULT_BYTES, ResultTooLarge, check_result_size,
 };

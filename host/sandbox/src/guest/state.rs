@@ -23,6 +23,8 @@ const MAX_HANDLES: usize = 1_024;
 /// The same for the tasks, streams and futures of an async guest. The engine needs three entries
 /// for a stream.
 const MAX_ASYNC_ENTRIES: usize = 3 * MAX_HANDLES;
+/// The same for all handles, including those that a component creates for its own types.
+const MAX_ENGINE_HANDLES: usize = 10_000;
 /// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host
 /// in one call.
 pub(crate) const MAX_RESULT_BYTES: usize = 1024 * 1024;
@@ -166,6 +168,7 @@ impl Guest {
         let mut store = Store::new(engine, self);
         store.limiter(|guest| &mut guest.limiter);
         store.set_hostcall_fuel(MAX_RESULT_BYTES);
+        store.set_max_component_handles(MAX_ENGINE_HANDLES);
         if let Some(table) = store.concurrent_resource_table() {
             table.set_max_capacity(MAX_ASYNC_ENTRIES);
         }

@@ -8,7 +8,6 @@ use pumphouse_contract::ports::{self, BoxFuture, Invocation};
 use pumphouse_contract::{CallReport, Fault, FaultKind, HeaderValue, Outcome};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
-use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
@@ -18,7 +17,7 @@ use super::faults::FaultContext;
 use crate::guest::{Services, run_with_requests};
 use crate::pool::{Slot, WarmPool};
 use crate::resources::LoadedComponent;
-use crate::schedule::{CpuLimitExceeded, Permit, TimeSlicer};
+use crate::schedule::{Permit, TimeSlicer};
 
 /// Everything that the calls of one version share.
 pub(super) struct VersionContext {
@@ -89,9 +88,8 @@ impl Call {
             // Pinned here because the future is large: passing it on by value would copy it.
             let call = pin!(instance.call(&loaded.linked, invocation, &mut instantiation_time));
             let call = pin!(run_with_requests(call, requests, memory));
-            timeout_at(deadline.into(), slicer.run(call)).await
+            slicer.run(call, deadline).await
         };
-        slicer.stop_waiting();
 
         let guest = instance.guest();
         let context = || FaultContext {
@@ -104,12 +102,11 @@ impl Call {
         };
 
         let mut result = match result {
-            Ok(Ok(answer)) => answer.map_err(|error| {
+            Ok(answer) => answer.map_err(|error| {
                 let fault = add_advice(context().guest_fault(&error), spec);
                 add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
             }),
-            Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),
-            Err(_timeout) => Err(context().timeout_fault()),
+            Err(overrun) => Err(context().overrun_fault(overrun)),
         };
         services.redactor.redact_result(&mut result);
 
@@ -121,7 +118,6 @@ impl Call {
         let output =
             if log_usage.written_bytes == 0 { Vec::new() } else { guest.log.take_output() };
         let hold = guest.hold;
-        usage.cpu = slicer.meter.cpu;
         usage.instantiation = instantiation_time.unwrap_or_default();
         usage.bytes_in += invocation_size(invocation);
         usage.bytes_out += answer_size(&result);
@@ -130,6 +126,8 @@ impl Call {
             Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
             Err(_) => drop(instance),
         }
+        slicer.finish();
+        usage.cpu = slicer.meter.cpu;
 
         let report = CallReport { result, usage, output, hold };
         let now = Instant::now();

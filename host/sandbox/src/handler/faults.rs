@@ -15,7 +15,7 @@ use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
 use crate::guest::{
     DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor, RequestsTooLarge, ResultTooLarge,
 };
-use crate::schedule::{LimitedBy, Meter};
+use crate::schedule::{LimitedBy, Meter, Overrun};
 use crate::settings::Limits;
 use crate::util::{escape, format_size, truncate_to_millis};
 use crate::worlds::HandlerError;
@@ -78,20 +78,23 @@ impl FaultContext<'_> {
         Fault { backtrace: frames.collect(), last_logs: self.last_logs, ..fault }
     }
 
-    /// Creates the fault for a call that reached its deadline while it wasn't computing.
-    pub(super) fn timeout_fault(self) -> Fault {
-        let fault = self.explain_deadline("waiting in a host call or for a processor");
+    /// Creates the fault for a call that ran out of time.
+    pub(super) fn overrun_fault(self, overrun: Overrun) -> Fault {
+        let fault = match overrun {
+            Overrun::CpuLimit => self.explain_cpu_limit(),
+            Overrun::Timeout => self.explain_deadline("waiting in a host call or for a processor"),
+            Overrun::LateAnswer => self.explain_deadline("about to finish"),
+        };
         Fault { last_logs: self.last_logs, ..fault }
     }
 
-    /// Creates the fault for a call that exceeded its processor time.
-    pub(super) fn cpu_fault(self) -> Fault {
+    fn explain_cpu_limit(&self) -> Fault {
         let detail = format!(
             "CPU limit exceeded: used {:?}, limit {:?}; raise `limits.cpu` if the handler needs more",
             truncate_to_millis(self.meter.cpu),
             self.limits.cpu.unwrap_or_default()
         );
-        Fault { kind: FaultKind::Cpu, detail, backtrace: Vec::new(), last_logs: self.last_logs }
+        Fault::new(FaultKind::Cpu, detail)
     }
 
     fn explain_trap(&self, trap: Trap, error: &Error, backtrace: &[String]) -> Fault {
@@ -149,7 +152,10 @@ impl FaultContext<'_> {
             let detail =
                 format!("the handler ended with exit status {status} instead of an outcome");
             Fault::new(FaultKind::Exit, detail)
-        } else if let Some(ResourceTableError::Full) = error.downcast_ref() {
+        } else if matches!(error.downcast_ref(), Some(ResourceTableError::Full))
+ // The engine has no type for this error.
+ || text.contains("store handle limit exceeded")
+        {
             let detail = "too many open handles, such as streams and timers; drop unused ones";
             Fault::new(FaultKind::Table, detail)
         } else if let Some(TotalSizeTooBig | TooManyFields) = error.downcast_ref() {

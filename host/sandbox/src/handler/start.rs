@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::{Effects, Invocation};
 use pumphouse_contract::{Count, Fault, FaultKind};
-use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::advice::{add_advice, add_refusal};
@@ -15,7 +14,7 @@ use super::component::HandlerContext;
 use super::faults::FaultContext;
 use crate::errors::ComponentError;
 use crate::guest::run_with_requests;
-use crate::schedule::{CpuLimitExceeded, Permit, TimeSlicer};
+use crate::schedule::{Permit, TimeSlicer};
 
 /// Starts an instance on the guests' runtime, and drops it. Dropping the future aborts the start.
 pub(super) async fn check(version: Arc<VersionContext>) -> Result<(), ComponentError> {
@@ -52,9 +51,8 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
         let (requests, memory) = (guest.requests.clone(), guest.limiter.memory.clone());
         let start = pin!(instance.start(&loaded.linked));
         let start = pin!(run_with_requests(start, requests, memory));
-        timeout_at(deadline.into(), slicer.run(start)).await
+        slicer.run(start, deadline).await
     };
-    slicer.stop_waiting();
 
     let guest = instance.guest();
     let context = FaultContext {
@@ -66,13 +64,12 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
         last_logs: guest.log.last_lines(),
     };
     let mut fault = match result {
-        Ok(Ok(Ok(()))) => return Ok(()),
-        Ok(Ok(Err(error))) => {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(error)) => {
             let fault = add_advice(context.guest_fault(&error), spec);
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }
-        Ok(Err(CpuLimitExceeded)) => context.cpu_fault(),
-        Err(_timeout) => context.timeout_fault(),
+        Err(overrun) => context.overrun_fault(overrun),
     };
 
     fault.detail = services.redactor.redact(&fault.detail).into_owned();

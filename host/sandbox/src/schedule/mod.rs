@@ -3,9 +3,10 @@
 mod concurrency;
 mod queue;
 mod semaphore;
+mod stopwatch;
 mod time_slicer;
 
 pub(crate) use concurrency::ConcurrencyLimiter;
 pub(crate) use queue::LimitedBy;
 pub(crate) use semaphore::{FairSemaphore, Permit};
-pub(crate) use time_slicer::{CpuLimitExceeded, Meter, TimeSlicer, record_yield};
+pub(crate) use time_slicer::{Meter, Overrun, TimeSlicer, record_yield};

@@ -7,20 +7,18 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
+use tokio::time::timeout_at;
+
 use super::concurrency::ConcurrencyLimiter;
 use super::queue::LimitedBy;
 use super::semaphore::{FairSemaphore, Permit};
-use crate::engine::TICK;
+use super::stopwatch::Stopwatch;
 use crate::settings::Limits;
 use crate::util::thread_cpu_time;
 
 /// A call is late if it waited for more than a tenth of its deadline. Its tenant then has too many
 /// calls.
 const LATE_DIVISOR: u32 = 10;
-
-/// The most that a first poll is charged. Guests yield at every tick, so a longer poll means the
-/// thread was preempted.
-const MAX_POLL_TIME: Duration = TICK.saturating_mul(2);
 
 thread_local! {
     static YIELDED: Cell<bool> = const { Cell::new(false) };
@@ -31,7 +29,15 @@ pub(crate) fn record_yield() {
     YIELDED.set(true);
 }
 
-pub(crate) struct CpuLimitExceeded;
+/// How a call ran out of time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Overrun {
+    CpuLimit,
+    /// The deadline passed while the call waited.
+    Timeout,
+    /// The guest answered, but after its deadline.
+    LateAnswer,
+}
 
 /// Runs the future of one call. The call holds a permit while it computes, but not while it waits
 /// in a host call.
@@ -43,14 +49,13 @@ pub(crate) struct TimeSlicer<'a> {
     is_in_host_call: bool,
     /// Whether the call waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
-    failure: Option<Failure>,
+    last_poll: Option<LastPoll>,
 }
 
-/// The poll in which a call failed. It is charged together with the cleanup that follows.
-struct Failure {
+/// The poll in which a call ended. It is charged together with the cleanup that follows.
+struct LastPoll {
     used: Duration,
-    /// The thread's processor time when the poll ended.
-    cpu_at_end: Duration,
+    cleanup: Stopwatch,
 }
 
 impl<'a> TimeSlicer<'a> {
@@ -69,7 +74,7 @@ impl<'a> TimeSlicer<'a> {
             meter,
             is_in_host_call: false,
             is_late: false,
-            failure: None,
+            last_poll: None,
         }
     }
 
@@ -80,45 +85,70 @@ impl<'a> TimeSlicer<'a> {
         self.meter.waited_before_start = self.meter.waited;
     }
 
-    /// Runs the future until it ends or exceeds its processor time. Can be dropped at any time.
+    /// Runs the future until it ends or runs out of time. Can be dropped at any time.
     ///
-    /// A call that fails keeps its permit until the slicer is dropped. Explaining a fault can take
-    /// as long as the call, and other tenants must not pay for that. Don't wait in between.
+    /// A call that ends keeps its permit until [`Self::finish`]. Explaining a fault or removing
+    /// secrets can take as long as the call, and other tenants must not pay for that. Don't wait in
+    /// between.
     pub(crate) async fn run<T, E, F: Future<Output = Result<T, E>>>(
         &mut self,
         mut future: Pin<&mut F>,
-    ) -> Result<F::Output, CpuLimitExceeded> {
-        poll_fn(|cx| {
-            self.leave_host_call();
-            ready!(self.poll_permit(cx));
-            let PollResult { output, used, yielded } = self.meter.poll(future.as_mut(), cx);
-            self.throttle_if_late();
-            if let Poll::Ready(output) = output {
-                if output.is_ok() {
-                    self.permit.release(used);
-                } else {
-                    self.failure = Some(Failure { used, cpu_at_end: thread_cpu_time() });
-                }
-                return Poll::Ready(Ok(output));
-            }
-            if self.limits.cpu.is_some_and(|limit| self.meter.cpu > limit) {
-                self.failure = Some(Failure { used, cpu_at_end: thread_cpu_time() });
-                return Poll::Ready(Err(CpuLimitExceeded));
-            }
-            if yielded {
-                self.permit.on_tick(used, cx.waker());
-            } else {
-                self.permit.release(used);
-                self.is_in_host_call = true;
-                self.concurrency.enter_host_call();
-            }
-            Poll::Pending
-        })
-        .await
+        deadline: Instant,
+    ) -> Result<F::Output, Overrun> {
+        let slices = poll_fn(|cx| self.poll_slice(future.as_mut(), cx));
+        let result = timeout_at(deadline.into(), slices).await;
+        self.stop_waiting();
+
+        match result.map_err(|_| Overrun::Timeout)?? {
+            Ok(_) if self.exceeds_cpu_limit() => Err(Overrun::CpuLimit),
+            Ok(_) if Instant::now() >= deadline => Err(Overrun::LateAnswer),
+            output => Ok(output),
+        }
+    }
+
+    /// Charges the cleanup and releases the permit. Dropping the slicer does the same.
+    pub(crate) fn finish(&mut self) {
+        self.leave_host_call();
+
+        if let Some(LastPoll { used, cleanup }) = self.last_poll.take() {
+            let cleanup = cleanup.elapsed();
+            self.meter.cpu += cleanup;
+            self.permit.release(used + cleanup);
+        }
+    }
+
+    fn poll_slice<F: Future>(
+        &mut self,
+        future: Pin<&mut F>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<F::Output, Overrun>> {
+        self.leave_host_call();
+        ready!(self.poll_permit(cx));
+        let PollResult { output, used, yielded } = self.meter.poll(future, cx);
+        self.throttle_if_late();
+
+        let output = match output {
+            Poll::Pending if self.exceeds_cpu_limit() => Poll::Ready(Err(Overrun::CpuLimit)),
+            output => output.map(Ok),
+        };
+        if output.is_ready() {
+            self.last_poll = Some(LastPoll { used, cleanup: Stopwatch::start() });
+        } else if yielded {
+            self.permit.on_tick(used, cx.waker());
+        } else {
+            self.permit.release(used);
+            self.is_in_host_call = true;
+            self.concurrency.enter_host_call();
+        }
+        output
+    }
+
+    fn exceeds_cpu_limit(&self) -> bool {
+        self.limits.cpu.is_some_and(|limit| self.meter.cpu > limit)
     }
 
     /// Records the current wait for a processor, if there is one.
-    pub(crate) fn stop_waiting(&mut self) {
+    fn stop_waiting(&mut self) {
         self.meter.stop_waiting();
         self.throttle_if_late();
     }
@@ -147,12 +177,7 @@ impl<'a> TimeSlicer<'a> {
 
 impl Drop for TimeSlicer<'_> {
     fn drop(&mut self) {
-        self.leave_host_call();
-
-        if let Some(Failure { used, cpu_at_end }) = self.failure {
-            let cleanup = thread_cpu_time().saturating_sub(cpu_at_end);
-            self.permit.release(used + cleanup);
-        }
+        self.finish();
     }
 }
 
@@ -205,22 +230,21 @@ impl Meter {
         cx: &mut Context<'_>,
     ) -> PollResult<F::Output> {
         self.stop_waiting();
-        let start = Instant::now();
-        // Most calls end in their first poll. Measuring that by wall-clock time saves them system
-        // calls.
+        // Most calls end in their first poll, and the stopwatch saves them system calls. Later polls
+        // are measured exactly, so that its errors don't add up.
+        let stopwatch = Stopwatch::start();
         let cpu_before = self.was_polled.then(thread_cpu_time);
         self.was_polled = true;
         YIELDED.set(false);
         let output = future.poll(cx);
-        let end = Instant::now();
         let used = match cpu_before {
             Some(before) => thread_cpu_time().saturating_sub(before),
-            None => (end - start).min(MAX_POLL_TIME),
+            None => stopwatch.elapsed(),
         };
 
         self.cpu += used;
         let yielded = output.is_pending() && YIELDED.get();
-        self.ready_since = yielded.then_some(end);
+        self.ready_since = yielded.then(Instant::now);
         PollResult { output, used, yielded }
     }
 }
@@ -236,21 +260,47 @@ mod tests {
         poll_fn(|cx| meter.poll(future.as_mut(), cx).output).await
     }
 
-    #[tokio::test]
-    async fn only_a_failed_call_keeps_its_permit_until_the_slicer_is_dropped() {
+    const WORK: Duration = Duration::from_millis(20);
+
+    fn compute() {
+        let end = thread_cpu_time() + WORK;
+        while thread_cpu_time() < end {}
+    }
+
+    /// Runs a guest that answers without ever yielding, and an equally long cleanup.
+    async fn run_without_yield(limits: Limits) -> (Option<Overrun>, Duration) {
         let semaphore = FairSemaphore::for_cpu(1);
         semaphore.set_tenant(0, &TenantLimits::default());
-        let (concurrency, limits) = (ConcurrencyLimiter::new(1), Limits::default());
+        let (permit, concurrency) = (Permit::new(&semaphore, 0), ConcurrencyLimiter::new(1));
+        let mut slicer = TimeSlicer::new(permit, &concurrency, &limits, Duration::ZERO);
 
-        for (result, holding) in [(Ok(()), 0), (Err(()), 1)] {
-            let permit = Permit::new(&semaphore, 0);
-            let mut slicer = TimeSlicer::new(permit, &concurrency, &limits, Duration::ZERO);
-            assert!(slicer.run(pin!(async { result })).await.is_ok());
-            assert_eq!(semaphore.calls(0).holding, holding, "after {result:?}");
+        let guest = pin!(async {
+            compute();
+            Ok::<_, ()>(())
+        });
+        let result = slicer.run(guest, Instant::now() + limits.deadline).await;
+        compute();
+        assert_eq!(semaphore.calls(0).holding, 1);
 
-            drop(slicer);
-            assert_eq!(semaphore.calls(0).holding, 0);
-        }
+        slicer.finish();
+        assert_eq!(semaphore.calls(0).holding, 0);
+        (result.err(), slicer.meter.cpu)
+    }
+
+    #[tokio::test]
+    async fn a_long_first_poll_and_the_cleanup_are_charged() {
+        let (overrun, charged) = run_without_yield(Limits::default()).await;
+        assert_eq!(overrun, None);
+        assert!(charged > WORK * 3 / 2, "{charged:?}");
+    }
+
+    #[tokio::test]
+    async fn an_answer_beyond_a_limit_does_not_count() {
+        let limits = Limits { deadline: WORK / 2, ..Limits::default() };
+        assert_eq!(run_without_yield(limits).await.0, Some(Overrun::LateAnswer));
+
+        let limits = Limits { cpu: Some(WORK / 2), ..Limits::default() };
+        assert_eq!(run_without_yield(limits).await.0, Some(Overrun::CpuLimit));
     }
 
     #[tokio::test]

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use wasmparser::{ComponentAlias, ComponentExternalKind as Kind, Parser, Payload};
+use wasmparser::{
+    ComponentAlias, ComponentExternalKind as Kind, ElementKind, ElementSectionReader, Parser,
+    Payload,
+};
 
 use super::compat;
 use crate::capabilities::Capability;
@@ -46,7 +49,7 @@ pub fn check_component(
     check().map_err(|error: ComponentError| error.with_path(path))
 }
 
-/// Checks that the bytes are a component, and safe to parse in the host's process. Call this first.
+/// Checks that the bytes are a component that is safe to parse and to instantiate. Call this first.
 pub(crate) fn check_structure(bytes: &[u8]) -> Result<(), ComponentError> {
     check_header(bytes).map_err(ComponentError::NotAComponent)?;
 
@@ -55,12 +58,25 @@ pub(crate) fn check_structure(bytes: &[u8]) -> Result<(), ComponentError> {
         match payload {
             Payload::Version { .. } => depth += 1,
             Payload::End(_) => depth -= 1,
+            Payload::ElementSection(section) => check_elements(section)?,
             _ => {}
         }
         if depth > MAX_DEPTH {
             let problem = format!("its components are nested more than {MAX_DEPTH} deep");
             return Err(ComponentError::Invalid(problem));
         }
+    }
+    Ok(())
+}
+
+/// The engine copies passive segments for each instance, at 16 times their size, and no limit counts
+/// that memory. No supported toolchain writes them.
+fn check_elements(section: ElementSectionReader<'_>) -> Result<(), ComponentError> {
+    let mut segments = section.into_iter().map_while(Result::ok);
+    if segments.any(|segment| matches!(segment.kind, ElementKind::Passive)) {
+        let problem = "it has a passive element segment, which this host does not support; \
+                       fill its tables with active segments";
+        return Err(ComponentError::Invalid(problem.to_owned()));
     }
     Ok(())
 }

@@ -44,20 +44,23 @@ async fn an_exception_is_a_fault_only_if_it_is_not_caught() {
 }
 
 #[tokio::test]
-async fn garbage_is_collected_and_live_objects_count_as_memory() {
-    let types = "(type $bytes (array i8)) (type $node (struct (field anyref) (field anyref)))";
+async fn exceptions_count_as_memory_while_they_are_kept() {
+    let tag = format!("(tag $e (param exnref{}))", " i64".repeat(128));
+    let payload = "(i64.const 0)".repeat(128);
     // Allocates 4 MiB in a linked list.
     let allocate = |next: &str| {
         let code = format!(
-            "(local $list anyref) (local $count i32)
+            "(local $list exnref) (local $count i32)
             (loop $again
-                (local.set $list (struct.new $node {next} (array.new_default $bytes (i32.const 4096))))
+                (local.set $list (block $caught (result exnref)
+                    (try_table (catch_all_ref $caught) (throw $e {next} {payload}))
+                    unreachable))
                 (local.set $count (i32.add (local.get $count) (i32.const 1)))
-                (br_if $again (i32.lt_u (local.get $count) (i32.const 1024))))"
+                (br_if $again (i32.lt_u (local.get $count) (i32.const 4096))))"
         );
-        module(types, &code)
+        module(&tag, &code)
     };
-    let forgets = load(&allocate("(ref.null any)")).await.unwrap();
+    let forgets = load(&allocate("(ref.null exn)")).await.unwrap();
     assert_eq!(call(&forgets, "").await.result, Ok(Outcome::Ack));
 
     let report = call(&load(&allocate("(local.get $list)")).await.unwrap(), "").await;
@@ -83,6 +86,10 @@ async fn an_unsupported_proposal_is_named_with_advice() {
         ("(memory 1 1 shared)", "`threads`", "without `-pthread`"),
         ("(func atomic.fence)", "`threads`", "without `-pthread`"),
         ("(memory i64 1)", "`memory64`", "for wasm32"),
+        ("(type (struct))", "`gc`", "turn that feature off"),
+        ("(func $f (return_call $f))", "`tail-call`", "turn that feature off"),
+        ("(type $t (func)) (func unreachable call_ref $t)", "`function-references`", "turn"),
+        ("(func unreachable f32x4.relaxed_min drop)", "`relaxed-simd`", "turn that feature off"),
         ("(memory 1 (pagesize 1))", "`custom-page-sizes`", "turn that feature off"),
     ] {
         let error = load(&module(fields, "")).await.unwrap_err();

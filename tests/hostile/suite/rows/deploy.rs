@@ -31,6 +31,12 @@ fn refused() -> Vec<Row> {
             Expected::Refused(&["exceeds the limits of an instance"]),
         ),
         Row::new(
+            "passive elements",
+            "has 60 instances of a module with a large passive element segment",
+            generated::passive_elements,
+            Expected::Refused(&["passive element segment"]),
+        ),
+        Row::new(
             "unknown import",
             "imports an interface that doesn't exist",
             || handler("import-unknown"),

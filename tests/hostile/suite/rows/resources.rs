@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use pumphouse_contract::FaultKind;
+use pumphouse_sandbox::SecretText;
 
 use super::{handler, hostile};
+use crate::generated;
 use crate::row::{Answer, Expected, Row};
 
 const MIB: u64 = 1 << 20;
 
 pub(crate) fn rows() -> Vec<Row> {
     let mut rows = endless();
+    rows.extend(without_loops());
     rows.extend(growing());
     rows.extend(floods());
     rows
@@ -71,6 +74,27 @@ fn endless() -> Vec<Row> {
     ]
 }
 
+/// The engine alone checks the time only on entering a function or a loop.
+fn without_loops() -> Vec<Row> {
+    let row = |name, description, components| {
+        Row::new(name, description, components, Expected::Fault(FaultKind::Cpu))
+            .with_limits(|limits| limits.cpu = Some(Duration::from_millis(20)))
+            .needs_swap()
+    };
+    vec![
+        row(
+            "work after a recursion",
+            "computes without a loop while 5,000 calls return or throw",
+            generated::work_after_recursion,
+        ),
+        row(
+            "host calls without a loop",
+            "logs 64 KiB 5,000 times in one function",
+            generated::host_calls_without_loop,
+        ),
+    ]
+}
+
 fn growing() -> Vec<Row> {
     let memory = || Expected::Fault(FaultKind::Memory);
     let table = || Expected::Fault(FaultKind::Table);
@@ -86,6 +110,15 @@ fn growing() -> Vec<Row> {
         .with_limits(|limits| limits.memory = 16 * MIB)
         .needs_swap(),
         Row::new("table bomb", "grows a table forever", || handler("table"), table()),
+        Row::new("many tables", "has 16 tables of the largest size", generated::tables, table())
+            .needs_swap(),
+        Row::new(
+            "own handles",
+            "creates 90,000 handles of its own type",
+            generated::own_handles,
+            table(),
+        )
+        .needs_swap(),
         hostile("file bomb", "writes temporary files and keeps them open", "fill-files", memory()),
         hostile("hash bomb", "starts five million hashes in the host", "hashers", table()),
         hostile("handle bomb", "creates five million timers", "timers", table()),
@@ -113,6 +146,18 @@ fn floods() -> Vec<Row> {
             "print",
             Expected::Harmless("acknowledges; the host shortens or drops the lines", Answer::Ack),
         ),
+        hostile(
+            "similar secrets",
+            "rejects with 32 KiB that match 256 lines of its secret everywhere",
+            "answer 32768",
+            Expected::Harmless(
+                "the host cuts the text off after 64 secrets",
+                Answer::Rejects(|text| text == "[secret KEY]".repeat(64)),
+            ),
+        )
+        .with_grants(|grants| {
+            grants.secrets.insert("KEY".into(), SecretText::new("xxxxxxxX\n".repeat(256)));
+        }),
         hostile(
             "many cheap calls",
             "asks for the time and for random bytes 300,000 times",

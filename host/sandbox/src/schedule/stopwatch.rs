@@ -1,0 +1,52 @@
+//! Measures a thread's processor time, usually without a system call.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use crate::util::thread_cpu_time;
+
+/// A measurement can be too high by this much.
+const MAX_ERROR: Duration = Duration::from_millis(1);
+
+thread_local! {
+    /// When this thread last read its processor time, and the value.
+    static LAST_SAMPLE: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
+}
+
+/// Must be read on the thread that started it.
+pub(super) struct Stopwatch {
+    started: Instant,
+    /// The thread's processor time shortly before the start.
+    cpu_before: Duration,
+}
+
+impl Stopwatch {
+    pub(super) fn start() -> Self {
+        let started = Instant::now();
+        let recent = LAST_SAMPLE.get().filter(|&(taken, _)| started - taken < MAX_ERROR);
+        let (taken, cpu_before) = recent.unwrap_or_else(|| (started, thread_cpu_time()));
+        LAST_SAMPLE.set(Some((taken, cpu_before)));
+        Self { started, cpu_before }
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        let wall_time = self.started.elapsed();
+        if wall_time < MAX_ERROR {
+            return wall_time;
+        }
+        // The thread may have been preempted.
+        wall_time.min(thread_cpu_time().saturating_sub(self.cpu_before))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_without_a_processor_does_not_count() {
+        let stopwatch = Stopwatch::start();
+        std::thread::sleep(Duration::from_millis(50));
+        assert!(stopwatch.elapsed() < Duration::from_millis(20));
+    }
+}
