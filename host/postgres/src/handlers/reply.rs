@@ -38,7 +38,7 @@ pub(super) struct ServerError {
 }
 
 impl Reply {
-    /// Fails if the message means that the session is over.
+    /// Adds a message other than a row. Fails if it means that the session is over.
     pub(super) fn add(&mut self, message: Message) -> io::Result<()> {
         match message {
             Message::ParseComplete => self.was_parsed = true,
@@ -47,7 +47,6 @@ impl Reply {
                 self.parameter_types = body.parameters().collect()?;
             }
             Message::RowDescription(columns) => self.columns = Some(columns),
-            Message::DataRow(row) => self.rows.push(row),
             Message::CommandComplete(body) => body.tag()?.clone_into(&mut self.tag),
             Message::ErrorResponse(body) => self.error = Some(ServerError::parse(&body)?),
             Message::ParameterStatus(_) => self.changed_setting = true,
@@ -105,7 +104,13 @@ fn to_texts(row: &DataRowBody) -> io::Result<Vec<Option<String>>> {
         let bytes = row.buffer().get(range).unwrap_or_default();
         str::from_utf8(bytes).map(str::to_owned).map_err(io::Error::other)
     };
-    row.ranges().map(|range| range.map(to_text).transpose()).collect()
+
+    // `collect` would allocate up to four times as much.
+    let mut texts = Vec::with_capacity(row.ranges().count()?);
+    for range in row.ranges().iterator() {
+        texts.push(range?.map(to_text).transpose()?);
+    }
+    Ok(texts)
 }
 
 impl ServerError {

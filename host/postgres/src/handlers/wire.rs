@@ -10,6 +10,7 @@ use postgres_protocol::message::frontend;
 use pumphouse_contract::ports::Parameter;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
+use tokio_postgres::fallible_iterator::FallibleIterator;
 
 use super::address::Stream;
 use super::parameters::{Encoded, Format};
@@ -18,6 +19,9 @@ use super::reply::{Reply, ServerError};
 /// The maximum size of a reply, including its notices and errors.
 pub(super) const MAX_REPLY_BYTES: usize = 10 << 20;
 const MAX_ROWS: usize = 100_000;
+/// Each value adds this to the size of its reply. A `NULL` has four bytes on the wire, but needs as
+/// much memory as an empty `String`.
+const VALUE_OVERHEAD_BYTES: usize = 32;
 /// The name of each statement that runs only once.
 pub(super) const ONCE: &str = "pumphouse_once";
 
@@ -33,7 +37,9 @@ pub(super) enum WireError {
     Lost(#[from] io::Error),
     #[error("the server doesn't answer")]
     Unresponsive,
-    #[error("the result has more than 100,000 rows or 10 MiB")]
+    #[error(
+        "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
+    )]
     TooLarge,
     #[error("{}", .0.error)]
     Refused(ServerError),
@@ -167,6 +173,11 @@ impl Wire {
                 }
                 Message::DataRow(_) if reply.rows.len() == MAX_ROWS => {
                     return Err(WireError::TooLarge);
+                }
+                Message::DataRow(row) => {
+                    let overhead = row.ranges().count()? * VALUE_OVERHEAD_BYTES;
+                    bytes_left = bytes_left.checked_sub(overhead).ok_or(WireError::TooLarge)?;
+                    reply.rows.push(row);
                 }
                 message => reply.add(message)?,
             }

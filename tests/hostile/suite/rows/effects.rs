@@ -138,6 +138,7 @@ fn transactions() -> Vec<Row> {
 }
 
 fn limits() -> Vec<Row> {
+    let nulls = format!("SELECT {} FROM generate_series(1, 2600)", ["NULL"; 1000].join(","));
     let too_large = |statement| (sql(&[statement], "ack"), Dead("100,000 rows or 10 MiB"));
     let count = format!("DO $$BEGIN PERFORM pg_sleep(0.1); ASSERT ({OWN_SESSIONS}) <= 2; END$$");
     let stubborn = "DO $$BEGIN LOOP
@@ -147,12 +148,13 @@ fn limits() -> Vec<Row> {
     vec![
         contained(
             "sql with large results",
-            "selects 100,001 rows, and a value of 11 MB",
+            "selects 100,001 rows, 2.6 million `NULL`s, and a value of 11 MB",
             "the statements fail",
             in_database(
                 "",
                 vec![
                     too_large("SELECT generate_series(1, 100001)"),
+                    too_large(&nulls),
                     too_large("SELECT repeat('x', 11000000)"),
                 ],
             ),

@@ -187,12 +187,16 @@ async fn whatever_the_server_sends_is_limited() {
     let call = Call::begin(&pool).await;
     assert_eq!(call.run("SELECT generate_series(1, 100000)").await.rows.len(), 100_000);
     assert_eq!(call.value("SELECT repeat('x', 10000000)").await.len(), 10_000_000);
+    let nulls =
+        |rows| format!("SELECT {} FROM generate_series(1, {rows})", ["NULL"; 1000].join(","));
+    assert_eq!(call.run(&nulls(280)).await.rows.len(), 280);
     let error = call.query("DO $$BEGIN RAISE '%', repeat('x', 99999); END$$", &[]).await;
     assert_eq!(error.unwrap_err().message.len(), 8192);
     drop(call);
 
     for statement in [
         "SELECT generate_series(1, 100001)",
+        &nulls(300),
         "SELECT repeat('x', 11000000)",
         "SELECT repeat('x', 100000), generate_series(1, 2000000000)",
         "DO $$BEGIN RAISE '%', repeat('x', 11000000); END$$",
