@@ -29,7 +29,7 @@ pub(crate) async fn open(_url: &Secret) -> Result<Store> {
     Err(pumphouse_runtime::Error::NoSharedStore.into())
 }
 
-/// Opens the databases of handlers. It refuses roles that can reach the store.
+/// Opens the databases of handlers. It keeps them away from the store.
 #[cfg(feature = "postgres")]
 pub(crate) fn databases(store_url: Option<&Secret>) -> Option<Arc<dyn Databases>> {
     Some(pumphouse_postgres::databases(store_url.map(pumphouse_runtime::url_reader)))

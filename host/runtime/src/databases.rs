@@ -54,6 +54,7 @@ impl DatabasePools {
             handler: key.handler.clone(),
             read_url: url_reader(&key.config.url),
             max_connections: key.config.max_connections,
+            allow_store_server: key.config.allow_store_server,
             deadline: key.deadline,
         });
         pools.push((key, Arc::downgrade(&pool)));

@@ -31,6 +31,14 @@ pub(crate) struct Role {
     /// What an administrator runs first. `@role` stands for the role's name.
     pub(crate) setup: &'static str,
     pub(crate) max_connections: usize,
+    pub(crate) allow_store_server: bool,
+}
+
+impl Default for Role {
+    /// With one connection, so that each call gets that of the previous one.
+    fn default() -> Self {
+        Self { setup: "", max_connections: 1, allow_store_server: true }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -130,6 +138,7 @@ async fn open_database(server: &Postgres, row: &Row, role: &Role) -> Result<Arc<
         handler: row.tenant(),
         read_url: read_url(admin_url.replace("postgres@", &format!("{name}:sesame@"))),
         max_connections: role.max_connections,
+        allow_store_server: role.allow_store_server,
         // On a busy machine, the row's deadline would let the server end healthy transactions.
         deadline: WAIT_TIMEOUT,
     }))

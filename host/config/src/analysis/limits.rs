@@ -72,6 +72,7 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));
     if let Some(database) = &grants.database {
         names.push(format!("database (max_connections {})", database.max_connections));
+        names.extend(database.allow_store_server.then(|| "database.allow_store_server".to_owned()));
     }
     names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
     names.extend(grants.wasi_async.then(|| "async".to_owned()));

@@ -179,13 +179,16 @@ pub struct DatabaseConfig {
     pub url: Secret,
     /// Maximum number of connections of one host.
     pub max_connections: usize,
+    /// Whether the database may be on the server of `host.store`.
+    pub allow_store_server: bool,
 }
 
 impl DatabaseConfig {
     fn read(table: &Table<'_>) -> Option<Self> {
         let url = table.required("url", Secret::parser(table.directory()));
         let max_connections = table.optional("max_connections", integer(1..=1_000)).unwrap_or(10);
-        Some(Self { url: url?, max_connections })
+        let allow_store_server = table.optional("allow_store_server", boolean()).unwrap_or(false);
+        Some(Self { url: url?, max_connections, allow_store_server })
     }
 }
 

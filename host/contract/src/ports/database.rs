@@ -24,6 +24,8 @@ pub struct DatabaseGrant {
     pub read_url: ReadUrl,
     /// The maximum number of connections of this host.
     pub max_connections: usize,
+    /// Whether the database may be on the server of the host's store, which the handler can stop.
+    pub allow_store_server: bool,
     /// The handler's `limits.deadline`. The server ends a transaction that is idle for much longer,
     /// so a frozen host holds no locks.
     pub deadline: Duration,

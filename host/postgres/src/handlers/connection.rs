@@ -94,13 +94,12 @@ impl Connection {
         set_options(&mut url.config, max_idle_time);
         let backend = Server::try_each(&url.config, &tls, start).await;
         let mut backend = backend.map_err(|text| DatabaseUnavailable::Other(at_location(text)))?;
-        let role =
-            roles.admit(&grant.handler, &mut backend).await.map_err(|error| match error {
-                DatabaseUnavailable::Superuser(text) => {
-                    DatabaseUnavailable::Superuser(at_location(text))
-                }
-                DatabaseUnavailable::Other(text) => DatabaseUnavailable::Other(at_location(text)),
-            })?;
+        let role = roles.admit(grant, &mut backend).await.map_err(|error| match error {
+            DatabaseUnavailable::Superuser(text) => {
+                DatabaseUnavailable::Superuser(at_location(text))
+            }
+            DatabaseUnavailable::Other(text) => DatabaseUnavailable::Other(at_location(text)),
+        })?;
 
         Ok(Self {
             backend,

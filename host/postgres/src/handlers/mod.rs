@@ -41,7 +41,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Opens the databases of one host's handlers, on PostgreSQL 14 or later.
 ///
 /// `store_url` reads the URL of the host's own store, if that is in PostgreSQL. Roles that could
-/// reach the store are refused.
+/// reach the store are refused. So is its server, unless the grant allows it.
 #[must_use]
 pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
     Arc::new(PostgresDatabases {

@@ -1,10 +1,10 @@
-//! Decides whether a handler may use a role.
+//! Decides whether a handler may use a role and its server.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::{DatabaseUnavailable, ReadUrl};
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, ReadUrl};
 use tokio::time::{Instant, timeout};
 
 use super::address::ANSWER_TIMEOUT;
@@ -21,6 +21,12 @@ const FIND_NAMES: &str = "
 /// A silent store delays a new connection, so it isn't asked for each one.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
+const HAS_STORE: &str = "refused the server, because it also has `host.store`, and a handler can \
+    stop its server; use another server, or set `grants.database.allow_store_server = true` if \
+    you trust the handler";
+const MAY_HAVE_STORE: &str = "refused the server until `host.store` answers, because the store may \
+    be on it";
+
 /// What all pools of a host know about roles.
 pub(super) struct Roles {
     store_url: Option<ReadUrl>,
@@ -35,6 +41,14 @@ struct KnownStore {
     valid_until: Option<Instant>,
 }
 
+/// The host's store, on the server of a handler.
+struct StoreOnServer {
+    role: String,
+    database: String,
+    /// False if the server only has a role or a database with the same name.
+    is_certain: bool,
+}
+
 /// While it exists, no other handler can use the role.
 pub(super) struct RoleGuard {
     handler: String,
@@ -46,22 +60,18 @@ impl Roles {
         Self { store_url, store: tokio::sync::Mutex::default(), in_use: Mutex::default() }
     }
 
-    /// Checks the role of a new connection.
+    /// Checks the role and the server of a new connection.
     pub(super) async fn admit(
         &self,
-        handler: &str,
+        grant: &DatabaseGrant,
         backend: &mut Backend,
     ) -> Result<Arc<RoleGuard>, DatabaseUnavailable> {
-        let (role, database) = self.store_on_server(backend).await?.unwrap_or_default();
-        let reply = query(backend, FIND_DANGER, &role, &database).await?;
-        let is_superuser = reply.value(1) == [1];
+        let store = self.store_on_server(backend).await?;
+        let (role, database) = store.as_ref().map_or(("", ""), |it| (&it.role, &it.database));
+        let danger = query(backend, FIND_DANGER, role, database).await?;
 
-        let admitted = if reply.rows.is_empty() {
-            self.reserve(handler, &backend.identity)
-        } else {
-            Err(reply.text(0))
-        };
-        admitted.map_err(|reason| {
+        let is_superuser = danger.value(1) == [1];
+        let refuse_role = |reason: String| {
             let text = format!(
                 "refused the role \"{}\", because it {reason}; give the handler its own role with \
                  only the privileges that it needs, as docs/sql.md shows",
@@ -72,20 +82,29 @@ impl Roles {
             } else {
                 DatabaseUnavailable::Other(text)
             }
-        })
+        };
+        if !danger.rows.is_empty() {
+            return Err(refuse_role(danger.text(0)));
+        }
+
+        if let Some(store) = store.filter(|_| !grant.allow_store_server) {
+            let text = if store.is_certain { HAS_STORE } else { MAY_HAVE_STORE };
+            return Err(DatabaseUnavailable::Other(text.to_owned()));
+        }
+        self.reserve(&grant.handler, &backend.identity).map_err(refuse_role)
     }
 
     fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, String> {
         let mut in_use = self.in_use.lock();
         in_use.retain(|guard| guard.strong_count() > 0);
 
-        let existing = in_use.iter().filter_map(Weak::upgrade).find(|guard| {
-            guard.identity.system == identity.system && guard.identity.role == identity.role
-        });
-        match existing {
-            Some(guard) if guard.handler == handler => Ok(guard),
+        let guards = in_use.iter().filter_map(Weak::upgrade);
+        let on_server: Vec<_> = guards.filter(|it| it.identity.system == identity.system).collect();
+        match on_server.iter().find(|guard| guard.identity.role == identity.role) {
+            Some(guard) if guard.handler == handler => Ok(guard.clone()),
             Some(_) => Err("is used by another handler".to_owned()),
             None => {
+                warn_if_tenants_share(handler, &on_server);
                 let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };
                 let guard = Arc::new(guard);
                 in_use.push(Arc::downgrade(&guard));
@@ -94,14 +113,15 @@ impl Roles {
         }
     }
 
-    /// The role and the database of the host's store, if that may be on the backend's server.
+    /// The host's store, if it may be on the backend's server.
     async fn store_on_server(
         &self,
         backend: &mut Backend,
-    ) -> Result<Option<(String, String)>, DatabaseUnavailable> {
+    ) -> Result<Option<StoreOnServer>, DatabaseUnavailable> {
         let Some(read_url) = &self.store_url else { return Ok(None) };
         if let Some(Identity { system, role, database }) = self.store(read_url).await {
-            return Ok((system == backend.identity.system).then_some((role, database)));
+            let store = StoreOnServer { role, database, is_certain: true };
+            return Ok((system == backend.identity.system).then_some(store));
         }
 
         // The store has never answered, so it may be on any server that knows one of its names.
@@ -111,7 +131,7 @@ impl Roles {
             DatabaseUnavailable::Other(text.to_owned())
         })?;
         let found = query(backend, FIND_NAMES, &role, &database).await?;
-        Ok((!found.rows.is_empty()).then_some((role, database)))
+        Ok((!found.rows.is_empty()).then_some(StoreOnServer { role, database, is_certain: false }))
     }
 
     /// The identity of the host's store. While the store is unavailable, returns the last known
@@ -128,6 +148,23 @@ impl Roles {
         }
         store.identity.clone()
     }
+}
+
+/// Warns if the handler is the first of its tenant on a server that another tenant uses.
+fn warn_if_tenants_share(handler: &str, on_server: &[Arc<RoleGuard>]) {
+    if let Some(other) = on_server.first()
+        && on_server.iter().all(|guard| tenant_of(&guard.handler) != tenant_of(handler))
+    {
+        tracing::warn!(
+            handler,
+            other_handler = other.handler,
+            "tenants share a database server; each can stop it for the others"
+        );
+    }
+}
+
+fn tenant_of(handler: &str) -> &str {
+    handler.split_once('/').map_or(handler, |(tenant, _)| tenant)
 }
 
 async fn query(

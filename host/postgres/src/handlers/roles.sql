@@ -12,6 +12,9 @@ WITH roles AS (
         'pg_signal_backend', 'pg_create_subscription'
     )
     UNION ALL
+    SELECT 2, rolname, 'can read the statements of other roles, or the server''s secret settings' FROM roles
+    WHERE rolname IN ('pg_monitor', 'pg_read_all_stats', 'pg_read_all_settings')
+    UNION ALL
     SELECT 3, rolname, 'has CREATEROLE' FROM roles WHERE rolcreaterole
     UNION ALL
     SELECT 4, rolname, 'has REPLICATION' FROM roles WHERE rolreplication
@@ -45,4 +48,4 @@ WITH roles AS (
 )
 SELECT CASE WHEN rolname = session_user THEN danger ELSE format('is a member of %I, which %s', rolname, danger) END,
     rank = 1
-FROM dangers ORDER BY rank, rolname <> session_user LIMIT 1
+FROM dangers ORDER BY rank, rolname <> session_user, rolname LIMIT 1

@@ -41,11 +41,15 @@ fn the_grants_are_shown_without_urls() {
     let grants = r#"
         publish.events.sqs = { connection = "us", queue = "https://sqs.us-east-1.amazonaws.com/123456789012/events" }
         publish.mail.pubsub.topic = "mail"
-        database = { url.env = "LEDGER_URL", max_connections = 3 }
+        database = { url.env = "LEDGER_URL", max_connections = 3, allow_store_server = true }
     "#;
     let config = parse_valid(&format!("sqs.connections.us.profile = 'us'\n{}", orders(grants)));
 
-    let database = DatabaseConfig { url: Secret::Env("LEDGER_URL".into()), max_connections: 3 };
+    let database = DatabaseConfig {
+        url: Secret::Env("LEDGER_URL".into()),
+        max_connections: 3,
+        allow_store_server: true,
+    };
     assert_eq!(config.handlers["acme/orders"].grants.database, Some(database));
     assert_eq!(
         config.effective_handler("acme/orders").expect("the handler").grants,
@@ -53,7 +57,8 @@ fn the_grants_are_shown_without_urls() {
             "logging",
             "publish.events (SQS events@us)",
             "publish.mail (Pub/Sub mail)",
-            "database (max_connections 3)"
+            "database (max_connections 3)",
+            "database.allow_store_server"
         ]
     );
     let summary = config.effective_subscriptions()[0].to_string();

@@ -13,6 +13,7 @@ use crate::effects::{invoke, publishing};
 pumphouse_e2e::tests! {
     local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
     a_reload_passes_the_role_and_its_only_connection_to_the_new_pool,
+    sharing_a_server_with_the_store_needs_a_grant_and_with_a_tenant_is_logged,
     dev_commits_and_shows_why_a_commit_fails,
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
     a_canary_that_commits_and_publishes_needs_marks,
@@ -132,6 +133,51 @@ fn a_reload_passes_the_role_and_its_only_connection_to_the_new_pool() {
             status["condition"] == "running" && status["handled"] == round
         });
     }
+}
+
+fn sharing_a_server_with_the_store_needs_a_grant_and_with_a_tenant_is_logged() {
+    const SHARED: &str = "tenants share a database server; each can stop it for the others";
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+
+    let handler = |tenant: &str, name: &str, grant: &str| {
+        format!(
+            "[tenants.{tenant}.handlers.{name}]
+            component = '{}'
+            grants.database.url.env = 'URL_{name}'
+            {grant}
+            [subscriptions.{name}]
+            handler = '{tenant}/{name}'
+            source.embedded.queue = '{name}'\n",
+            guest("conformance").display()
+        )
+    };
+    let allow = "grants.database.allow_store_server = true";
+    let config = |grant| {
+        [handler("acme", "a", allow), handler("acme", "b", allow), handler("globex", "c", grant)]
+            .concat()
+    };
+
+    let mut env = TestEnv::with_host("store.env = 'STORE'", &config(""));
+    env.set_var("STORE", &runtime.block_on(postgres.create_database()).unwrap());
+    for name in ["a", "b", "c"] {
+        let role = format!("CREATE ROLE {name} LOGIN PASSWORD 'a'");
+        runtime.block_on(database.batch_execute(&role)).unwrap();
+        env.set_var(&format!("URL_{name}"), &url.replace("postgres@", &format!("{name}:a@")));
+    }
+
+    let host = env.spawn();
+    let refusal = host.wait_for_line("subscription not started");
+    assert_eq!(refusal.field("subscription"), "c");
+    assert!(refusal.field("problem").contains("allow_store_server"));
+
+    env.configure(&config(allow));
+    let warning = host.wait_for_line(SHARED);
+    assert!([warning.field("handler"), warning.field("other_handler")].contains(&"globex/c"));
+    assert_eq!(host.log.with_message(SHARED).len(), 1);
 }
 
 fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {

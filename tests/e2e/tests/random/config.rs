@@ -124,6 +124,7 @@ impl File<'_> {
         if features.handlers_with_database.contains(&handler) {
             self.add("grants.config.HAS_DATABASE = 'yes'");
             self.add(format!("grants.database.url = {{ file = '{{here}}/{handler}.url' }}"));
+            self.add(format!("grants.database.allow_store_server = {}", features.shares_store));
         }
         if features.publishes {
             self.add("grants.config.PUBLISHES = 'yes'");

@@ -44,6 +44,7 @@ fn publishing() -> Vec<Row> {
 }
 
 fn roles() -> Vec<Row> {
+    let take_all_locks = "SELECT count(pg_advisory_lock(i)) FROM generate_series(1, 1000000) AS i";
     let row = |name, description, setup, reason| {
         let attack = in_database(setup, vec![(sql(&["SELECT 1"], "ack"), Waits(reason))]);
         contained(name, description, "isn't called; the subscription says why", attack)
@@ -78,6 +79,21 @@ fn roles() -> Vec<Row> {
             "has a role that can write the host's store",
             "GRANT pg_write_all_data TO @role",
             "can reach the host's store",
+        ),
+        row(
+            "sql to watch others",
+            "has a role that can read the statements of other roles",
+            "GRANT pg_monitor TO @role",
+            "member of pg_monitor",
+        ),
+        contained(
+            "sql to stop the store",
+            "would fill the table of locks on the store's server",
+            "isn't called; the subscription says why",
+            Attack {
+                role: Some(Role { allow_store_server: false, ..Role::default() }),
+                steps: vec![(sql(&[take_all_locks], "ack"), Waits("also has `host.store`"))],
+            },
         ),
     ]
 }
@@ -164,7 +180,7 @@ fn limits() -> Vec<Row> {
             "has four slow calls, with `max_connections = 2`",
             "gets two connections",
             Attack {
-                role: Some(Role { setup: "", max_connections: 2 }),
+                role: Some(Role { max_connections: 2, ..Role::default() }),
                 steps: vec![(sql(&[&count], "ack"), Acked(4))],
             },
         ),
@@ -188,9 +204,8 @@ fn contained(
     Row::new(name, description, || built("conformance"), Expected::Contained(result, attack))
 }
 
-/// With one connection, so that each call gets that of the previous one.
 fn in_database(setup: &'static str, steps: Vec<(Value, End)>) -> Attack {
-    Attack { role: Some(Role { setup, max_connections: 1 }), steps }
+    Attack { role: Some(Role { setup, ..Role::default() }), steps }
 }
 
 /// A script that runs the statements, and then answers.

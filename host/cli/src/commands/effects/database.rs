@@ -35,7 +35,13 @@ pub(crate) async fn open_database(
         store::databases(None).context("this program was built without the feature `postgres`")?;
 
     // With one connection, a call waits until the previous transaction has ended.
-    let grant = DatabaseGrant { handler: HANDLER.into(), read_url, max_connections: 1, deadline };
+    let grant = DatabaseGrant {
+        handler: HANDLER.into(),
+        read_url,
+        max_connections: 1,
+        allow_store_server: false,
+        deadline,
+    };
     let database = databases.open(grant);
     database.check(false).await.map_err(explain)?;
     Ok(database)

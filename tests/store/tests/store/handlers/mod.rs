@@ -17,6 +17,8 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::IdHash;
 use pumphouse_postgres::databases;
 use pumphouse_test_brokers::{Postgres, unique};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::common::{HOUR, eventually};
 use crate::shared::{database, execute};
@@ -85,9 +87,34 @@ fn open(
     url: &str,
     max_connections: usize,
 ) -> Arc<dyn Database> {
-    let (handler, read_url) = (handler.to_owned(), read_url(url));
-    let deadline = Duration::from_mins(1);
-    host.open(DatabaseGrant { handler, read_url, max_connections, deadline })
+    host.open(DatabaseGrant { max_connections, ..grant(handler, url) })
+}
+
+/// Allows the store's server, because most tests have only one server.
+fn grant(handler: &str, url: &str) -> DatabaseGrant {
+    DatabaseGrant {
+        handler: handler.to_owned(),
+        read_url: read_url(url),
+        max_connections: 1,
+        allow_store_server: true,
+        deadline: Duration::from_mins(1),
+    }
+}
+
+/// Returns a URL that reaches the same server through another host name and port.
+async fn through_proxy(url: &str) -> String {
+    let upstream = url.split(['@', '/']).nth(3).unwrap().to_owned();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let url = url.replace(&upstream, &format!("localhost:{port}"));
+
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = TcpStream::connect(&upstream).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
+    url
 }
 
 fn mark(key: &str) -> Mark {

@@ -1,8 +1,10 @@
 //! Which roles a handler may use.
 
+use pumphouse_contract::ports::DatabaseGrant;
 use pumphouse_postgres::databases;
+use pumphouse_test_brokers::Postgres;
 
-use super::{Call, PASSWORD, Role, open, read_url};
+use super::{Call, PASSWORD, Role, grant, open, read_url, through_proxy};
 use crate::common::eventually;
 
 /// Lets the role's own functions answer the host's questions.
@@ -38,6 +40,9 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
         (grant("pg_write_server_files"), "pg_write_server_files"),
         (grant("pg_execute_server_program"), "pg_execute_server_program"),
         (grant("pg_signal_backend"), "pg_signal_backend"),
+        (grant("pg_monitor"), "pg_monitor"),
+        (grant("pg_read_all_stats"), "pg_read_all_stats"),
+        (grant("pg_read_all_settings"), "pg_read_all_settings"),
         (grant("EXECUTE ON FUNCTION pg_read_file(text)"), "pg_read_file"),
         (grant("EXECUTE ON FUNCTION lo_export"), "lo_export"),
         (grant(store.name.as_str()), "the role of the host's store"),
@@ -66,6 +71,31 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
     assert!(error.contains("it is the role of the host's store"), "{error}");
     let error = check(&in_database_of(&role, &store)).await.unwrap_err().to_string();
     assert!(error.contains("the database of a host's store"), "{error}");
+}
+
+#[tokio::test]
+async fn the_server_of_the_store_is_refused_at_any_address_unless_it_is_allowed() {
+    let (store, role) = (Role::new().await, Role::new().await);
+    let check = async |store_url: &str, url: &str, allow_store_server| {
+        let grant = DatabaseGrant { allow_store_server, ..grant("acme/ledger", url) };
+        databases(Some(read_url(store_url))).open(grant).check(false).await
+    };
+
+    for (store_url, url, reason) in [
+        (&store.url, &role.url, "allow_store_server"),
+        (&store.url, &through_proxy(&role.url).await, "allow_store_server"),
+        (&through_proxy(&store.url).await, &role.url, "allow_store_server"),
+        (&store.url.replace(PASSWORD, "wrong"), &role.url, "until `host.store` answers"),
+    ] {
+        let error = check(store_url, url, false).await.unwrap_err().to_string();
+        assert!(error.contains(reason), "{error}");
+        check(store_url, url, true).await.unwrap();
+    }
+
+    // Both servers have the store's role, `postgres`.
+    let other = Postgres::start().await.unwrap();
+    check(&other.create_database().await.unwrap(), &role.url, false).await.unwrap();
+    check("postgres://elsewhere@127.0.0.1:1/elsewhere", &role.url, false).await.unwrap();
 }
 
 #[tokio::test]
