@@ -58,6 +58,7 @@ mod status;
 mod tail;
 mod window;
 
+pub use binding::commit_within;
 pub use clock::SystemClock;
 pub use handover::Handover;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};

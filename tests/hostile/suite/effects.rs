@@ -68,6 +68,7 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         let Some(binding) = subscription.bindings.first_mut() else { return };
         binding.grants.destinations.insert(GRANTED.into(), granted);
         binding.grants.database = database;
+        binding.deadline = row.limits.deadline;
         binding.deduplicate = Some(deduplicate);
     })
     .await?;

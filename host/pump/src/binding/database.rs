@@ -21,8 +21,9 @@ use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
 
-/// Without an answer after this time, the result of a commit is unknown.
-const COMMIT_TIMEOUT: Duration = Duration::from_mins(1);
+/// A call that answers just before its deadline must still be able to commit.
+const MIN_COMMIT_TIME: Duration = Duration::from_secs(2);
+const MAX_COMMIT_TIME: Duration = Duration::from_mins(1);
 
 /// The handler's database, as one binding uses it.
 pub(super) struct HandlerDatabase {
@@ -200,14 +201,11 @@ impl OpenTransaction {
     pub(super) async fn commit(
         mut self,
         stored: Bytes,
+        time_left: Duration,
         span: Option<Box<dyn ChildSpan>>,
     ) -> Result<(), CommitError> {
         self.result = "outage"; // until the answer arrives
-        let answer = timeout(COMMIT_TIMEOUT, self.transaction.commit(stored)).await;
-        let answer = answer.unwrap_or_else(|_| {
-            let why = "the commit was not answered in time".to_owned();
-            Err(CommitError::Interrupted(Interruption::Outage(why)))
-        });
+        let answer = commit_within(time_left, self.transaction.commit(stored)).await;
 
         // If the handler ignored a conflict or an outage, retry instead of failing the call.
         let answer = answer.map_err(|error| match (error, self.transaction.interruption()) {
@@ -233,6 +231,22 @@ impl Drop for OpenTransaction {
         self.transaction.roll_back();
         self.observer.record(Event::TransactionEnded { result: self.result });
     }
+}
+
+/// Gives a commit the time that is left of its call's deadline (T-1). A handler can move work into
+/// the commit, with a deferred trigger or a cursor `WITH HOLD`.
+///
+/// # Errors
+/// Those of the commit. A late commit may still succeed, so it counts as an outage.
+pub async fn commit_within(
+    time_left: Duration,
+    commit: impl Future<Output = Result<(), CommitError>>,
+) -> Result<(), CommitError> {
+    let limit = time_left.clamp(MIN_COMMIT_TIME, MAX_COMMIT_TIME);
+    timeout(limit, commit).await.unwrap_or_else(|_| {
+        let why = format!("the commit missed its deadline after {limit:.0?}");
+        Err(CommitError::Interrupted(Interruption::Outage(why)))
+    })
 }
 
 fn label(interruption: &Interruption) -> &'static str {

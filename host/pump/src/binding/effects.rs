@@ -160,7 +160,8 @@ impl Binding {
             let span = input.delivery_span().start_child(Operation::Commit);
             let stored = if attempt.is_canary { add_canary_prefix(stored) } else { stored };
 
-            match wait_with_grace(input, transaction.commit(stored, span)).await? {
+            let time_left = self.settings.deadline.saturating_sub(took);
+            match wait_with_grace(input, transaction.commit(stored, time_left, span)).await? {
                 Ok(()) => {
                     attempt.has_committed = true;
                     database.record_commit();

@@ -36,6 +36,7 @@ use tokio_util::task::TaskTracker;
 
 pub(crate) use self::attempt::Attempt;
 use self::database::HandlerDatabase;
+pub use self::database::commit_within;
 use self::effects::{CallEffects, DatabaseDetour};
 pub(crate) use self::input::{Input, MustRelease};
 use self::publisher::Publisher;

@@ -38,6 +38,8 @@ pub enum Ending {
     Silence,
     /// The handler acknowledges after [`SLOW_CALL`].
     Slow,
+    /// Like `Slow`, and then the commit takes as long again.
+    SlowCommit,
     /// A statement finds a deadlock, and the handler fails.
     Deadlock,
     /// The handler acknowledges, and the database refuses the commit.
@@ -166,7 +168,8 @@ impl Ledger {
             let error = effects.outbox.as_ref().unwrap().add(to, message).err();
             self.records().errors.extend(error);
         }
-        sleep(if ending == Ending::Slow { SLOW_CALL } else { STEP }).await;
+        let is_slow = matches!(ending, Ending::Slow | Ending::SlowCommit);
+        sleep(if is_slow { SLOW_CALL } else { STEP }).await;
 
         match ending {
             Ending::Deadline | Ending::Silence => {
@@ -350,6 +353,9 @@ impl Transaction for FakeTransaction {
         Box::pin(async move {
             sleep(STEP).await;
             let ending = self.ending().unwrap_or(Ending::Ack);
+            if ending == Ending::SlowCommit {
+                sleep(SLOW_CALL).await;
+            }
             let fails = matches!(
                 ending,
                 Ending::CommitRefused | Ending::CommitLost | Ending::DiskFull | Ending::Crash

@@ -8,9 +8,30 @@ use pumphouse_contract::ports::LockWait;
 use tokio::time::sleep;
 
 use crate::common::eventually;
-use crate::common::ledger::Ending::{Ack, AnswerLost, CommitLost, Crash, Deadline, DiskFull};
-use crate::common::ledger::Has;
+use crate::common::ledger::Ending::{
+    Ack, AnswerLost, CommitLost, Crash, Deadline, DiskFull, Slow, SlowCommit,
+};
+use crate::common::ledger::{Has, SLOW_CALL, STEP};
 use crate::{assert_rejected, handle, rejections, strict, wait_until_empty};
+
+#[tokio::test(start_paused = true)]
+async fn t_1_the_deadline_covers_the_commit() {
+    for (ending, deadline, commits) in [
+        (SlowCommit, SLOW_CALL * 3 / 2, false),
+        (SlowCommit, SLOW_CALL * 3, true),
+        (Slow, SLOW_CALL + STEP / 2, true),
+    ] {
+        let (ledger, mut setup) = strict(Has::MarksInDatabase, &[ending; 10]);
+        setup.set_deadline(deadline);
+
+        handle(&setup, "a").await;
+
+        assert_eq!(ledger.records().rows.len(), usize::from(commits));
+        if !commits {
+            assert_rejected(&setup, "the commit missed its deadline after 5s");
+        }
+    }
+}
 
 #[tokio::test(start_paused = true)]
 async fn t_4_a_message_that_keeps_losing_its_connection_uses_up_its_deliveries() {

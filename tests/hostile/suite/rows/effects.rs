@@ -157,6 +157,7 @@ fn limits() -> Vec<Row> {
     let nulls = format!("SELECT {} FROM generate_series(1, 2600)", ["NULL"; 1000].join(","));
     let too_large = |statement| (sql(&[statement], "ack"), Dead("100,000 rows or 10 MiB"));
     let count = format!("DO $$BEGIN PERFORM pg_sleep(0.1); ASSERT ({OWN_SESSIONS}) <= 2; END$$");
+    let held_cursor = "DECLARE c CURSOR WITH HOLD FOR SELECT pg_sleep(30)";
     let stubborn = "DO $$BEGIN LOOP
         BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
     END LOOP; END$$";
@@ -190,6 +191,13 @@ fn limits() -> Vec<Row> {
             "runs an endless statement that ignores cancellation",
             "fault `deadline`; the statement is ended",
             in_database("", vec![(sql(&[stubborn], "ack"), Dead("(deadline)"))]),
+        )
+        .with_short_deadline(),
+        contained(
+            "sql in the commit",
+            "moves a long query into the commit, with a cursor `WITH HOLD`",
+            "the deadline ends the commit",
+            in_database("", vec![(sql(&[held_cursor], "ack"), Dead("deadline"))]),
         )
         .with_short_deadline(),
     ]

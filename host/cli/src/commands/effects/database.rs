@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
@@ -26,11 +26,16 @@ For a database on your own machine, run these statements, and put `handler:secre
   CREATE ROLE handler LOGIN PASSWORD 'secret';
   GRANT pg_read_all_data, pg_write_all_data TO handler;";
 
-/// Connects, so that a wrong URL or role shows before the first call.
-pub(crate) async fn open_database(
-    read_url: ReadUrl,
+/// The database of a local command.
+#[derive(Clone)]
+pub(crate) struct LocalDatabase {
+    pool: Arc<dyn Database>,
+    /// The handler's `limits.deadline`.
     deadline: Duration,
-) -> Result<Arc<dyn Database>> {
+}
+
+/// Connects, so that a wrong URL or role shows before the first call.
+pub(crate) async fn open_database(read_url: ReadUrl, deadline: Duration) -> Result<LocalDatabase> {
     let databases =
         store::databases(None).context("this program was built without the feature `postgres`")?;
 
@@ -42,9 +47,9 @@ pub(crate) async fn open_database(
         allow_store_server: false,
         deadline,
     };
-    let database = databases.open(grant);
-    database.check(false).await.map_err(explain)?;
-    Ok(database)
+    let pool = databases.open(grant);
+    pool.check(false).await.map_err(explain)?;
+    Ok(LocalDatabase { pool, deadline })
 }
 
 fn explain(error: DatabaseUnavailable) -> anyhow::Error {
@@ -87,28 +92,37 @@ impl Transaction for MissingDatabase {
 }
 
 /// Dropping it rolls back, even if the sandbox still has its reference.
-pub(super) struct OpenTransaction(Arc<dyn Transaction>);
+pub(super) struct OpenTransaction {
+    transaction: Arc<dyn Transaction>,
+    deadline: Instant,
+}
 
 impl OpenTransaction {
-    pub(super) async fn begin(database: &dyn Database) -> Result<Self> {
-        match database.begin(None).await.map_err(explain)? {
-            Begun::Open(transaction) => Ok(Self(transaction)),
+    pub(super) async fn begin(database: &LocalDatabase) -> Result<Self> {
+        match database.pool.begin(None).await.map_err(explain)? {
+            Begun::Open(transaction) => {
+                Ok(Self { transaction, deadline: Instant::now() + database.deadline })
+            }
             Begun::Handled(_) => Err(anyhow!("the database found a mark, but was given none")),
         }
     }
 
     pub(super) fn lend(&self) -> Arc<dyn Transaction> {
-        self.0.clone()
+        self.transaction.clone()
+    }
+
+    pub(super) fn time_left(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
     }
 
     pub(super) async fn commit(self) -> Result<(), CommitError> {
-        self.0.commit(Bytes::new()).await
+        self.transaction.commit(Bytes::new()).await
     }
 
     /// Fails as a commit would.
     pub(super) async fn check_and_roll_back(self) -> Result<(), CommitError> {
         let check = Statement { text: "SET CONSTRAINTS ALL IMMEDIATE".into(), parameters: vec![] };
-        match self.0.query(check).await {
+        match self.transaction.query(check).await {
             Ok(_) => Ok(()),
             // A failed transaction can't be committed, and the refusal names the original error.
             Err(error) if error.code == IN_FAILED_TRANSACTION => self.commit().await,
@@ -119,6 +133,6 @@ impl OpenTransaction {
 
 impl Drop for OpenTransaction {
     fn drop(&mut self) {
-        self.0.roll_back();
+        self.transaction.roll_back();
     }
 }

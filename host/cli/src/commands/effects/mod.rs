@@ -11,14 +11,12 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Result;
-use pumphouse_contract::ports::{
-    CommitError, Database, Effects, Interruption, Invocation, Outbox, Version,
-};
+use pumphouse_contract::ports::{CommitError, Effects, Interruption, Invocation, Outbox, Version};
 use pumphouse_contract::{CallReport, Fault, FaultKind, Message, Outcome};
-use pumphouse_pump::{AddressedMessage, CallOutbox, NamedSinks};
+use pumphouse_pump::{AddressedMessage, CallOutbox, NamedSinks, commit_within};
 
 pub(super) use self::database::{DATABASE_HINT, open_database};
-use self::database::{MissingDatabase, OpenTransaction};
+use self::database::{LocalDatabase, MissingDatabase, OpenTransaction};
 pub(super) use self::destinations::{connect, publish, unconnected};
 
 /// What the calls of a local command may change.
@@ -26,7 +24,7 @@ pub(super) use self::destinations::{connect, publish, unconnected};
 pub(super) struct LocalEffects {
     /// `None` accepts any name.
     pub(super) destinations: Option<Arc<NamedSinks>>,
-    pub(super) database: Option<Arc<dyn Database>>,
+    pub(super) database: Option<LocalDatabase>,
     /// Whether an acknowledgement commits the transaction.
     pub(super) commits: bool,
 }
@@ -56,7 +54,7 @@ impl LocalCall {
 pub(super) enum TransactionEnd {
     Committed,
     RolledBack,
-    /// The connection failed during the commit.
+    /// The connection failed during the commit, or the commit was late.
     Unknown,
 }
 
@@ -70,7 +68,7 @@ impl LocalEffects {
     ) -> Result<LocalCall> {
         let outbox = self.new_outbox(&invocation.message).map(Arc::new);
         let transaction = match &self.database {
-            Some(database) => Some(OpenTransaction::begin(database.as_ref()).await?),
+            Some(database) => Some(OpenTransaction::begin(database).await?),
             None => None,
         };
 
@@ -119,10 +117,12 @@ impl LocalEffects {
             return TransactionEnd::RolledBack;
         }
 
+        let time_left = transaction.time_left();
         let (result, end) = if self.commits {
-            (transaction.commit().await, TransactionEnd::Committed)
+            (commit_within(time_left, transaction.commit()).await, TransactionEnd::Committed)
         } else {
-            (transaction.check_and_roll_back().await, TransactionEnd::RolledBack)
+            let check = transaction.check_and_roll_back();
+            (commit_within(time_left, check).await, TransactionEnd::RolledBack)
         };
         let (why, end) = match result {
             Ok(()) => return end,
