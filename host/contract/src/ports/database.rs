@@ -100,6 +100,11 @@ pub trait Database: Send + Sync {
     /// The database is unavailable.
     fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>>;
 
+    /// A statement that the host can't end. No transaction begins while there is one.
+    fn runaway_statement(&self) -> Option<RunawayStatement> {
+        None
+    }
+
     /// A long wait for a lock that any transaction has had in the last few seconds.
     fn lock_wait(&self) -> Option<LockWait> {
         None
@@ -147,6 +152,24 @@ impl fmt::Display for LockWait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { holder } = self;
         write!(f, "waited for a lock held by database process {holder}; see `pg_stat_activity`")
+    }
+}
+
+/// A statement keeps running after its call, although the host has tried to terminate it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunawayStatement {
+    /// The id of the server's process that runs it.
+    pub process: u32,
+}
+
+impl fmt::Display for RunawayStatement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { process } = self;
+        write!(
+            f,
+            "a statement has outlived its call, and the host can't end it; run `SELECT \
+             pg_terminate_backend({process})`, and check that the handler's role can log in"
+        )
     }
 }
 

@@ -28,6 +28,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
 /// A socket, with or without TLS.
 pub(super) type Stream = Box<dyn Io>;
 
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Address {
     Tcp(SocketAddr),
     Unix(PathBuf),

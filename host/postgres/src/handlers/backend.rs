@@ -4,19 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_postgres::CancelToken;
 
 use super::address::ANSWER_TIMEOUT;
 use super::login::Server;
 use super::wire::Wire;
 
-const TERMINATE_INTERVAL: Duration = Duration::from_millis(250);
+/// The delays after the first attempts to terminate a process.
+const TERMINATE_DELAYS: [Duration; 3] =
+    [Duration::from_millis(500), Duration::from_secs(1), Duration::from_secs(2)];
+/// The delay after each further attempt.
+const RUNAWAY_DELAY: Duration = Duration::from_secs(30);
 
 /// The server reuses process ids, so a backend's id includes its start time.
 const IDENTIFY: &str = "
     SELECT concat(pid, '/', extract(epoch FROM backend_start)), system_identifier::text,
-        session_user::text, current_database()::text, current_setting('transaction_read_only')
+        session_user::text, current_database()::text, current_setting('transaction_read_only'),
+        pid::text
     FROM pg_stat_get_activity(pg_backend_pid()), pg_control_system()";
 const TERMINATE: &str = "
     SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)
@@ -38,6 +43,7 @@ pub(super) struct Backend {
     pub(super) identity: Identity,
     pub(super) is_read_only: bool,
     pub(super) id: Arc<str>,
+    pub(super) process: u32,
     cancel_token: CancelToken,
 }
 
@@ -49,31 +55,54 @@ impl Backend {
 
         let identity = Identity { system: row.text(1), role: row.text(2), database: row.text(3) };
         let is_read_only = row.value(4) == b"on";
-        Ok(Self { wire, server, identity, is_read_only, id: row.text(0).into(), cancel_token })
+        let (id, process) = (row.text(0).into(), row.text(5).parse().unwrap_or_default());
+        Ok(Self { wire, server, identity, is_read_only, id, process, cancel_token })
     }
 
-    /// Returns when the process is gone, or the server is unreachable.
+    /// Tries for a few seconds to end the process. Returns whether it is gone, or the server is
+    /// unreachable.
     ///
     /// A statement can catch a cancellation, so it may take a second connection to end it. The lock
     /// `extra_connection` allows only one such connection at a time.
-    pub(super) async fn stop(mut self, extra_connection: &Mutex<()>) {
+    pub(super) async fn stop(&mut self, extra_connection: &Mutex<()>) -> bool {
         self.wire.request_close().await;
-        if self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await {
-            return;
+        let is_unreachable = self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await;
+        if is_unreachable || self.wire.is_closed().await {
+            return true;
         }
 
-        while !self.wire.is_closed().await {
-            if !self.server.cancel(&self.cancel_token).await {
-                return;
+        for delay in TERMINATE_DELAYS {
+            if self.terminate_and_wait(extra_connection, delay).await {
+                return true;
             }
-
-            let guard = extra_connection.lock().await;
-            if timeout(ANSWER_TIMEOUT, self.terminate()).await == Ok(Some(false)) {
-                return;
-            }
-            drop(guard);
-            sleep(TERMINATE_INTERVAL).await;
         }
+        false
+    }
+
+    /// Keeps trying after [`stop`](Self::stop) has failed, but rarely.
+    pub(super) async fn wait_until_stopped(&mut self, extra_connection: &Mutex<()>) {
+        while !self.terminate_and_wait(extra_connection, RUNAWAY_DELAY).await {}
+    }
+
+    /// Returns `true` as soon as the process is gone, or the server is unreachable.
+    async fn terminate_and_wait(&mut self, extra_connection: &Mutex<()>, delay: Duration) -> bool {
+        if !self.server.cancel(&self.cancel_token).await {
+            return true;
+        }
+
+        let guard = extra_connection.lock().await;
+        if timeout(ANSWER_TIMEOUT, self.terminate()).await == Ok(Some(false)) {
+            return true;
+        }
+        drop(guard);
+
+        // A statement that floods the connection must not shorten the delay.
+        let next_attempt = Instant::now() + delay;
+        let is_closed = self.wire.closes_within(delay).await;
+        if !is_closed {
+            sleep_until(next_attempt).await;
+        }
+        is_closed
     }
 
     /// Returns whether the process still existed, if the server said so.

@@ -12,6 +12,7 @@ use super::address::ANSWER_TIMEOUT;
 use super::backend::Backend;
 use super::cache::StatementCache;
 use super::login::Server;
+use super::login_backoff::LoginBackoff;
 use super::marks::MarkStatements;
 use super::parameters;
 use super::reply::Reply;
@@ -84,6 +85,7 @@ impl Connection {
     pub(super) async fn open(
         grant: &DatabaseGrant,
         roles: &Roles,
+        backoff: &Arc<LoginBackoff>,
     ) -> Result<Self, DatabaseUnavailable> {
         let (mut url, tls) =
             read_settings(grant.read_url.clone()).await.map_err(DatabaseUnavailable::Other)?;
@@ -92,7 +94,7 @@ impl Connection {
 
         let max_idle_time = grant.deadline.min(MAX_IDLE_TIME / 2) * 2 + ANSWER_TIMEOUT;
         set_options(&mut url.config, max_idle_time);
-        let backend = Server::try_each(&url.config, &tls, start).await;
+        let backend = Server::try_each(&url.config, &tls, backoff, start).await;
         let mut backend = backend.map_err(|text| DatabaseUnavailable::Other(at_location(text)))?;
         let role = roles.admit(grant, &mut backend).await.map_err(|error| match error {
             DatabaseUnavailable::Superuser(text) => {

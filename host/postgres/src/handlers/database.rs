@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, StoredMark,
+    Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement, StoredMark,
 };
 use pumphouse_contract::store::IdHash;
 use tokio::time::{Instant, sleep};
@@ -46,6 +46,10 @@ impl Database for PostgresDatabase {
             });
             self.begin_with_retries(mark.as_ref()).await.map(drop)
         })
+    }
+
+    fn runaway_statement(&self) -> Option<RunawayStatement> {
+        self.0.runaway_statement()
     }
 
     fn lock_wait(&self) -> Option<LockWait> {

@@ -13,11 +13,13 @@ use postgres_protocol::message::frontend;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Empty, ReadBuf, empty};
 use tokio::time::timeout;
 use tokio_postgres::config::{Host, SslMode, SslNegotiation};
+use tokio_postgres::error::SqlState;
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_postgres::{CancelToken, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::address::{ANSWER_TIMEOUT, Address, Stream};
+use super::login_backoff::{Login, LoginBackoff};
 use super::reply::Reply;
 use super::wire::{Wire, WireError};
 use crate::connect::{describe, with_advice};
@@ -32,6 +34,7 @@ pub(super) struct Server {
     name: String,
     config: Config,
     tls: MakeRustlsConnect,
+    backoff: Arc<LoginBackoff>,
 }
 
 impl Server {
@@ -39,6 +42,7 @@ impl Server {
     pub(super) async fn try_each<T, F: Future<Output = Result<T, String>>>(
         config: &Config,
         tls: &MakeRustlsConnect,
+        backoff: &Arc<LoginBackoff>,
         attempt: impl Fn(Arc<Self>) -> F,
     ) -> Result<T, String> {
         let time_limit = config.get_connect_timeout().copied().unwrap_or(ANSWER_TIMEOUT);
@@ -53,7 +57,8 @@ impl Server {
 
             for address in addresses {
                 let (name, config, tls) = (name.to_owned(), config.clone(), tls.clone());
-                let server = Arc::new(Self { address, name, config, tls });
+                let server =
+                    Arc::new(Self { address, name, config, tls, backoff: backoff.clone() });
                 match timeout(time_limit, attempt(server)).await {
                     Ok(Ok(value)) => return Ok(value),
                     Ok(Err(error)) => errors.push(error),
@@ -71,6 +76,8 @@ impl Server {
     }
 
     pub(super) async fn log_in(&self) -> Result<(Wire, CancelToken), String> {
+        let login = Login::new(&self.address, &self.config);
+        self.backoff.admit(&login)?;
         let (mut stream, binding) = self.open().await?;
 
         // With these settings, tokio-postgres asks `Borrowed` for a stream, and negotiates nothing.
@@ -80,7 +87,15 @@ impl Server {
             .connect_raw(empty(), Borrowed::new(&mut stream, binding))
             .await
             .map(|(client, _)| client.cancel_token())
-            .map_err(|error| describe(&error))?;
+            .map_err(|error| {
+                let text = describe(&error);
+                if error.code() == Some(&SqlState::INVALID_PASSWORD) {
+                    self.backoff.record_refusal(&login, &text);
+                }
+                text
+            })?;
+
+        self.backoff.record_success(&login);
         Ok((Wire::new(stream), token))
     }
 

@@ -13,6 +13,7 @@ mod connection;
 mod database;
 mod locks;
 mod login;
+mod login_backoff;
 mod marks;
 mod marks_table;
 mod parameters;

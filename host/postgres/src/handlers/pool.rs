@@ -9,15 +9,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable};
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, RunawayStatement};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
+use super::backend::Backend;
 use super::connection::Connection;
 use super::locks::LockWaits;
+use super::login_backoff::LoginBackoff;
 use super::roles::{RoleGuard, Roles};
 use crate::connect::MAX_CONNECTION_AGE;
 
@@ -42,6 +44,8 @@ pub(super) struct Pool {
     /// Allows one connection without a permit, which terminates a statement or asks about locks.
     pub(super) extra_connection: tokio::sync::Mutex<()>,
     pub(super) lock_waits: LockWaits,
+    login_backoff: Arc<LoginBackoff>,
+    runaway_statements: Mutex<Vec<RunawayStatement>>,
     /// Whether a connection has found or created the table of marks.
     pub(super) has_used_marks: AtomicBool,
 }
@@ -61,6 +65,8 @@ impl Pool {
             failures: watch::Sender::new(DatabaseUnavailable::Other(String::new())),
             extra_connection: tokio::sync::Mutex::default(),
             lock_waits: LockWaits::default(),
+            login_backoff: Arc::default(),
+            runaway_statements: Mutex::default(),
             has_used_marks: AtomicBool::new(false),
         }
     }
@@ -98,8 +104,34 @@ impl Pool {
         error
     }
 
+    pub(super) fn runaway_statement(&self) -> Option<RunawayStatement> {
+        self.runaway_statements.lock().first().copied()
+    }
+
+    /// Returns when the backend is gone. If the host can't end it, the handler gets no connections
+    /// until then, so it can't start more such statements.
+    async fn stop(&self, mut backend: Backend) {
+        if backend.stop(&self.extra_connection).await {
+            return;
+        }
+
+        let statement = RunawayStatement { process: backend.process };
+        let (handler, problem) = (&self.grant.handler, statement.to_string());
+        tracing::error!(handler, problem, "runaway statement");
+        self.runaway_statements.lock().push(statement);
+        self.report_outage(DatabaseUnavailable::Other(problem));
+
+        backend.wait_until_stopped(&self.extra_connection).await;
+        self.runaway_statements.lock().retain(|other| *other != statement);
+        tracing::info!(handler, process = statement.process, "runaway statement ended");
+    }
+
     async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, DatabaseUnavailable> {
         let mut failures = self.failures.subscribe();
+        if let Some(statement) = self.runaway_statement() {
+            return Err(DatabaseUnavailable::Other(statement.to_string()));
+        }
+
         tokio::select! {
             biased;
             permit = self.permits.clone().acquire_owned() => {
@@ -110,7 +142,7 @@ impl Pool {
     }
 
     async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
-        let connection = Connection::open(&self.grant, &self.roles).await;
+        let connection = Connection::open(&self.grant, &self.roles, &self.login_backoff).await;
         let connection = connection.map_err(|error| self.report_outage(error))?;
         *self.role.lock() = Some(connection.role.clone());
         Ok(connection)
@@ -150,7 +182,7 @@ impl Drop for PooledConnection {
             if !is_discarded && connection.reset().await {
                 pool.idle.lock().push(*connection);
             } else {
-                Box::pin(connection.backend.stop(&pool.extra_connection)).await;
+                Box::pin(pool.stop(connection.backend)).await;
             }
             drop((permit, in_use));
         });

@@ -188,7 +188,8 @@ async fn names_in_url(read_url: ReadUrl) -> Option<(String, String)> {
 
 async fn identify(read_url: ReadUrl) -> Option<Identity> {
     let (url, tls) = read_settings(read_url).await.ok()?;
-    let mut backend = Server::try_each(&url.config, &tls, Backend::start).await.ok()?;
+    let mut backend =
+        Server::try_each(&url.config, &tls, &Arc::default(), Backend::start).await.ok()?;
     backend.wire.request_close().await;
     Some(backend.identity)
 }

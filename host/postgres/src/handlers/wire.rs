@@ -237,8 +237,13 @@ impl Wire {
 
     /// Waits briefly for the server to close the connection, which it does when its process exits.
     pub(super) async fn is_closed(&mut self) -> bool {
+        self.closes_within(CLOSE_TIMEOUT).await
+    }
+
+    /// Returns `false` early if the server keeps sending.
+    pub(super) async fn closes_within(&mut self, limit: Duration) -> bool {
         let mut rest = (&mut self.stream).take(MAX_DISCARDED_BYTES);
-        match timeout(CLOSE_TIMEOUT, copy(&mut rest, &mut sink())).await {
+        match timeout(limit, copy(&mut rest, &mut sink())).await {
             Ok(Ok(discarded)) => discarded < MAX_DISCARDED_BYTES,
             Ok(Err(_)) => true,
             Err(_) => false,

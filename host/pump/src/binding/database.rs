@@ -158,6 +158,9 @@ impl HandlerDatabase {
     }
 
     pub(super) fn transaction_problem(&self) -> Option<String> {
+        if let Some(statement) = self.database.runaway_statement() {
+            return Some(statement.to_string());
+        }
         self.transaction_problem.lock().upgrade().map(|problem| problem.to_string())
     }
 

@@ -414,7 +414,7 @@ impl Binding {
         self.store.suspect_problem()
     }
 
-    /// Why messages wait to repeat their transactions, if they do.
+    /// Why messages wait to begin or repeat their transactions, if they do.
     pub(crate) fn transaction_problem(&self) -> Option<String> {
         self.database.as_ref()?.transaction_problem()
     }

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
-    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Sink, SqlError, Statement,
-    StoredMark, Transaction, Version,
+    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, RunawayStatement, Sink,
+    SqlError, Statement, StoredMark, Transaction, Version,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
@@ -109,6 +109,7 @@ pub struct Ledger {
     canary: Option<Arc<RunningCanary>>,
     /// Not among the records, because tests keep those locked while they read the status.
     pub lock_wait: Option<LockWait>,
+    pub runaway_statement: Option<RunawayStatement>,
 }
 
 /// What a subscription has, apart from the destination `events`.
@@ -292,6 +293,10 @@ impl Database for Ledger {
 
     fn lock_wait(&self) -> Option<LockWait> {
         self.lock_wait
+    }
+
+    fn runaway_statement(&self) -> Option<RunawayStatement> {
+        self.runaway_statement
     }
 
     fn check(&self, _needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Budget;
-use pumphouse_contract::ports::LockWait;
+use pumphouse_contract::ports::{LockWait, RunawayStatement};
 use tokio::time::sleep;
 
 use crate::common::eventually;
@@ -98,4 +98,15 @@ async fn the_status_and_the_error_say_that_a_call_waited_for_a_lock() {
     let text = "call waited for a lock held by database process 7";
     assert_rejected(&setup, text);
     assert!(pump.status().problem.unwrap().contains(text));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_names_a_runaway_statement_even_if_no_message_waits() {
+    let (mut ledger, mut setup) = strict(Has::Database, &[Deadline]);
+    ledger.runaway_statement = Some(RunawayStatement { process: 7 });
+    setup.binding().grants.database = Some(Arc::new(ledger));
+
+    let pump = handle(&setup, "a").await;
+
+    assert!(pump.status().problem.unwrap().contains("pg_terminate_backend(7)"));
 }

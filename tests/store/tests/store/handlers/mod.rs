@@ -1,5 +1,6 @@
 //! The databases of handlers, which are hostile.
 
+mod lockouts;
 mod marks;
 mod outages;
 mod roles;
@@ -7,6 +8,7 @@ mod sessions;
 mod statements;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +26,11 @@ use crate::common::{HOUR, eventually};
 use crate::shared::{database, execute};
 
 const PASSWORD: &str = "sesame";
+/// Never ends, and ignores cancellation. The server signals a cancellation twice, and the second
+/// signal can arrive outside the inner block.
+const STUBBORN: &str = "DO $$BEGIN LOOP BEGIN LOOP
+    BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
+END LOOP; EXCEPTION WHEN query_canceled THEN NULL; END; END LOOP; END$$";
 
 /// A new role with its own schema, in a database that it doesn't own.
 struct Role {
@@ -103,6 +110,10 @@ fn grant(handler: &str, url: &str) -> DatabaseGrant {
 
 /// Returns a URL that reaches the same server through another host name and port.
 async fn through_proxy(url: &str) -> String {
+    through_counting_proxy(url, Arc::default()).await
+}
+
+async fn through_counting_proxy(url: &str, connections: Arc<AtomicUsize>) -> String {
     let upstream = url.split(['@', '/']).nth(3).unwrap().to_owned();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -110,6 +121,7 @@ async fn through_proxy(url: &str) -> String {
 
     tokio::spawn(async move {
         while let Ok((mut client, _)) = listener.accept().await {
+            connections.fetch_add(1, Ordering::Relaxed);
             let mut server = TcpStream::connect(&upstream).await.unwrap();
             tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
         }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use pumphouse_contract::ports::Begun;
 
-use super::{Call, Role, mark};
+use super::{Call, Role, STUBBORN, mark};
 
 const BACKEND: &str = "SELECT pg_backend_pid()";
 
@@ -130,11 +130,8 @@ async fn a_commit_is_durable_even_if_the_handler_turns_that_off() {
 async fn a_connection_is_free_only_when_its_statement_has_ended() {
     let role = Role::new().await;
     let pool = role.pool(1);
-    let stubborn = "DO $$BEGIN LOOP
-        BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
-    END LOOP; END$$";
 
-    for (statement, is_dropped) in [("SELECT pg_sleep(600)", true), (stubborn, false)] {
+    for (statement, is_dropped) in [("SELECT pg_sleep(600)", true), (STUBBORN, false)] {
         let call = Call::begin(&pool).await;
         let backend = call.value(BACKEND).await;
         call.run("SET client_connection_check_interval = 0").await;
