@@ -36,6 +36,7 @@ use tokio_util::task::TaskTracker;
 
 pub(crate) use self::attempt::Attempt;
 use self::database::HandlerDatabase;
+pub use self::database::commit_within;
 use self::effects::{CallEffects, DatabaseDetour};
 pub(crate) use self::input::{Input, MustRelease};
 use self::publisher::Publisher;
@@ -413,7 +414,7 @@ impl Binding {
         self.store.suspect_problem()
     }
 
-    /// Why messages wait to repeat their transactions, if they do.
+    /// Why messages wait to begin or repeat their transactions, if they do.
     pub(crate) fn transaction_problem(&self) -> Option<String> {
         self.database.as_ref()?.transaction_problem()
     }

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
-    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Sink, SqlError, Statement,
-    StoredMark, Transaction, Version,
+    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, RunawayStatement, Sink,
+    SqlError, Statement, StoredMark, Transaction, Version,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
@@ -38,6 +38,8 @@ pub enum Ending {
     Silence,
     /// The handler acknowledges after [`SLOW_CALL`].
     Slow,
+    /// Like `Slow`, and then the commit takes as long again.
+    SlowCommit,
     /// A statement finds a deadlock, and the handler fails.
     Deadlock,
     /// The handler acknowledges, and the database refuses the commit.
@@ -107,6 +109,7 @@ pub struct Ledger {
     canary: Option<Arc<RunningCanary>>,
     /// Not among the records, because tests keep those locked while they read the status.
     pub lock_wait: Option<LockWait>,
+    pub runaway_statement: Option<RunawayStatement>,
 }
 
 /// What a subscription has, apart from the destination `events`.
@@ -166,7 +169,8 @@ impl Ledger {
             let error = effects.outbox.as_ref().unwrap().add(to, message).err();
             self.records().errors.extend(error);
         }
-        sleep(if ending == Ending::Slow { SLOW_CALL } else { STEP }).await;
+        let is_slow = matches!(ending, Ending::Slow | Ending::SlowCommit);
+        sleep(if is_slow { SLOW_CALL } else { STEP }).await;
 
         match ending {
             Ending::Deadline | Ending::Silence => {
@@ -291,6 +295,10 @@ impl Database for Ledger {
         self.lock_wait
     }
 
+    fn runaway_statement(&self) -> Option<RunawayStatement> {
+        self.runaway_statement
+    }
+
     fn check(&self, _needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
         Box::pin(async move {
             sleep(STEP).await;
@@ -350,6 +358,9 @@ impl Transaction for FakeTransaction {
         Box::pin(async move {
             sleep(STEP).await;
             let ending = self.ending().unwrap_or(Ending::Ack);
+            if ending == Ending::SlowCommit {
+                sleep(SLOW_CALL).await;
+            }
             let fails = matches!(
                 ending,
                 Ending::CommitRefused | Ending::CommitLost | Ending::DiskFull | Ending::Crash

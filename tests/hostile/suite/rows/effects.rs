@@ -44,6 +44,7 @@ fn publishing() -> Vec<Row> {
 }
 
 fn roles() -> Vec<Row> {
+    let take_all_locks = "SELECT count(pg_advisory_lock(i)) FROM generate_series(1, 1000000) AS i";
     let row = |name, description, setup, reason| {
         let attack = in_database(setup, vec![(sql(&["SELECT 1"], "ack"), Waits(reason))]);
         contained(name, description, "isn't called; the subscription says why", attack)
@@ -78,6 +79,21 @@ fn roles() -> Vec<Row> {
             "has a role that can write the host's store",
             "GRANT pg_write_all_data TO @role",
             "can reach the host's store",
+        ),
+        row(
+            "sql to watch others",
+            "has a role that can read the statements of other roles",
+            "GRANT pg_monitor TO @role",
+            "member of pg_monitor",
+        ),
+        contained(
+            "sql to stop the store",
+            "would fill the table of locks on the store's server",
+            "isn't called; the subscription says why",
+            Attack {
+                role: Some(Role { allow_store_server: false, ..Role::default() }),
+                steps: vec![(sql(&[take_all_locks], "ack"), Waits("also has `host.store`"))],
+            },
         ),
     ]
 }
@@ -138,8 +154,10 @@ fn transactions() -> Vec<Row> {
 }
 
 fn limits() -> Vec<Row> {
+    let nulls = format!("SELECT {} FROM generate_series(1, 2600)", ["NULL"; 1000].join(","));
     let too_large = |statement| (sql(&[statement], "ack"), Dead("100,000 rows or 10 MiB"));
     let count = format!("DO $$BEGIN PERFORM pg_sleep(0.1); ASSERT ({OWN_SESSIONS}) <= 2; END$$");
+    let held_cursor = "DECLARE c CURSOR WITH HOLD FOR SELECT pg_sleep(30)";
     let stubborn = "DO $$BEGIN LOOP
         BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
     END LOOP; END$$";
@@ -147,12 +165,13 @@ fn limits() -> Vec<Row> {
     vec![
         contained(
             "sql with large results",
-            "selects 100,001 rows, and a value of 11 MB",
+            "selects 100,001 rows, 2.6 million `NULL`s, and a value of 11 MB",
             "the statements fail",
             in_database(
                 "",
                 vec![
                     too_large("SELECT generate_series(1, 100001)"),
+                    too_large(&nulls),
                     too_large("SELECT repeat('x', 11000000)"),
                 ],
             ),
@@ -162,7 +181,7 @@ fn limits() -> Vec<Row> {
             "has four slow calls, with `max_connections = 2`",
             "gets two connections",
             Attack {
-                role: Some(Role { setup: "", max_connections: 2 }),
+                role: Some(Role { max_connections: 2, ..Role::default() }),
                 steps: vec![(sql(&[&count], "ack"), Acked(4))],
             },
         ),
@@ -172,6 +191,13 @@ fn limits() -> Vec<Row> {
             "runs an endless statement that ignores cancellation",
             "fault `deadline`; the statement is ended",
             in_database("", vec![(sql(&[stubborn], "ack"), Dead("(deadline)"))]),
+        )
+        .with_short_deadline(),
+        contained(
+            "sql in the commit",
+            "moves a long query into the commit, with a cursor `WITH HOLD`",
+            "the deadline ends the commit",
+            in_database("", vec![(sql(&[held_cursor], "ack"), Dead("deadline"))]),
         )
         .with_short_deadline(),
     ]
@@ -186,9 +212,8 @@ fn contained(
     Row::new(name, description, || built("conformance"), Expected::Contained(result, attack))
 }
 
-/// With one connection, so that each call gets that of the previous one.
 fn in_database(setup: &'static str, steps: Vec<(Value, End)>) -> Attack {
-    Attack { role: Some(Role { setup, max_connections: 1 }), steps }
+    Attack { role: Some(Role { setup, ..Role::default() }), steps }
 }
 
 /// A script that runs the statements, and then answers.
