@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use pumphouse_contract::copy::shorten;
-use pumphouse_telemetry::MAX_LINE_BYTES;
+use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 
 /// The exit codes, as documented in `docs/operating.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl From<Exit> for ExitCode {
 static PRINT_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Prints to standard output. Ignores a closed pipe, but remembers other errors, such as a full
-/// disk.
+/// disk. JSON is safe to print, whoever wrote its texts.
 pub(crate) fn print(text: impl std::fmt::Display) {
     try_print(text);
 }
@@ -43,7 +43,8 @@ pub(crate) fn print(text: impl std::fmt::Display) {
 /// Like [`print()`]. Returns whether it succeeded.
 pub(crate) fn try_print(text: impl std::fmt::Display) -> bool {
     let mut out = std::io::stdout().lock();
-    let result = writeln!(out, "{text}").and_then(|()| out.flush());
+    let result =
+        writeln!(out, "{}", escape_invisible(&text.to_string())).and_then(|()| out.flush());
     if result.as_ref().is_err_and(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
         PRINT_FAILED.store(true, Ordering::Relaxed);
     }
@@ -52,7 +53,7 @@ pub(crate) fn try_print(text: impl std::fmt::Display) -> bool {
 
 /// Prints to standard error, for remarks that aren't part of the output.
 pub(crate) fn note(text: impl std::fmt::Display) {
-    let _ = writeln!(std::io::stderr().lock(), "{text}");
+    let _ = writeln!(std::io::stderr().lock(), "{}", escape_invisible(&text.to_string()));
 }
 
 /// Whether some output is missing.
@@ -75,7 +76,7 @@ pub(crate) fn report(error: &anyhow::Error) -> Exit {
 
     // For `run`, standard error is the log.
     for line in format!("{prefix}{error:#}").lines() {
-        note(shorten(line, MAX_LINE_BYTES - 1));
+        note(shorten(&escape_invisible(line), MAX_LINE_BYTES - 1));
     }
     exit
 }

@@ -30,7 +30,8 @@ mod metrics;
 mod traces;
 
 pub use logs::{
-    Escaped, LogError, LogFormat, LogSettings, MAX_LINE_BYTES, init_command_logs, init_logs,
+    Escaped, LogError, LogFormat, LogSettings, MAX_LINE_BYTES, escape_invisible, init_command_logs,
+    init_logs,
 };
 pub use metrics::{HostStatus, Metrics, SharedStoreStatus, Subscription};
 pub use traces::{are_traces_requested, read_variable};

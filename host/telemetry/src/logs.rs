@@ -16,7 +16,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry};
 
 use limit::LimitedWriter;
 pub use limit::MAX_LINE_BYTES;
-pub use text::Escaped;
+pub use text::{Escaped, escape_invisible};
 
 /// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]

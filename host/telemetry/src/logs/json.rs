@@ -18,6 +18,8 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 
+use super::escape_invisible;
+
 /// Writes each event as one flat object: time, level, target and message, then the fields of the
 /// event and its spans. If a name occurs more than once, the innermost value wins.
 #[derive(Debug)]
@@ -91,10 +93,11 @@ impl<W: for<'w> MakeWriter<'w>> JsonLayer<W> {
             fields: &fields,
         };
 
-        if let Ok(mut bytes) = serde_json::to_vec(&line) {
-            bytes.push(b'\n');
+        if let Ok(mut json) = serde_json::to_string(&line) {
+            json.push('\n');
+            let json = escape_invisible(&json);
             // If standard error is closed, there is no other place to report the error.
-            let _ = self.writer.make_writer_for(metadata).write_all(&bytes);
+            let _ = self.writer.make_writer_for(metadata).write_all(json.as_bytes());
         }
     }
 }

@@ -6,6 +6,8 @@ use pumphouse_contract::copy::shorten;
 use serde_json::Value;
 use tracing_subscriber::fmt::MakeWriter;
 
+use super::escape_invisible;
+
 /// Maximum length of a log line with its line break. Docker splits lines at 16 KiB.
 pub const MAX_LINE_BYTES: usize = 16_000;
 
@@ -62,7 +64,7 @@ fn shorten_json(line: &[u8]) -> Option<String> {
             }
         }
 
-        let line = object.to_string();
+        let line = escape_invisible(&object.to_string()).into_owned();
         if line.len() < MAX_LINE_BYTES {
             return Some(line);
         }

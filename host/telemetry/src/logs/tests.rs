@@ -72,6 +72,14 @@ fn no_value_can_forge_a_line_of_json() {
 }
 
 #[test]
+fn a_line_of_json_cannot_control_a_terminal_even_if_it_was_shortened() {
+    for text in [1, 1_000].map(|times| FORGERY.repeat(times)) {
+        let line = one_line(LogFormat::Json, || log_in_every_field(&text));
+        assert!(line.replace('…', "").is_ascii(), "{line:?}");
+    }
+}
+
+#[test]
 fn no_line_is_longer_than_the_limit() {
     // JSON needs six bytes for a control character.
     for text in ["x", "é", "\u{1}", FORGERY].map(|part| part.repeat(20_000)) {

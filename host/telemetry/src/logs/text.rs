@@ -1,5 +1,6 @@
 //! Formats fields as text so that no value can forge a line or another field.
 
+use std::borrow::Cow;
 use std::error::Error;
 use std::fmt::{self, Write};
 
@@ -124,6 +125,26 @@ impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.chars().try_for_each(|c| write_char(f, c))
     }
+}
+
+/// Escapes the characters that can control a terminal, but that JSON's writers leave as they are.
+/// JSON keeps its meaning. Line breaks and colors stay, so untrusted plain text needs [`Escaped`].
+#[must_use]
+pub fn escape_invisible(text: &str) -> Cow<'_, str> {
+    let needs_escape = |c: char| c > '~' && is_unsafe(c);
+    if !text.contains(needs_escape) {
+        return text.into();
+    }
+
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        if needs_escape(c) {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(c));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped.into()
 }
 
 /// Escapes text for use between quotation marks.

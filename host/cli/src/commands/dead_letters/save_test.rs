@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_admin::JsonMessage;
 use pumphouse_contract::dead_letters::Page;
+use pumphouse_telemetry::escape_invisible;
 use toml_writer::{ToTomlKey as _, ToTomlValue as _, TomlStringBuilder};
 
 use super::{Selected, check_withheld, show};
@@ -91,7 +92,8 @@ fn format_case(saved: &SavedMessage) -> String {
     for (name, values) in headers {
         let list = values.join(", ");
         let value = if values.len() == 1 { list } else { format!("[{list}]") };
-        lines.push(format!("headers.{} = {value}", name.to_toml_key()));
+        let key = if has_invisible(name) { quote(name) } else { name.to_toml_key() };
+        lines.push(format!("headers.{key} = {value}"));
     }
 
     lines.join("\n") + END
@@ -100,6 +102,14 @@ fn format_case(saved: &SavedMessage) -> String {
 /// Always on one line, because Git and editors may change the line endings of a file.
 fn quote(text: &str) -> String {
     let builder = TomlStringBuilder::new(text);
+    if has_invisible(text) {
+        return escape_invisible(&builder.as_basic().to_toml_value()).into_owned();
+    }
+
     let readable = builder.as_basic_pretty().or_else(|| builder.as_literal());
     readable.unwrap_or_else(|| builder.as_basic()).to_toml_value()
+}
+
+fn has_invisible(text: &str) -> bool {
+    escape_invisible(text) != text
 }
