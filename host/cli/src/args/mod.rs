@@ -65,6 +65,9 @@ pub(crate) enum Command {
     /// Try a project with messages that you type, and build it again when you save
     Dev(Dev),
     /// Build a handler project, with its dependencies, into one .wasm file
+    ///
+    /// A build can run code of the project and its dependencies, with your permissions and outside
+    /// the sandbox. Build only projects that you trust.
     Build(Build),
     /// Build a handler project and run its test cases, without the network
     Test(Test),

@@ -1,9 +1,9 @@
 //! Finds the address and the token of the host that a command talks to.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::Path;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_config::{Config, Secret};
 use pumphouse_runtime::token::{FoundToken, link_path};
 
@@ -54,6 +54,13 @@ impl Target {
             "can't reach the host, because the configuration has admin.listen = \"off\"",
         )?;
         let address = local_address(listen);
+        // A stranger may have written the file. It must not choose who gets a token or a secret.
+        ensure!(
+            is_this_machine(address),
+            "`admin.listen` is {address}, which isn't this machine; to reach another one, set \
+             {URL_VARIABLE} and {TOKEN_VARIABLE}"
+        );
+
         let token = FoundToken::from_config(&config.host);
         Ok(Self { is_configured: true, ..Self::choose(&address.to_string(), &[address], token) })
     }
@@ -75,8 +82,8 @@ impl Target {
         Ok(Self::choose(address, &resolved, linked.into_iter().chain(configured)))
     }
 
-    /// Takes the first token whose host has one of the `resolved` addresses. Requests then go only
-    /// to that address, because another user may listen on the others.
+    /// Takes the first token whose host is on this machine and has one of the `resolved` addresses.
+    /// Requests then go only to that address, because another user may listen on the others.
     fn choose(
         name: &str,
         resolved: &[SocketAddr],
@@ -88,7 +95,7 @@ impl Target {
                 let is_on_all = listen.ip().is_unspecified() && other.port() == listen.port();
                 *other == address || (is_on_all && other.ip().is_loopback())
             };
-            if resolved.iter().any(is_host) {
+            if resolved.iter().any(is_host) && is_this_machine(address) {
                 return Self::plain(&address.to_string(), Some(token));
             }
         }
@@ -125,6 +132,16 @@ fn local_address(listen: SocketAddr) -> SocketAddr {
     }
 }
 
+/// The system reaches each of its own addresses from that same address. This sends no packet.
+fn is_this_machine(address: SocketAddr) -> bool {
+    let source = || {
+        let socket = UdpSocket::bind(if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;
+        socket.connect(address)?;
+        socket.local_addr()
+    };
+    address.ip().is_loopback() || source().is_ok_and(|source| source.ip() == address.ip())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -136,7 +153,7 @@ mod tests {
             ("127.0.0.1:9180", &localhost[..], Some("127.0.0.1:9180")),
             ("0.0.0.0:9180", &localhost, Some("127.0.0.1:9180")),
             ("[::]:9180", &["127.0.0.1:9180"], Some("[::1]:9180")),
-            ("10.0.0.1:9180", &["10.0.0.1:9180"], Some("10.0.0.1:9180")),
+            ("203.0.113.7:9180", &["203.0.113.7:9180"], None),
             ("127.0.0.1:9181", &localhost, None),
             ("127.0.0.2:9180", &localhost, None),
             ("0.0.0.0:9181", &localhost, None),

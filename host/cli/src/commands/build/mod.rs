@@ -55,6 +55,7 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
 pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let _lock = project.lock()?;
+    project.refuse_links()?;
 
     let Built { mut component, files } = match project.language {
         Language::Python => python::build(&project),

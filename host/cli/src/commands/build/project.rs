@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use ignore::{DirEntry, WalkBuilder};
 
 use super::host_files;
@@ -12,6 +12,11 @@ use crate::commands::test::CASES_FOLDER;
 
 /// The folder in a project where builds keep their intermediate results.
 const WORK_FOLDER: &str = ".pumphouse";
+
+/// The links in that folder that each build creates again.
+const OWN_LINKS: [&str; 2] = ["sdk/node_modules", "files/python"];
+/// Where npm links to the programs of packages. Builds don't use them.
+const NPM_LINKS_FOLDER: &str = "node_modules/.bin";
 
 /// Files that show the language, in the order of their importance. A name that starts with a dot is
 /// an ending.
@@ -76,6 +81,30 @@ impl Project {
         File::open(&self.folder)
             .and_then(|folder| folder.lock().map(|()| folder))
             .with_context(|| format!("can't lock {}", self.folder.display()))
+    }
+
+    /// Fails if the intermediate results contain a link. A project can come with that folder, and a
+    /// build would overwrite or bundle the link's target. Removes the links that builds create,
+    /// because a project can forge those too.
+    pub(super) fn refuse_links(&self) -> Result<()> {
+        let work = self.folder.join(WORK_FOLDER);
+        let mut pending = vec![work.clone()];
+        while let Some(path) = pending.pop() {
+            if path.is_symlink() {
+                let is_own = OWN_LINKS.iter().any(|link| path == work.join(link))
+                    || path.parent().is_some_and(|folder| folder.ends_with(NPM_LINKS_FOLDER));
+                ensure!(
+                    is_own,
+                    "{path:?} is a symbolic link; delete {WORK_FOLDER}, and build again"
+                );
+                fs::remove_file(&path).with_context(|| format!("can't remove {path:?}"))?;
+            } else if path.is_dir() {
+                for entry in fs::read_dir(&path).with_context(|| format!("can't read {path:?}"))? {
+                    pending.push(entry?.path());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Creates the folder for this project's intermediate results. Git ignores it.
@@ -177,6 +206,22 @@ mod tests {
         ] {
             let names: Vec<_> = names.iter().map(ToString::to_string).collect();
             assert_eq!(detect_language(&names), expected, "{names:?}");
+        }
+    }
+
+    #[test]
+    fn the_links_that_builds_create_are_removed_without_their_targets() {
+        let folder = tempfile::tempdir().unwrap();
+        let target = folder.path().join("handler.py");
+        fs::write(&target, "").unwrap();
+
+        for name in ["sdk/node_modules", "files/python", "provided/node_modules/.bin/uuid"] {
+            let link = folder.path().join(WORK_FOLDER).join(name);
+            fs::create_dir_all(link.parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(folder.path(), &link).unwrap();
+
+            Project::open(folder.path(), None).unwrap().refuse_links().unwrap();
+            assert!(!link.is_symlink() && target.exists(), "{name}");
         }
     }
 
