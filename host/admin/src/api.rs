@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::rejection::QueryRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::dead_letters::DeadLetters;
 use pumphouse_contract::logs::Logs;
 use pumphouse_contract::ports::{
@@ -15,7 +16,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::tokens::{SignInCodes, Tokens};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde_json::{Number, Value};
 use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
@@ -28,6 +29,8 @@ use crate::versions::Deployments;
 const PROBLEM_JSON: &str = "application/problem+json";
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 1_000;
+/// An error may quote the request.
+const MAX_DETAIL_BYTES: usize = 32 << 10;
 
 /// Returns the host's metrics as OpenMetrics text. Must not block.
 pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
@@ -101,7 +104,7 @@ pub(crate) fn json_response(status: StatusCode, body: impl Serialize) -> Respons
 pub(crate) fn whole_number<'a, D: Deserializer<'a>, T: DeserializeOwned>(
     from: D,
 ) -> Result<T, D::Error> {
-    let mut value = Value::deserialize(from)?;
+    let mut value = Option::<Number>::deserialize(from)?.map_or(Value::Null, Value::Number);
     if let Some(number) = value.as_f64().filter(|number| number.fract() == 0.0) {
         value = (number as i64).into();
     }
@@ -127,6 +130,7 @@ impl ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let Self(status, detail) = self;
+        let detail = shorten(&detail, MAX_DETAIL_BYTES);
         let title = status.canonical_reason().unwrap_or_default();
         let problem = json_response(status, Problem { status: status.as_u16(), title, detail });
         let challenge =
@@ -140,12 +144,6 @@ impl IntoResponse for ApiError {
 impl From<QueryRejection> for ApiError {
     fn from(error: QueryRejection) -> Self {
         Self(StatusCode::BAD_REQUEST, error.body_text())
-    }
-}
-
-impl From<JsonRejection> for ApiError {
-    fn from(error: JsonRejection) -> Self {
-        Self(error.status(), error.body_text())
     }
 }
 

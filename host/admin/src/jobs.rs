@@ -1,10 +1,10 @@
 //! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7).
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use axum::Json;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -14,22 +14,15 @@ use pumphouse_contract::dead_letters::{
     Filter, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via,
 };
 use pumphouse_contract::tokens::Role;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, whole_number};
+use crate::body::{JsonBody, MAX_LARGE_BYTES, object};
 use crate::caller::Caller;
 
 /// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
-
-/// The most ids in the filter of one job. Each gets a result, even if no dead letter has it, and
-/// the host keeps those in memory.
-pub const MAX_IDS_PER_JOB: usize = 100_000;
-
-type JsonObject = Result<Json<Map<String, Value>>, JsonRejection>;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -68,7 +61,7 @@ impl IntoResponse for JobResponse {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScanRequest {
     /// Skips destinations that can't have matching dead letters. It can have up to 100,000 ids.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "object")]
     filter: Filter,
 }
 
@@ -76,7 +69,7 @@ pub(crate) struct ScanRequest {
 #[serde(deny_unknown_fields)]
 pub(crate) struct RedriveRequest {
     /// Needs a condition, unless `all` is true. It can have up to 100,000 ids.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "object")]
     filter: Filter,
     /// Allows a filter without a condition, which selects all dead letters that the caller may see.
     #[serde(default)]
@@ -94,7 +87,8 @@ pub(crate) struct RedriveRequest {
     to: Option<String>,
     /// The handlers for dead letters that name none, or one that no longer exists.
     #[serde(default)]
-    to_handlers: Vec<String>,
+    #[schema(value_type = Vec<String>)]
+    to_handlers: BTreeSet<String>,
     /// A corrected body. The filter must have exactly one id.
     body_base64: Option<String>,
     /// Call the handler even if that repeats a committed transaction.
@@ -106,7 +100,7 @@ pub(crate) struct RedriveRequest {
 #[serde(deny_unknown_fields)]
 pub(crate) struct DiscardRequest {
     /// Needs a condition, unless `all` is true. It can have up to 100,000 ids.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "object")]
     filter: Filter,
     /// Allows a filter without a condition, which selects all dead letters that the caller may see.
     #[serde(default)]
@@ -159,10 +153,10 @@ impl From<JobStatus> for RunningJob {
 pub(crate) async fn scan(
     caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: JsonObject,
+    body: JsonBody,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let ScanRequest { filter } = parse(body)?;
+    let ScanRequest { filter } = body.read_up_to(MAX_LARGE_BYTES).await?;
     let request = job_request(&caller, Operation::Scan, filter, false);
     start(ports, request, query?.0).await
 }
@@ -175,11 +169,11 @@ pub(crate) async fn scan(
 pub(crate) async fn redrive(
     caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: JsonObject,
+    body: JsonBody,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
     let RedriveRequest { filter, all, dry_run, rate, via, to, to_handlers, body_base64, force } =
-        parse(body)?;
+        body.read_up_to(MAX_LARGE_BYTES).await?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
         return Err(invalid("a corrected body needs exactly one id".into()));
@@ -202,7 +196,7 @@ pub(crate) async fn redrive(
         rate,
         via,
         to,
-        to_handlers,
+        to_handlers: Vec::from_iter(to_handlers),
         body: body.map(Into::into),
         force,
     });
@@ -218,10 +212,10 @@ pub(crate) async fn redrive(
 pub(crate) async fn discard(
     caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: JsonObject,
+    body: JsonBody,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let DiscardRequest { filter, all, unsaved, dry_run } = parse(body)?;
+    let DiscardRequest { filter, all, unsaved, dry_run } = body.read_up_to(MAX_LARGE_BYTES).await?;
     check_selection(&filter, all)?;
     if filter.ids.is_none() && !unsaved && !dry_run {
         let error = r#"the filter may select dead letters that nobody has saved; send their ids, or "unsaved": true"#;
@@ -271,30 +265,6 @@ pub(crate) async fn cancel_job(caller: Caller, Path(id): Path<String>) -> ApiRes
         "dead-letter job cancelled"
     );
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// Refuses null and empty values in the filter. They usually come from a script's unset variable,
-/// and ignoring them would select more than its author meant.
-fn parse<T: DeserializeOwned>(body: JsonObject) -> ApiResult<T> {
-    let Json(body) = body.map_err(|error| match error {
-        JsonRejection::JsonDataError(_) => invalid("the body must be a JSON object".into()),
-        error => error.into(),
-    })?;
-    if let Some(filter) = body.get("filter") {
-        let fields =
-            filter.as_object().ok_or_else(|| invalid("filter must be an object".into()))?;
-        for (name, value) in fields {
-            if value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty) {
-                return Err(invalid(format!("filter.{name} is null or empty")));
-            }
-            if value.as_array().is_some_and(|items| items.len() > MAX_IDS_PER_JOB) {
-                let error = format!("filter.{name} has more than {MAX_IDS_PER_JOB} items");
-                return Err(invalid(error + "; send several requests"));
-            }
-        }
-    }
-
-    serde_json::from_value(body.into()).map_err(|error| invalid(error.to_string()))
 }
 
 fn check_selection(filter: &Filter, all: bool) -> ApiResult<()> {

@@ -6,7 +6,6 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
-use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -49,7 +48,7 @@ pub struct JsonMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ordering_key: Option<String>,
     /// A date in RFC 3339, or milliseconds since 1970.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "read_time")]
     pub published_at: Option<Value>,
     /// The body as text.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,26 +113,34 @@ impl JsonMessage {
     }
 }
 
-/// A message that must be a JSON object. Serde would also take the fields from a list.
-pub(crate) struct MessageObject(pub(crate) JsonMessage);
-
-impl<'a> Deserialize<'a> for MessageObject {
-    fn deserialize<D: Deserializer<'a>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_map(ObjectVisitor).map(Self)
-    }
+/// Refuses lists and objects before they take memory.
+fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Value>, D::Error> {
+    from.deserialize_any(TimeVisitor)
 }
 
-struct ObjectVisitor;
+struct TimeVisitor;
 
-impl<'a> Visitor<'a> for ObjectVisitor {
-    type Value = JsonMessage;
+impl Visitor<'_> for TimeVisitor {
+    type Value = Option<Value>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(r#"a message such as {"body": "text"}"#)
+        f.write_str(r#"a date such as "2026-12-24T18:00:00Z""#)
     }
 
-    fn visit_map<A: MapAccess<'a>>(self, map: A) -> Result<Self::Value, A::Error> {
-        JsonMessage::deserialize(MapAccessDeserializer::new(map))
+    fn visit_unit<E>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_str<E>(self, date: &str) -> Result<Self::Value, E> {
+        Ok(Some(date.into()))
+    }
+
+    fn visit_u64<E>(self, millis: u64) -> Result<Self::Value, E> {
+        Ok(Some(millis.into()))
+    }
+
+    fn visit_f64<E>(self, millis: f64) -> Result<Self::Value, E> {
+        Ok(Some(millis.into()))
     }
 }
 

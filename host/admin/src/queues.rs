@@ -1,7 +1,6 @@
 //! Lets an operator publish to the embedded broker's queues and see their messages.
 
-use axum::Json;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::ports::{PublishError, Queues};
@@ -11,11 +10,10 @@ use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+use crate::body::{JsonBody, MAX_LARGE_BYTES};
 use crate::caller::Caller;
-use crate::message::{JsonMessage, MessageList, MessageObject};
+use crate::message::{JsonMessage, MessageList};
 
-/// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
-pub(crate) const MAX_REQUEST_BYTES: usize = 6 << 20;
 const MAX_PEEKED_MESSAGES: usize = 100;
 /// Each peek keeps every body in memory twice, raw and encoded.
 const MAX_CONCURRENT_PEEKS: usize = 4;
@@ -28,10 +26,10 @@ static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);
 pub(crate) async fn publish(
     caller: Caller,
     Path(queue): Path<String>,
-    body: Result<Json<MessageObject>, JsonRejection>,
+    body: JsonBody,
 ) -> ApiResult {
     let ports = caller.operator_ports()?;
-    let Json(MessageObject(message)) = body?;
+    let message: JsonMessage = body.read_up_to(MAX_LARGE_BYTES).await?;
     let message =
         message.into_message().map_err(|error| ApiError(StatusCode::BAD_REQUEST, error))?;
     let id = queues(ports)?.publish(&queue, message.into()).await?;

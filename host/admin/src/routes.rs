@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router, middleware};
 use utoipa::OpenApi;
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
+use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::access::Access;
@@ -57,7 +57,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(tokens::create_token, tokens::revoke_token))
         .routes(routes!(caller::get_caller))
         .routes(routes!(sign_in::create_sign_in_code))
-        .routes(routes!(sign_in::sign_in).layer(DefaultBodyLimit::max(sign_in::MAX_REQUEST_BYTES)))
+        .routes(routes!(sign_in::sign_in))
         .split_for_parts();
 
     let readiness = ports.readiness.clone();
@@ -69,7 +69,8 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .fallback(not_found)
         .method_not_allowed_fallback(method_not_allowed)
         .layer(middleware::map_response(to_problem))
-        .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
+        // Disables axum's extractors for bodies. Endpoints use `JsonBody`.
+        .layer(DefaultBodyLimit::max(0))
         .layer((Extension(readiness), Extension(codes), Extension(access.clone())))
         .layer(middleware::from_fn_with_state(access, access::check))
         .layer(middleware::map_response(ui::add_security_headers))

@@ -2,9 +2,7 @@
 
 use std::time::SystemTime;
 
-use axum::Json;
 use axum::extract::Path;
-use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::tokens::{self, Role, Token};
@@ -12,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::body::JsonBody;
 use crate::caller::Caller;
 
 /// Lets people and secret scanners recognize a token.
@@ -69,10 +68,10 @@ pub(crate) async fn list_tokens(caller: Caller) -> ApiResult {
 pub(crate) async fn create_token(
     caller: Caller,
     Path((tenant, name)): Path<(String, String)>,
-    body: Result<Json<TokenRequest>, JsonRejection>,
+    body: JsonBody,
 ) -> ApiResult {
     let ports = caller.operator_ports()?;
-    let Json(TokenRequest { role }) = body?;
+    let TokenRequest { role } = body.read().await?;
     if ports.limits.tenant(&tenant).is_none() {
         let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));

@@ -1,8 +1,6 @@
 //! Lets a tenant list, set and unset the settings and secrets of a handler.
 
-use axum::Json;
 use axum::extract::Path;
-use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{BoxFuture, StateError};
@@ -11,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::body::JsonBody;
 use crate::caller::Caller;
 
 /// The settings and secrets that tenants have set. Nothing here returns a secret's value.
@@ -125,7 +124,6 @@ pub struct ValueRequest {
 type HandlerPath = Path<(String, String)>;
 /// The tenant, the handler and the name of a value.
 type ValuePath = Path<(String, String, String)>;
-type Body = Result<Json<ValueRequest>, JsonRejection>;
 
 /// Lists the settings that a tenant has set for a handler
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/settings",
@@ -140,7 +138,7 @@ pub(crate) async fn list_settings(caller: Caller, path: HandlerPath) -> ApiResul
 pub(crate) async fn set_setting(
     caller: Caller,
     path: ValuePath,
-    body: Body,
+    body: JsonBody,
 ) -> ApiResult<StatusCode> {
     set(&caller, ValueKind::Setting, path, body).await
 }
@@ -165,7 +163,7 @@ pub(crate) async fn list_secrets(caller: Caller, path: HandlerPath) -> ApiResult
 pub(crate) async fn set_secret(
     caller: Caller,
     path: ValuePath,
-    body: Body,
+    body: JsonBody,
 ) -> ApiResult<StatusCode> {
     set(&caller, ValueKind::Secret, path, body).await
 }
@@ -187,13 +185,10 @@ async fn set(
     caller: &Caller,
     kind: ValueKind,
     Path((tenant, handler, name)): ValuePath,
-    body: Body,
+    body: JsonBody,
 ) -> ApiResult<StatusCode> {
     let (ports, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
-    // The parser's own error may quote the value.
-    let expected = r#"expected JSON such as {"value": "text"}"#;
-    let Json(ValueRequest { value }) =
-        body.map_err(|error| ApiError(error.status(), expected.to_owned()))?;
+    let ValueRequest { value } = body.read().await.map_err(hide_value)?;
 
     let key = ValueKey { handler: &handler, kind, name: &name };
     ports.values.set(key, value, caller.name.clone()).await?;
@@ -201,6 +196,14 @@ async fn set(
     let kind = kind.label();
     tracing::info!(target: "pumphouse::audit", caller = caller.description, handler, kind, name, "value set");
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// The parser's own error may quote the value.
+fn hide_value(ApiError(status, _): ApiError) -> ApiError {
+    ApiError(
+        status,
+        r#"expected JSON such as {"value": "text"}, with a value of at most 8 KiB"#.into(),
+    )
 }
 
 async fn unset(

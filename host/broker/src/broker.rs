@@ -176,16 +176,16 @@ impl Queues for Broker {
     }
 }
 
-/// The first messages whose bodies fit into [`MAX_PEEK_BYTES`], but at least one.
+/// The first messages that fit into [`MAX_PEEK_BYTES`], but at least one.
 fn limit_bytes(batch: Vec<PeekedMessage>) -> Vec<QueuedMessage> {
     let mut messages = Vec::new();
     let mut bytes = 0;
     for PeekedMessage { message, deliveries, state, .. } in batch {
         let Some(message) = message else { continue };
-        if bytes > 0 && bytes + message.body.len() > MAX_PEEK_BYTES {
+        if bytes > 0 && bytes + message.footprint() > MAX_PEEK_BYTES {
             break;
         }
-        bytes += message.body.len();
+        bytes += message.footprint();
         messages.push(QueuedMessage { message, deliveries, state });
     }
 

@@ -15,7 +15,7 @@ pub(crate) const DEDUP_WINDOW: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of messages in one peek. Their bodies stay in memory until they are sent.
 pub(crate) const MAX_PEEK_MESSAGES: usize = 100;
 
-/// Maximum number of body bytes in one peek. The first message is included even if it is larger.
+/// Maximum number of bytes in one peek. The first message is included even if it is larger.
 pub(crate) const MAX_PEEK_BYTES: usize = 8 << 20;
 
 /// The limits of a broker. A queue and its dead letters may use a third of the messages and bytes

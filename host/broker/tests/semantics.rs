@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Action, Counter, PublishError, ReceiveError, ReceiveRequest, SettleFailure, Settlement,
+    Action, Counter, PublishError, Queues, ReceiveError, ReceiveRequest, SettleFailure, Settlement,
 };
 use pumphouse_contract::{
     BrokerCount, HeaderValue, Headers, Outgoing, Reason, Receipt, RejectionMetadata, Timestamp,
@@ -29,6 +29,7 @@ cases! {
     s_3_a_redelivery_keeps_the_time_of_the_first_delivery
     s_6_a_delayed_message_blocks_new_messages_of_its_key
     s_6_a_receive_returns_one_message_per_key
+    s_6_huge_keys_keep_their_order_and_count_in_a_peek
     competing_receivers_get_each_message_once
     each_settlement_of_a_batch_has_its_own_result
     a_receipt_is_valid_for_one_settlement_within_the_lease
@@ -395,4 +396,19 @@ async fn all_operations_fail_after_closing(queue: TestQueue) {
     assert!(queue.broker.source(QUEUE).is_err());
     assert!(queue.broker.create("new").await.is_err());
     queue.broker.close().await;
+}
+
+async fn s_6_huge_keys_keep_their_order_and_count_in_a_peek(mut queue: TestQueue) {
+    let [a, b] = ["a", "b"].map(|end| "k".repeat(3 << 20) + end);
+    queue.publish(Some(&a), "a1").await;
+    if queue.directory.is_some() {
+        queue = queue.reopen().await;
+    }
+    queue.publish(Some(&a), "a2").await;
+    queue.publish(Some(&b), "b1").await;
+    assert_eq!(queue.broker.peek(QUEUE, 3).await.unwrap().len(), 2);
+
+    let deliveries = queue.receive(3, Duration::ZERO, LONG).await;
+    assert_eq!(bodies(&deliveries), ["a1", "b1"]);
+    assert!(deliveries[0].message.ordering_key == Some(a));
 }

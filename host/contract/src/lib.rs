@@ -49,6 +49,7 @@ pub mod lease;
 pub mod logs;
 pub mod message;
 pub mod observe;
+pub mod ordering_key;
 pub mod outcome;
 pub mod policy;
 pub mod ports;

@@ -11,6 +11,9 @@ use crate::{BrokerCount, Lease, Timestamp};
 /// The header with a message's type. A dead letter repeats it as `originalMessageType`.
 pub const TYPE_HEADER: &str = "type";
 
+/// Even an empty header takes room.
+const HEADER_OVERHEAD: usize = 32;
+
 /// A header's value, with the broker's data type, so that a dead letter can keep it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HeaderValue {
@@ -161,6 +164,19 @@ pub struct Message {
     pub published_at: Option<Timestamp>,
     /// The body.
     pub body: Bytes,
+}
+
+impl Message {
+    /// Roughly the bytes that it takes to keep the message. A sender can fill any field, so a limit
+    /// on memory must count this, and not only the body.
+    #[must_use]
+    pub fn footprint(&self) -> usize {
+        let Self { id, headers, content_type, ordering_key, published_at: _, body } = self;
+        let headers =
+            headers.iter().map(|(name, value)| HEADER_OVERHEAD + name.len() + value.len());
+        let texts = content_type.iter().chain(ordering_key).map(String::len);
+        id.len() + body.len() + headers.chain(texts).sum::<usize>()
+    }
 }
 
 /// Identifies a delivery to its transport. Opaque to everyone else.

@@ -51,6 +51,5 @@ impl Overflow {
 }
 
 fn size(DeadLetter { message, .. }: &DeadLetter) -> usize {
-    let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-    OVERHEAD_BYTES + headers + message.body.len()
+    OVERHEAD_BYTES + message.footprint()
 }

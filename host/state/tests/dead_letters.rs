@@ -37,7 +37,8 @@ async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refu
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
         DROP INDEX entries_by_group; DROP INDEX entries_by_destination; PRAGMA user_version = 1;
-        ALTER TABLE entries DROP group_id; ALTER TABLE entries DROP cause_hash;";
+        ALTER TABLE entries DROP group_id; ALTER TABLE entries DROP cause_hash;
+        ALTER TABLE messages DROP long_key;";
     file.execute_batch(downgrade).unwrap();
 
     let filter = Filter { group: Some(letters[0].entry.group_id()), ..Filter::default() };
@@ -47,6 +48,23 @@ async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refu
 
     file.execute_batch("PRAGMA user_version = 99").unwrap();
     assert!(open().counts().await.unwrap_err().text.contains("upgrade pumphouse"));
+}
+
+#[tokio::test]
+async fn a_long_key_in_an_older_index_stays_whole_in_its_message() {
+    let folder = tempfile::tempdir().unwrap();
+    let open = || SqliteIndex::open(Some(folder.path())).unwrap();
+    let message = Message { ordering_key: Some("k".repeat(5_000)), ..letter("a", 1).message };
+    let letter = DeadLetter::new("sqs dead", message, Timestamp(1));
+    open().add(&any_lease(), vec![letter.clone()]).await.unwrap();
+
+    let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
+    let downgrade = "
+        UPDATE entries SET ordering_key = (SELECT long_key FROM messages);
+        ALTER TABLE messages DROP long_key; PRAGMA user_version = 3;";
+    file.execute_batch(downgrade).unwrap();
+
+    assert_eq!(open().get("a".into()).await.unwrap(), Some(letter));
 }
 
 #[tokio::test]

@@ -6,9 +6,8 @@ mod codes;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::rejection::JsonRejection;
+use axum::Extension;
 use axum::http::{HeaderMap, StatusCode};
-use axum::{Extension, Json};
 use pumphouse_contract::tokens::SignInCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,11 +15,12 @@ use utoipa::ToSchema;
 pub(crate) use self::codes::Codes;
 use crate::access::{Access, bearer_token};
 use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::body::JsonBody;
 use crate::caller::Caller;
 use crate::token_cache::StoreUnavailable;
 
 /// Anybody can send this request, so it must not take much memory.
-pub(crate) const MAX_REQUEST_BYTES: usize = 16 * 1024;
+const MAX_REQUEST_BYTES: usize = 16 * 1024;
 
 /// A code that signs in to the web UI.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -75,9 +75,9 @@ pub(crate) async fn sign_in(
     Extension(codes): Extension<Arc<Codes>>,
     Extension(peer): Extension<SocketAddr>,
     headers: HeaderMap,
-    body: Result<Json<SignInRequest>, JsonRejection>,
+    body: JsonBody,
 ) -> ApiResult {
-    let Json(SignInRequest { code }) = body?;
+    let SignInRequest { code } = body.read_up_to(MAX_REQUEST_BYTES).await?;
     let token = codes.redeem(&code).await.map_err(|StoreUnavailable| {
         let error = "the code can't be checked, because the store is unavailable; run `pumphouse ui` again, or enter the token";
         ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into())

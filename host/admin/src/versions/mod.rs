@@ -7,11 +7,11 @@ mod upload;
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use axum::{Extension, Json};
 use pumphouse_contract::tokens::Role;
 use pumphouse_contract::versions::{CanaryPlan, Digest, History, HistoryEntry};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ pub use self::port::{Author, DeploymentError, DeploymentResult, Deployments};
 pub use self::rollout::{HostRollout, Rollout, RolloutState};
 pub use self::upload::{Upload, UploadError};
 use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::body::JsonBody;
 use crate::caller::Caller;
 use crate::hosts::Reports;
 use crate::stages::StageTracker;
@@ -122,10 +123,10 @@ pub(crate) async fn roll_back(
     caller: Caller,
     Path(path): Path<(String, String)>,
     Extension(connection): Extension<Arc<StageTracker>>,
-    request: Result<Json<RollbackRequest>, JsonRejection>,
+    body: JsonBody,
 ) -> ApiResult {
     let (ports, handler) = caller.handler(Role::Deploy, &path)?;
-    let Json(RollbackRequest { version, force }) = request?;
+    let RollbackRequest { version, force } = body.read().await?;
 
     connection.begin_deployment();
     let author = Author::of(&caller);

@@ -91,11 +91,10 @@ async fn no_response_lets_another_site_use_it() {
 #[tokio::test]
 async fn a_client_without_a_token_can_send_only_a_small_body() {
     let admin = Admin::start().await;
-    let body = " ".repeat(16 * 1024 + 1);
+    let length = 16 * 1024 + 1;
     let request = format!(
         "POST /v1/sign-in HTTP/1.1\r\ncontent-type: application/json\r\n\
-         content-length: {}\r\n\r\n{body}",
-        body.len()
+         content-length: {length}\r\n\r\n"
     );
     assert_eq!(admin.send(request.as_bytes()).await.status, 413);
 }

@@ -20,6 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{Clock, Lease};
 use rusqlite::OptionalExtension;
@@ -216,7 +217,7 @@ impl Disk {
                         let row = transaction.fetch(peeked.sequence).optional()?;
                         peeked.message = row.map(|stored| stored.message);
                     }
-                    bytes += peeked.message.as_ref().map_or(0, |message| message.body.len());
+                    bytes += peeked.message.as_ref().map_or(0, |message| message.footprint());
                 }
                 Ok(())
             },
@@ -248,8 +249,9 @@ fn load_queues(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite
         let Some(queue) = by_id.get(&row.queue) else { return };
         let origin = queues.origin_of(&row.headers);
         let usage = &origin.as_ref().unwrap_or(queue).usage;
+        let key = row.key.map(|key| Arc::from(abbreviate(&key)));
         let entry = Entry {
-            key: row.key.map(|key| Arc::clone(keys.entry(key).or_insert_with_key(Arc::clone))),
+            key: key.map(|key| Arc::clone(keys.entry(key).or_insert_with_key(Arc::clone))),
             published_at: row.published_at,
             count: row.count,
             first_received_at: row.first_received_at,

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::{Lease, Message, Mono, Timestamp};
 
 use super::dedup::DedupCache;
@@ -20,7 +21,8 @@ pub(crate) type Sequence = u64;
 /// A message in the index.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    /// The ordering key. Messages with the same key are delivered one after the other.
+    /// The ordering key, abbreviated because it stays in memory. Messages with the same key are
+    /// delivered one after the other.
     pub(crate) key: Option<Arc<str>>,
     pub(crate) published_at: Timestamp,
     /// Number of deliveries so far.
@@ -38,7 +40,7 @@ impl Entry {
     /// A new message that is kept in memory.
     pub(crate) fn new(message: Arc<Message>, published_at: Timestamp, quota: QuotaGuard) -> Self {
         Self {
-            key: message.ordering_key.as_deref().map(Arc::from),
+            key: message.ordering_key.as_deref().map(|key| abbreviate(key).into()),
             published_at,
             count: 0,
             first_received_at: None,

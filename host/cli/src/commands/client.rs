@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use pumphouse_admin::DEPLOYMENT_TIMEOUT;
+use pumphouse_telemetry::Escaped;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -21,6 +22,9 @@ use crate::commands::target::{TOKEN_VARIABLE, Target};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
+/// The host refuses a request without reading its body. Sending a larger one might then fail, which
+/// would hide the answer.
+const MAX_UNANNOUNCED_BYTES: usize = 8 << 10;
 const UNREADABLE: &str = "can't read the host's response";
 const NO_RESULT: &str =
     "the host didn't answer; `pumphouse history` shows whether the version became active";
@@ -42,6 +46,7 @@ impl Client {
         let is_encrypted = url.starts_with("https:");
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
+            .timeout_await_100(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
             // A proxy could read the token of a plain request.
@@ -68,7 +73,7 @@ impl Client {
     }
 
     pub(crate) fn post(&self, path: &str, body: &impl Serialize) -> Result<Value> {
-        parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
+        parse(&read(self.request_with_json(Method::POST, path, body)?)?)
     }
 
     /// Sends a request that has no body.
@@ -78,7 +83,7 @@ impl Client {
 
     /// Sends a request that gets no body.
     pub(crate) fn put(&self, path: &str, body: &impl Serialize) -> Result<()> {
-        read(self.request(Method::PUT, path, serde_json::to_vec(body)?)?).map(drop)
+        read(self.request_with_json(Method::PUT, path, body)?).map(drop)
     }
 
     /// Sends a deployment or a rollback, which can take minutes.
@@ -96,8 +101,7 @@ impl Client {
             .header("expect", "100-continue")
             .body(SendBody::from_reader(body))?;
         let request = self.agent.configure_request(request);
-        let request =
-            request.timeout_global(Some(DEPLOYMENT_TIMEOUT)).timeout_await_100(Some(TIMEOUT));
+        let request = request.timeout_global(Some(DEPLOYMENT_TIMEOUT));
 
         let response = self.agent.run(request.build());
         parse(&read(response.context(NO_RESULT)?)?)
@@ -121,6 +125,20 @@ impl Client {
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
         let request = self.begin(method, path, "application/json").body(body)?;
         self.agent.run(request).map_err(|error| self.explain(error))
+    }
+
+    fn request_with_json(
+        &self,
+        method: Method,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<Response<Body>> {
+        let body = serde_json::to_vec(body)?;
+        let mut request = self.begin(method, path, "application/json");
+        if body.len() > MAX_UNANNOUNCED_BYTES {
+            request = request.header("expect", "100-continue");
+        }
+        self.agent.run(request.body(body)?).map_err(|error| self.explain(error))
     }
 
     fn begin(&self, method: Method, path: &str, content_type: &str) -> Builder {
@@ -189,7 +207,8 @@ fn read(mut response: Response<Body>) -> Result<String> {
     if !status.is_success() {
         let problem: Value = serde_json::from_str(&text).unwrap_or_default();
         let detail = problem.get("detail").and_then(Value::as_str).unwrap_or(&text);
-        bail!("the host answers {status}: {detail}");
+        let lines = Vec::from_iter(detail.lines().map(|line| Escaped(line).to_string()));
+        bail!("the host answers {status}: {}", lines.join("\n"));
     }
     Ok(text)
 }

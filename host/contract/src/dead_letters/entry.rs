@@ -3,14 +3,20 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use crate::copy::{clean, is_dead_letter, names, shorten};
 use crate::decide::{COMMITTED_MARKER, RejectionCause, UNDECODABLE_MARKER};
+use crate::ordering_key::abbreviate;
 use crate::routing::is_all_handlers;
 use crate::{FaultKind, HeaderValue, Message, Reason, Timestamp};
+
+/// The most ids in the filter of one job. Each gets a result, even if no dead letter has it, and
+/// the host keeps those in memory.
+pub const MAX_IDS_PER_JOB: usize = 100_000;
 
 /// The maximum length of an entry's texts, in bytes. The message has the whole texts.
 const MAX_TEXT: usize = 2_048;
@@ -43,7 +49,7 @@ pub struct Entry {
     pub attempts: Option<u32>,
     /// When it was rejected, or else when it was published.
     pub rejected_at: Timestamp,
-    /// Its ordering key.
+    /// Its ordering key, abbreviated if it has more than 1,024 bytes. The message has the whole key.
     pub ordering_key: Option<String>,
     /// How often it was redriven.
     pub redrives: u32,
@@ -161,7 +167,7 @@ impl DeadLetter {
             // Jobs skip dead letters that are newer than they are, so a time in the future would
             // hide this one.
             rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),
-            ordering_key: message.ordering_key.clone(),
+            ordering_key: message.ordering_key.as_deref().map(abbreviate),
             redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
             first_error: header(names::FIRST_REJECTION),
             redrive_error: None,
@@ -248,7 +254,7 @@ impl DeadLetter {
 }
 
 /// The first hexadecimal digits of a hash of all parts.
-pub(super) fn hash(parts: &[&[u8]], digits: usize) -> String {
+pub(crate) fn hash(parts: &[&[u8]], digits: usize) -> String {
     let mut hasher = Sha256::new();
     for part in parts {
         hasher.update((part.len() as u64).to_le_bytes());
@@ -263,35 +269,35 @@ pub(super) fn hash(parts: &[&[u8]], digits: usize) -> String {
 #[serde(deny_unknown_fields)]
 pub struct Filter {
     /// Ids of dead letters, or of their original messages.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_ids", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<Vec<String>>, min_items = 1)]
     pub ids: Option<BTreeSet<String>>,
     /// The id of a group in the summary.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub group: Option<String>,
     /// The subscription that rejected them.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub subscription: Option<String>,
     /// The handler that failed: `tenant/name`.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub handler: Option<String>,
     /// `unacceptable`, `delivery-error` or `none`.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub reason: Option<String>,
     /// A part of the error. Case-sensitive.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub text: Option<String>,
     /// The earliest time of rejection.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub since: Option<Timestamp>,
     /// The latest time of rejection.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub until: Option<Timestamp>,
     /// Only those whose last redrive had the result `duplicate`.
@@ -304,6 +310,30 @@ pub struct Filter {
     /// Limits the selection to one tenant. The host sets it from the caller's token.
     #[serde(skip)]
     pub owner: Option<Owner>,
+}
+
+/// Null and empty conditions usually come from a script's unset variable. Ignoring them would
+/// select more than its author meant.
+const EMPTY_CONDITION: &str = "the condition is null or empty";
+
+fn read_ids<'a, D: Deserializer<'a>>(from: D) -> Result<Option<BTreeSet<String>>, D::Error> {
+    let ids = Option::<Vec<String>>::deserialize(from)?.unwrap_or_default();
+    match ids.len() {
+        0 => Err(D::Error::custom(EMPTY_CONDITION)),
+        1..=MAX_IDS_PER_JOB => Ok(Some(ids.into_iter().collect())),
+        _ => {
+            Err(D::Error::custom(format!("more than {MAX_IDS_PER_JOB} ids; send several requests")))
+        }
+    }
+}
+
+fn read_text<'a, D: Deserializer<'a>>(from: D) -> Result<Option<String>, D::Error> {
+    let text = Option::<String>::deserialize(from)?.filter(|text| !text.is_empty());
+    text.map(Some).ok_or_else(|| D::Error::custom(EMPTY_CONDITION))
+}
+
+fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Timestamp>, D::Error> {
+    Timestamp::deserialize(from).map(Some)
 }
 
 /// A tenant, with the destinations that only its subscriptions use.

@@ -15,7 +15,8 @@ mod storage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use entry::{DeadLetter, Entry, EntryState, Filter, Owner};
+pub(crate) use entry::hash;
+pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner};
 pub use group::{Group, common_cause};
 pub use job::{
     DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, OperationKind, Redrive,

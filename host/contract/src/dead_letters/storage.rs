@@ -7,7 +7,7 @@ use crate::{Message, Timestamp};
 /// more.
 pub const MAX_RECORDED_BYTES: i64 = 1 << 30;
 
-/// What a message needs in addition to its headers and body: its entry, padding and a partly used
+/// What a message needs in addition to its fields: its entry, padding and a partly used
 /// page.
 const OVERHEAD_BYTES: usize = 3 << 10;
 
@@ -75,8 +75,7 @@ impl EntryState {
 /// How many bytes of a share a message uses.
 #[must_use]
 pub fn stored_size(message: &Message) -> i64 {
-    let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-    (OVERHEAD_BYTES + headers + message.body.len()).try_into().unwrap_or(i64::MAX)
+    (OVERHEAD_BYTES + message.footprint()).try_into().unwrap_or(i64::MAX)
 }
 
 /// How many more bytes a tenant may use, if it uses `own` and all tenants together use `all`.

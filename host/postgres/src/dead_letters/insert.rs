@@ -2,15 +2,13 @@
 
 use std::collections::HashMap;
 
-use pumphouse_contract::Message;
 use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
 use pumphouse_contract::store::KeyLease;
-use serde_json::json;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
 use super::fence::write_if_held;
-use super::{as_bytes, to_sql};
+use super::{as_bytes, envelope, to_sql};
 use crate::database::{Database, Parameter, Result};
 
 /// The share of the messages that jobs add. No tenant has this name.
@@ -68,7 +66,7 @@ pub(super) async fn insert(
         (column(letters, |it| as_bytes(&it.entry.moved_from)), BYTES),
         (column(letters, share), Type::TEXT_ARRAY),
         (column(letters, |it| it.message.as_ref().map(stored_size)), NUMBERS),
-        (column(letters, |it| it.message.as_ref().map(envelope)), BYTES),
+        (column(letters, |it| it.message.as_ref().map(envelope::encode)), BYTES),
         (column(letters, |it| it.message.as_ref().map(|message| &*message.body)), BYTES),
     ];
     let parameters: Vec<Parameter<'_>> =
@@ -109,9 +107,4 @@ fn column<'a, T: ToSql + Send + Sync + 'a>(
 fn share(letter: &StoredLetter) -> Option<&str> {
     let share = if letter.is_own { letter.entry.tenant() } else { JOBS_SHARE };
     letter.message.is_some().then_some(share)
-}
-
-/// The fields of a message that have no column.
-fn envelope(Message { id, headers, content_type, published_at, .. }: &Message) -> Vec<u8> {
-    json!([id, headers, content_type, published_at.map(|at| at.0)]).to_string().into_bytes()
 }

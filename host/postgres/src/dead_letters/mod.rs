@@ -5,6 +5,7 @@
 //! writes. Every statement locks that lease first, and then entries in the order of their ids, so
 //! hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
 
+mod envelope;
 mod fence;
 mod insert;
 mod query;

@@ -2,15 +2,16 @@
 
 use std::collections::HashMap;
 
+use pumphouse_contract::Timestamp;
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
 };
-use pumphouse_contract::{Headers, Message, Timestamp};
+use pumphouse_contract::ordering_key::abbreviate;
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 
 use super::insert::JOBS_SHARE;
-use super::{all_as_bytes, as_bytes, to_sql};
+use super::{all_as_bytes, as_bytes, envelope, to_sql};
 use crate::database::{Database, Parameter, Result};
 
 const ENTRY_COLUMNS: &str = "
@@ -197,7 +198,8 @@ impl Columns<'_> {
             error: self.text("error")?,
             attempts: self.get::<Option<i64>>("attempts")?.map(to_u32),
             rejected_at: self.time("rejected_at")?,
-            ordering_key: self.optional_text("ordering_key")?,
+            // An older version stored whole keys.
+            ordering_key: self.optional_text("ordering_key")?.as_deref().map(abbreviate),
             redrives: to_u32(self.get("redrives")?),
             first_error: self.optional_text("first_error")?,
             redrive_error: self.optional_text("redrive_error")?,
@@ -208,19 +210,9 @@ impl Columns<'_> {
 
     fn letter(&self) -> Result<DeadLetter> {
         let entry = self.entry()?;
-        // The parser's error might quote a header.
-        let invalid = |_| self.database.failure(format!("dead letter {} is damaged", entry.id));
-        let (id, headers, content_type, published_at): (String, Headers, _, Option<u64>) =
-            serde_json::from_str(&self.text("envelope")?).map_err(invalid)?;
-
-        let message = Message {
-            id,
-            headers,
-            content_type,
-            ordering_key: entry.ordering_key.clone(),
-            published_at: published_at.map(Timestamp),
-            body: self.get::<Vec<u8>>("body")?.into(),
-        };
+        let key = self.optional_text("ordering_key")?;
+        let message = envelope::decode(&self.text("envelope")?, key, self.get("body")?)
+            .ok_or_else(|| self.database.failure(format!("dead letter {} is damaged", entry.id)))?;
         Ok(DeadLetter { entry, message, is_own: self.get::<String>("share")? != JOBS_SHARE })
     }
 

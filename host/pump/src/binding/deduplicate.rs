@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::Message;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::ports::{Event, Mark};
 use pumphouse_contract::store::{IdHash, Key, KeyKind};
 
@@ -61,9 +62,10 @@ impl Binding {
     }
 }
 
-/// The key in the state store that a message shares with its duplicates.
+/// The key in the state store that a message shares with its duplicates. It outlives the message,
+/// so its sender must not choose its size.
 pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
-    let name = key_in_header(settings, message).map_or_else(|| message.id.clone(), Cow::into_owned);
+    let name = abbreviate(key_in_header(settings, message).as_deref().unwrap_or(&message.id));
     Key { kind: KeyKind::Deduplication, scope: settings.scope.clone(), name }
 }
 

@@ -1,6 +1,7 @@
 //! Reads and writes the rows of single dead letters.
 
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Stored, stored_size};
+use pumphouse_contract::ordering_key::{abbreviate, is_long};
 use pumphouse_contract::{Message, Timestamp};
 use rusqlite::types::Type;
 use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
@@ -28,7 +29,7 @@ const INSERT_ENTRY: &str = "
     RETURNING *";
 
 const INSERT_MESSAGE: &str = "
-    INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?
+    INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?, ?
     FROM entries WHERE id = ? AND state IN (0, 3) ON CONFLICT DO NOTHING";
 
 const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
@@ -83,11 +84,13 @@ pub(super) fn insert_message(
     tenant: Option<&str>,
 ) -> Result<bool> {
     let DeadLetter { entry, message, .. } = letter;
-    let Message { id, headers, content_type, published_at, body, .. } = message;
+    let Message { id, headers, content_type, ordering_key, published_at, body } = message;
+    let long_key = ordering_key.as_deref().filter(|key| is_long(key));
     let headers = serde_json::to_string(headers)
         .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
     let (size, published_at) = (stored_size(message), published_at.map(to_sql));
-    let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
+    let fields =
+        params![tenant, size, id, headers, content_type, published_at, &**body, long_key, entry.id];
     Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
 }
 
@@ -129,7 +132,8 @@ pub(super) fn read_entry(row: &Row<'_>) -> Result<Entry> {
         error: row.get(8)?,
         attempts: row.get(9)?,
         rejected_at: from_sql(row.get(10)?),
-        ordering_key: row.get(11)?,
+        // An older version stored whole keys.
+        ordering_key: row.get::<_, Option<String>>(11)?.as_deref().map(abbreviate),
         redrives: row.get(12)?,
         first_error: row.get(13)?,
         redrive_error: row.get(14)?,
@@ -146,7 +150,7 @@ pub(super) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
         id: row.get("copy_id")?,
         headers,
         content_type: row.get("content_type")?,
-        ordering_key: entry.ordering_key.clone(),
+        ordering_key: row.get::<_, Option<String>>("long_key")?.or(row.get("ordering_key")?),
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
     };

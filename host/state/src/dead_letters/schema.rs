@@ -16,7 +16,7 @@ const SETTINGS: &str = "
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
 const MIGRATIONS: &[fn(&Connection) -> Result<()>] =
-    &[create_tables, add_groups, index_destinations];
+    &[create_tables, add_groups, index_destinations, add_long_keys];
 
 pub(super) fn connect(path: &Path) -> Result<Connection> {
     let mut connection = Connection::open(path)?;
@@ -59,4 +59,8 @@ fn add_groups(sql: &Connection) -> Result<()> {
 
 fn index_destinations(sql: &Connection) -> Result<()> {
     sql.execute_batch(include_str!("3_destinations.sql"))
+}
+
+fn add_long_keys(sql: &Connection) -> Result<()> {
+    sql.execute_batch(include_str!("4_long_keys.sql"))
 }

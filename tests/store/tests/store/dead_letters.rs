@@ -1,10 +1,11 @@
 //! The index of dead letters.
 
 use futures_util::future::{join, join_all};
+use pumphouse_contract::copy::names::{HISTORY, RESERVED};
 use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryState, Filter, Index, LEASE_LOST, MAX_RECORDED_BYTES, Owner, Query,
-    Stored, StoredLetter,
+    Stored, StoredLetter, stored_size,
 };
 use pumphouse_contract::store::{KeyLease, Store};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
@@ -16,6 +17,7 @@ use crate::shared::{database, execute};
 
 on_every_store!(
     a_rejection_is_visible_with_all_its_bytes,
+    huge_fields_stay_out_of_lists_and_whole_in_their_messages,
     a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not,
     pages_are_sorted_by_time_and_continue_after_a_removed_entry,
     a_page_can_have_only_one_destination,
@@ -99,6 +101,31 @@ async fn a_rejection_is_visible_with_all_its_bytes(hosts: Hosts) {
     assert_eq!(listed, std::slice::from_ref(&letter.entry));
     let found = b.dead_letters.get(letter.entry.message_id.clone()).await.unwrap();
     assert_eq!(found, Some(DeadLetter { is_own: true, ..letter }));
+}
+
+async fn huge_fields_stay_out_of_lists_and_whole_in_their_messages(hosts: Hosts) {
+    let letters = ["a", "b"].map(|end| {
+        let huge = "x".repeat(50_000) + end;
+        let message = Message {
+            id: huge.clone(),
+            headers: RESERVED.iter().chain(&HISTORY).map(|name| (*name, huge.clone())).collect(),
+            content_type: Some(huge.clone()),
+            ordering_key: Some(huge.clone()),
+            published_at: None,
+            body: huge.into(),
+        };
+        assert!(stored_size(&message) > 50_000 * (message.headers.len() as i64 + 4));
+        DeadLetter::new(DESTINATION, message, Timestamp(1))
+    });
+    add(&hosts.a, letters.to_vec()).await;
+
+    let index = &hosts.b.dead_letters;
+    let listed = index.list(query(Filter::default()), None, 10).await.unwrap();
+    assert!(format!("{listed:?}").len() < 25_000);
+    assert_ne!(listed.first().unwrap().ordering_key, listed.last().unwrap().ordering_key);
+    for letter in letters {
+        assert!(index.get(letter.entry.id.clone()).await.unwrap() == Some(letter));
+    }
 }
 
 async fn duplicates_can_be_selected(hosts: Hosts) {

@@ -8,10 +8,10 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_admin::MAX_IDS_PER_JOB;
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{DeadLetterResult, Entry, Filter, Page};
+use pumphouse_contract::dead_letters::{DeadLetterResult, Entry, Filter, MAX_IDS_PER_JOB, Page};
 use pumphouse_pump::SystemClock;
+use pumphouse_telemetry::escape_invisible;
 use serde_json::{Value, json};
 
 use super::job::{self, Ending, Results};
@@ -159,7 +159,7 @@ impl Selected<'_> {
     fn save(&self, entries: &[Entry], file: &mut File) -> Result<()> {
         for entry in entries {
             let line = serde_json::to_string(&self.letter(&entry.id)?.message)? + "\n";
-            file.write_all(line.as_bytes())?;
+            file.write_all(escape_invisible(&line).as_bytes())?;
         }
         Ok(file.sync_all()?)
     }

@@ -1,0 +1,28 @@
+//! Limits the room that ordering keys take in indexes and lists.
+//!
+//! Only the size of a message limits its key on some brokers. The message always keeps its whole
+//! key, because refusing or changing it would lose a dead letter or its order.
+
+use crate::copy::shorten;
+use crate::dead_letters::hash;
+
+/// The longest key that Pub/Sub allows. SQS allows less.
+const MAX_BYTES: usize = 1_024;
+const PREFIX_BYTES: usize = 64;
+const HASH_DIGITS: usize = 32;
+
+/// Whether [`abbreviate`] changes this key.
+#[must_use]
+pub fn is_long(key: &str) -> bool {
+    key.len() > MAX_BYTES
+}
+
+/// Replaces a long key by its start and its hash, so that two long keys still differ. Use the
+/// result to compare and show keys. Never publish it.
+#[must_use]
+pub fn abbreviate(key: &str) -> String {
+    if !is_long(key) {
+        return key.to_owned();
+    }
+    shorten(key, PREFIX_BYTES) + &hash(&[key.as_bytes()], HASH_DIGITS)
+}
