@@ -10,6 +10,7 @@
 
 mod access;
 mod activity;
+mod bodies;
 mod canary;
 mod commands;
 mod common;
@@ -50,6 +51,7 @@ mod tokens;
 // These need a program with the exporter of traces.
 #[cfg(feature = "cloud")]
 mod traces;
+mod untrusted;
 mod values;
 mod versions;
 
@@ -68,6 +70,7 @@ fn main() -> std::process::ExitCode {
             canary::TESTS,
             access::TESTS,
             activity::TESTS,
+            bodies::TESTS,
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,
@@ -98,6 +101,7 @@ fn main() -> std::process::ExitCode {
             #[cfg(feature = "cloud")]
             traces::TESTS,
             test_cases::TESTS,
+            untrusted::TESTS,
             values::TESTS,
         ],
     )
