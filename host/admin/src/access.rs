@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::tokens::Token;
+use pumphouse_contract::tokens::{Token, tenant_of};
 use subtle::ConstantTimeEq;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
@@ -77,11 +77,13 @@ impl Access {
             return Ok(None);
         }
 
-        self.tokens.find(secret).await.map_err(|StoreUnavailable| {
+        let token = self.tokens.find(secret).await.map_err(|StoreUnavailable| {
             let error =
                 "the token can't be checked, because the store is unavailable; try again later";
             ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into())
-        })
+        })?;
+        // The store keeps the token until the last host has lost its tenant.
+        Ok(token.filter(|token| self.ports.limits.tenant(tenant_of(&token.name)).is_some()))
     }
 
     fn acquire_request(&self, tenant: &str) -> ApiResult<OwnedSemaphorePermit> {
@@ -98,7 +100,7 @@ impl Access {
     async fn wait_until_revoked(&self, secret: &str) {
         loop {
             sleep(token_cache::MAX_AGE).await;
-            if matches!(self.tokens.find(secret).await, Ok(None)) {
+            if matches!(self.find_token(secret).await, Ok(None)) {
                 return;
             }
         }

@@ -21,6 +21,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
 use crate::activity::ActivityPort;
+use crate::erase::Eraser;
 use crate::hosts::Hosts;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
@@ -68,6 +69,8 @@ pub struct AdminPorts {
     pub deployments: Arc<dyn Deployments>,
     /// The tenants and their usage.
     pub tenants: Arc<dyn Tenants>,
+    /// Erases the data of removed tenants.
+    pub eraser: Arc<dyn Eraser>,
     /// The current limits and grants of tenants and handlers.
     pub limits: Arc<dyn EffectiveLimits>,
     /// The settings and secrets that tenants have set.
@@ -119,7 +122,8 @@ pub(crate) struct ApiError(pub(crate) StatusCode, pub(crate) String);
 
 impl ApiError {
     pub(crate) fn unauthorized() -> Self {
-        let error = "the token is missing, wrong or revoked; send `Authorization: Bearer TOKEN`";
+        let error =
+            "the token is missing, wrong, expired or revoked; send `Authorization: Bearer TOKEN`";
         Self(StatusCode::UNAUTHORIZED, error.into())
     }
 }

@@ -98,8 +98,17 @@ impl Reports {
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
     }
 
-    /// Whether [`Self::living`] has every host that can reach the store.
-    pub(crate) fn is_complete(&self) -> bool {
+    /// The name of a living host that has this tenant in its configuration, or doesn't say.
+    #[must_use]
+    pub fn host_with_tenant(&self, tenant: &str) -> Option<&str> {
+        let has_tenant =
+            |it: &&HostReport| it.tenants.as_ref().is_none_or(|all| all.contains(tenant));
+        self.living().into_iter().find(has_tenant).map(|report| report.name.as_str())
+    }
+
+    /// Whether every host that can reach the store counts as living.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
         self.is_readable() && !self.had_outage
     }
 

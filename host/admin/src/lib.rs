@@ -27,6 +27,7 @@ mod bindings;
 mod caller;
 mod dead_letters;
 mod deliveries;
+mod erase;
 mod hosts;
 mod jobs;
 mod last_error;
@@ -55,6 +56,7 @@ pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_S
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
+pub use erase::{EraseError, Eraser};
 pub use hosts::{Hosts, Reports};
 pub use jobs::{JobList, MAX_IDS_PER_JOB, RunningJob};
 pub use logs::{LogEntry, LogPage};

@@ -4,7 +4,7 @@
 //! optional, unknown ones are ignored, and a field must never change its type. An idle host's
 //! report must not change, because the store would write it again every second.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions};
 use pumphouse_contract::routing::is_all_handlers;
@@ -32,6 +32,9 @@ pub struct HostReport {
     /// Whether this is the host's first report, which doesn't list its subscriptions yet.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_joining: bool,
+    /// The tenants in its configuration. `None` if the host doesn't say.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) tenants: Option<BTreeSet<String>>,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
     pub(crate) handlers: BTreeMap<String, HandlerReport>,
 }
@@ -129,6 +132,7 @@ impl HostReport {
             configuration_digest: short_digest(configuration_digest).to_owned(),
             is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
             is_joining: false,
+            tenants: None,
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
@@ -138,6 +142,12 @@ impl HostReport {
     #[must_use]
     pub fn joining(self) -> Self {
         Self { is_joining: true, ..self }
+    }
+
+    /// Adds the tenants in this host's configuration.
+    #[must_use]
+    pub fn with_tenants(self, tenants: BTreeSet<String>) -> Self {
+        Self { tenants: Some(tenants), ..self }
     }
 
     /// Adds which subscriptions are paused on this host.
@@ -193,6 +203,7 @@ impl HostReport {
 
     /// Removes what concerns other tenants, or only the operator.
     pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
+        self.tenants = None;
         self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
         self.handlers.retain(|name, _| tenant_of(name) == tenant);
         Self { configuration_digest: String::new(), is_configuration_rejected: false, ..self }

@@ -1,7 +1,7 @@
 //! Finds a tenant's token by its secret, without asking the store for each request.
 //!
-//! A host reads all tokens at once, and only if a request needs them. So an idle host sends no
-//! statement, and guessing tokens can't overload the store.
+//! A host reads all tokens at once, and only if a request needs them. So guessing tokens can't
+//! overload the store.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! Lets the operator create, list and revoke the tokens of tenants.
 
+use std::num::NonZeroU32;
 use std::time::SystemTime;
 
 use axum::Json;
@@ -11,7 +12,7 @@ use pumphouse_contract::tokens::{self, Role, Token};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::api::{ApiError, ApiResult, Problem, json_response, whole_number};
 use crate::caller::Caller;
 
 /// Lets people and secret scanners recognize a token.
@@ -24,6 +25,10 @@ const MAX_NAME_BYTES: usize = 64;
 pub struct TokenRequest {
     /// What it may do for its tenant.
     pub role: Role,
+    /// How long it works. By default, it doesn't expire.
+    #[serde(default, deserialize_with = "whole_number")]
+    #[schema(value_type = Option<u64>, minimum = 1, maximum = 4294967295_u32)]
+    pub expires_in_seconds: Option<NonZeroU32>,
 }
 
 /// A tenant's token.
@@ -35,14 +40,16 @@ pub struct JsonToken {
     pub role: Role,
     /// When it was created.
     pub created_at: Timestamp,
+    /// When it stops working. Null if it doesn't expire.
+    pub expires_at: Option<Timestamp>,
     /// The bearer token. Only the response that creates it has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
 impl From<Token> for JsonToken {
-    fn from(Token { name, role, created_at, .. }: Token) -> Self {
-        Self { name, role, created_at, secret: None }
+    fn from(Token { name, role, created_at, expires_at, .. }: Token) -> Self {
+        Self { name, role, created_at, expires_at, secret: None }
     }
 }
 
@@ -72,7 +79,7 @@ pub(crate) async fn create_token(
     body: Result<Json<TokenRequest>, JsonRejection>,
 ) -> ApiResult {
     let ports = caller.operator_ports()?;
-    let Json(TokenRequest { role }) = body?;
+    let Json(TokenRequest { role, expires_in_seconds }) = body?;
     if ports.limits.tenant(&tenant).is_none() {
         let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
@@ -86,7 +93,10 @@ pub(crate) async fn create_token(
 
     let secret = format!("{PREFIX}{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>());
     let name = format!("{tenant}/{name}");
-    let token = Token { name, role, hash: tokens::hash(&secret), created_at: now() };
+    let created_at = now();
+    let expires_at =
+        expires_in_seconds.map(|seconds| Timestamp(created_at.0 + u64::from(seconds.get()) * 1000));
+    let token = Token { name, role, hash: tokens::hash(&secret), created_at, expires_at };
     if !ports.tokens.add(&token).await? {
         let error = format!("token {} exists; revoke it first, or choose another name", token.name);
         return Err(ApiError(StatusCode::CONFLICT, error));
@@ -97,6 +107,7 @@ pub(crate) async fn create_token(
         caller = caller.description,
         token = token.name,
         role = role.label(),
+        expires_at = expires_at.map(Timestamp::rfc3339),
         "token created"
     );
     Ok(json_response(StatusCode::CREATED, JsonToken { secret: Some(secret), ..token.into() }))

@@ -25,4 +25,7 @@ pub trait Logs: Send + Sync {
     /// The lines of a handler with a number above `after`, oldest first. If no line has reached
     /// `after` yet, for example because a backup was restored, it returns all lines.
     fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>>;
+
+    /// Deletes the lines of all handlers of a tenant. Returns whether there were any.
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool>;
 }

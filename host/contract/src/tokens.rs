@@ -50,9 +50,11 @@ pub struct Token {
     pub hash: Vec<u8>,
     /// When it was created. Only for display.
     pub created_at: Timestamp,
+    /// When it stops working, by the store's clock.
+    pub expires_at: Option<Timestamp>,
 }
 
-/// Remembers the tokens of all tenants.
+/// Remembers the tokens of all tenants. A token that has expired no longer exists.
 pub trait Tokens: Send + Sync {
     /// All tokens, sorted by name.
     fn list(&self) -> StoreResult<'_, Vec<Token>>;

@@ -22,7 +22,7 @@ pub(crate) async fn watch(context: &Context, job: &Job, destinations: &[Destinat
         if let Ok(tokens) = context.tokens.list().await {
             let hash = tokens.into_iter().find(|token| token.name == *name).map(|token| token.hash);
             if hash.is_none_or(|hash| *first_hash.get_or_insert_with(|| hash.clone()) != hash) {
-                return job.progress.stop("its token was revoked");
+                return job.progress.stop("its token was revoked or has expired");
             }
         }
 

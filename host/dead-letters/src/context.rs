@@ -47,14 +47,19 @@ impl Context {
         }
     }
 
+    /// The tenant whose subscriptions use a destination, unless there are several.
+    pub(crate) fn tenant_of(&self, destination: &DestinationInfo) -> Option<String> {
+        if destination.has_several_tenants {
+            return None;
+        }
+        let target = destination.subscriptions.iter().find_map(|name| self.catalog.target(name))?;
+        Some(target.tenant().to_owned())
+    }
+
     /// The destinations that only this tenant's subscriptions use.
     pub(crate) fn owner(&self, tenant: &str) -> Owner {
-        let is_own = |subscription: &String| {
-            self.catalog.target(subscription).is_some_and(|it| it.tenant() == tenant)
-        };
-
         let mut destinations = self.catalog.destinations();
-        destinations.retain(|it| !it.has_several_tenants && it.subscriptions.iter().any(is_own));
+        destinations.retain(|it| self.tenant_of(it).as_deref() == Some(tenant));
         let destinations = destinations.into_iter().map(|it| it.name).collect();
         Owner { tenant: tenant.to_owned(), destinations }
     }

@@ -36,6 +36,15 @@ const SELECT_LINES: &str = "
         AND handler = $1 AND (number > $2 OR $2 > (SELECT last_number FROM counter))
     ORDER BY number";
 
+/// Returns a row if there were lines.
+const ERASE_TENANT: &str = "
+    WITH counters AS (
+        DELETE FROM pumphouse.logs WHERE starts_with(handler, $1 || '/') RETURNING handler
+    ), lines AS (
+        DELETE FROM pumphouse.log_lines WHERE handler = ANY (ARRAY(TABLE counters))
+    )
+    SELECT FROM counters LIMIT 1";
+
 /// Has two pools, so that readers can't make the host drop lines.
 pub(crate) struct PostgresLogs {
     writer: Database,
@@ -80,6 +89,12 @@ impl Logs for PostgresLogs {
             let parameters = [(&handler as _, Type::TEXT), (&after as _, Type::INT8)];
             let rows = self.reader.query(SELECT_LINES, &parameters).await?;
             rows.iter().map(|row| self.read_line(row)).collect()
+        })
+    }
+
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
+        Box::pin(async move {
+            Ok(!self.reader.query(ERASE_TENANT, &[(&tenant, Type::TEXT)]).await?.is_empty())
         })
     }
 }

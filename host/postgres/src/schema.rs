@@ -18,6 +18,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/11_dead_letters_by_destination.sql"),
     include_str!("../migrations/12_binding_states.sql"),
     include_str!("../migrations/13_first_ids.sql"),
+    include_str!("../migrations/14_token_expiry.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

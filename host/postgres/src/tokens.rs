@@ -8,10 +8,15 @@ use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 
-const SELECT: &str = "SELECT * FROM pumphouse.tokens ORDER BY name";
+const SELECT: &str = "
+    SELECT * FROM pumphouse.tokens
+    WHERE expires_at IS NULL OR expires_at > date_part('epoch', now()) * 1000 ORDER BY name";
+
+const DELETE_EXPIRED: &str =
+    "DELETE FROM pumphouse.tokens WHERE expires_at <= date_part('epoch', now()) * 1000";
 
 const INSERT: &str = "
-    INSERT INTO pumphouse.tokens VALUES ($1, $2, $3, $4)
+    INSERT INTO pumphouse.tokens VALUES ($1, $2, $3, $4, $5)
     ON CONFLICT (name) DO NOTHING RETURNING name";
 
 const DELETE: &str = "DELETE FROM pumphouse.tokens WHERE name = $1 RETURNING name";
@@ -21,11 +26,13 @@ pub(crate) struct PostgresTokens(pub(crate) Database);
 impl PostgresTokens {
     fn read(&self, row: &Row) -> Result<Token> {
         let role: String = self.0.get(row, "role")?;
+        let time = |millis: i64| Timestamp(millis.unsigned_abs());
         Ok(Token {
             name: self.0.get(row, "name")?,
             role: Role::from_label(&role).unwrap_or(Role::Read),
             hash: self.0.get(row, "hash")?,
-            created_at: Timestamp(self.0.get::<i64>(row, "created_at")?.unsigned_abs()),
+            created_at: time(self.0.get(row, "created_at")?),
+            expires_at: self.0.get::<Option<i64>>(row, "expires_at")?.map(time),
         })
     }
 }
@@ -39,12 +46,16 @@ impl Tokens for PostgresTokens {
 
     fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool> {
         Box::pin(async move {
+            self.0.query(DELETE_EXPIRED, &[]).await?;
+
             let (role, created_at) = (token.role.label(), token.created_at.0.cast_signed());
+            let expires_at = token.expires_at.map(|at| at.0.cast_signed());
             let parameters = [
                 (&token.name as _, Type::TEXT),
                 (&role as _, Type::TEXT),
                 (&token.hash as _, Type::BYTEA),
                 (&created_at as _, Type::INT8),
+                (&expires_at as _, Type::INT8),
             ];
             Ok(!self.0.query(INSERT, &parameters).await?.is_empty())
         })

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::versions::{DesiredState, Digest, History, Snapshot, Versions};
+use pumphouse_contract::versions::{
+    ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
+};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
@@ -53,6 +55,11 @@ const PUT_CHUNK: &str = "
 const SELECT_CHUNK: &str = "
     SELECT bytes FROM pumphouse.component_chunks
     WHERE handler = $1 AND digest = $2 AND position = $3";
+
+/// `octet_length` doesn't read the bytes.
+const SELECT_SIZES: &str = "
+    SELECT handler, digest, sum(octet_length(bytes)) AS size FROM pumphouse.component_chunks
+    WHERE starts_with(handler, $1 || '/') GROUP BY handler, digest";
 
 pub(crate) struct PostgresVersions {
     /// For reading histories, which must not wait for components.
@@ -159,6 +166,19 @@ impl Versions for PostgresVersions {
 
             let row = self.transfers.query(SELECT_CHUNK, &parameters).await?.pop();
             row.map(|row| self.transfers.get(&row, "bytes")).transpose()
+        })
+    }
+
+    fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes> {
+        Box::pin(async move {
+            let (database, mut sizes) = (&self.transfers, ComponentSizes::new());
+            for row in database.query(SELECT_SIZES, &[(&tenant, Type::TEXT)]).await? {
+                let digest = Digest::try_from(database.get::<String>(&row, "digest")?);
+                let digest = digest.map_err(|error| database.failure(error.to_owned()))?;
+                let size = database.get::<i64>(&row, "size")?.unsigned_abs();
+                sizes.entry(database.get(&row, "handler")?).or_default().insert(digest, size);
+            }
+            Ok(sizes)
         })
     }
 }

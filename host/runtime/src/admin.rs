@@ -17,6 +17,7 @@ use crate::active::Services;
 use crate::error::{Error, Result};
 use crate::readiness;
 use crate::registry::Registry;
+use crate::removal::TenantRemoval;
 use crate::report;
 use crate::timeline::ActivityApi;
 use crate::token::AdminToken;
@@ -95,11 +96,13 @@ impl AdminListener {
         readiness: ReadinessCheck,
         stop: &CancellationToken,
     ) {
+        let removal = Arc::new(TenantRemoval::new(services, &registry));
         let ports = AdminPorts {
             dead_letters,
             readiness,
             token: self.token.subscribe(),
-            tokens: services.store.tokens.clone(),
+            tokens: removal.clone(),
+            eraser: removal,
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             activity: Arc::new(ActivityApi {

@@ -26,6 +26,7 @@ use crate::lock::StateLock;
 use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
+use crate::removal::TenantRemoval;
 use crate::report;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
@@ -207,6 +208,7 @@ impl Builder {
             warned_uncounted: Arc::default(),
         };
         cluster::join(&services, &registry).await;
+        TenantRemoval::new(&services, &registry).apply_configuration().await;
         registry.start(attempts, &services);
         registry.warn_about_unread_queues();
 

@@ -37,6 +37,8 @@ pub(crate) struct Membership {
     new_holds: Mutex<BTreeMap<String, Instant>>,
     has_new_holds: Notify,
     contact: Mutex<Contact>,
+    /// Locked during a heartbeat, so that an older report can't replace a newer one.
+    reporting: tokio::sync::Mutex<()>,
 }
 
 /// How the exchanges with the store have gone.
@@ -103,6 +105,15 @@ impl Membership {
         self.contact.lock().last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT)
     }
 
+    async fn heartbeat(
+        &self,
+        cluster: &dyn Cluster,
+        report: impl FnOnce() -> HostReport,
+    ) -> Result<u32, StateError> {
+        let _reporting = self.reporting.lock().await;
+        cluster.heartbeat(report().encode()).await
+    }
+
     fn set_living_hosts(&self, hosts: u32) {
         if self.had_outage() {
             self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
@@ -131,8 +142,14 @@ impl Membership {
 /// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
 pub(crate) async fn join(services: &Services, registry: &Registry) {
     if let Some(cluster) = &services.store.cluster {
-        exchange(&**cluster, own_report(services, registry).joining(), services, registry).await;
+        exchange(&**cluster, || own_report(services, registry).joining(), services, registry).await;
     }
+}
+
+/// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
+pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StateError> {
+    let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
+    services.membership.heartbeat(cluster, || own_report(services, registry)).await.map(drop)
 }
 
 /// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
@@ -141,7 +158,7 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
     let exchanges = async {
         loop {
             sleep(INTERVAL).await;
-            exchange(cluster, own_report(&services, &registry), &services, &registry).await;
+            exchange(cluster, || own_report(&services, &registry), &services, &registry).await;
         }
     };
 
@@ -152,13 +169,13 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 /// Two requests, because a store that is full or read-only can still report the pauses.
 async fn exchange(
     cluster: &dyn Cluster,
-    report: HostReport,
+    report: impl FnOnce() -> HostReport,
     services: &Services,
     registry: &Registry,
 ) {
     let membership = &services.membership;
     let pauses = registry.refresh_pauses(cluster);
-    let (hosts, pauses) = join_both(cluster.heartbeat(report.encode()), pauses).await;
+    let (hosts, pauses) = join_both(membership.heartbeat(cluster, report), pauses).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
     membership.record(pauses.and(hosts).err(), registry.knows_pauses());

@@ -1,5 +1,6 @@
 //! A running host.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use crate::admin::Listeners;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
+use crate::removal::TenantRemoval;
 use crate::{cluster, logs, reload, rotation, timeline, usage, versions};
 
 /// How often to check that the state directory is still in place.
@@ -71,6 +73,7 @@ impl Host {
         let followers = services.followers.clone();
         tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
         tasks.spawn(versions::judge_canaries(services.clone(), registry.clone(), stopped.clone()));
+        tasks.spawn(TenantRemoval::new(&services, &registry).run());
         tasks.close();
 
         tracing::info!(
@@ -116,6 +119,7 @@ impl Host {
     /// configuration, logs the error, and shows it in its status.
     pub async fn reload(&self, path: &Path) -> Result<()> {
         let _changing = self.changing.lock().await;
+        let old_tenants = self.tenant_names();
         let reload = reload::reload(path, &self.services, &self.registry);
         let Some(result) = self.registry.closing.run_until_cancelled(reload).await else {
             return Err(Error::Stopping);
@@ -126,7 +130,16 @@ impl Host {
             tracing::error!(problem, "configuration rejected");
         }
         self.registry.set_reload_error(problem);
+
+        if !old_tenants.is_subset(&self.tenant_names()) {
+            let removal = TenantRemoval::new(&self.services, &self.registry);
+            self.registry.closing.run_until_cancelled(removal.apply_reload()).await;
+        }
         result
+    }
+
+    fn tenant_names(&self) -> BTreeSet<String> {
+        self.registry.active().config.tenants.keys().cloned().collect()
     }
 
     /// Waits until the host can't go on, because its state directory was removed or replaced. Then

@@ -46,6 +46,7 @@ mod private;
 mod readiness;
 mod registry;
 mod reload;
+mod removal;
 mod report;
 mod rotation;
 mod starter;

@@ -20,6 +20,7 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
         &services.sandbox,
         &depths::of_embedded_sources(&registry.active()),
     )
+    .with_tenants(registry.active().config.tenants.keys().cloned().collect())
     .with_pauses(|name| registry.is_paused(name))
     .with_rates(&services.timeline.rates())
     .with_failed_changes(&services.followers.failed_changes())

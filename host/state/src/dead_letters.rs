@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
-    Query, Stored, StoredLetter, room_in_share, stored_size,
+    Query, Stored, StoredLetter, job_share, room_in_share, stored_size,
 };
 use pumphouse_contract::ports::{BoxFuture, StateError};
 use pumphouse_contract::store::KeyLease;
@@ -44,14 +44,19 @@ const PURGE: &str =
 /// The write-ahead log has old versions of pages.
 const TRUNCATE_LOG: &str = "PRAGMA wal_checkpoint(TRUNCATE)";
 
-/// The bytes of one tenant, and of all.
-const SELECT_SHARES: &str =
-    "SELECT coalesce(sum(iif(tenant = ?, size, 0)), 0), coalesce(sum(size), 0) FROM shares";
+/// The bytes of one tenant's rejections, and of all. The shares of jobs begin with a slash.
+const SELECT_SHARES: &str = "
+    SELECT coalesce(sum(iif(tenant = ?, size, 0)), 0), coalesce(sum(size), 0) FROM shares
+    WHERE tenant NOT LIKE '/%'";
 
-/// The bytes that belong to no tenant's share.
-const SELECT_ADDED_BYTES: &str = "
-    SELECT max(0, page_count * page_size - (SELECT coalesce(sum(size), 0) FROM shares))
-    FROM pragma_page_count, pragma_page_size";
+const SELECT_SHARE: &str = "SELECT coalesce(sum(size), 0) FROM shares WHERE tenant = ?";
+
+/// Rejections get their turn between the steps.
+const ERASE_TENANT_STEP: &str = "
+    DELETE FROM entries WHERE sequence IN (
+        SELECT sequence FROM entries LEFT JOIN messages USING (sequence)
+        WHERE instr(handler, ? || '/') = 1 OR tenant = ? LIMIT 2000
+    )";
 
 const SELECT_LETTER: &str = "
     SELECT * FROM entries JOIN messages USING (sequence) WHERE id = ?1 OR message_id = ?1
@@ -183,8 +188,14 @@ impl Index for SqliteIndex {
         Box::pin(async { _ = self.requests.send_timeout(request, RECORD_TIMEOUT).await })
     }
 
-    fn add<'a>(&'a self, _: &'a KeyLease, letters: Vec<DeadLetter>) -> IndexResult<'a, Vec<Entry>> {
-        self.request(move |database| database.add(&letters))
+    fn add<'a>(
+        &'a self,
+        _: &'a KeyLease,
+        tenant: Option<&'a str>,
+        letters: Vec<DeadLetter>,
+    ) -> IndexResult<'a, Vec<Entry>> {
+        let share = job_share(tenant);
+        self.request(move |database| database.add(&share, &letters))
     }
 
     fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
@@ -192,8 +203,8 @@ impl Index for SqliteIndex {
             for StoredLetter { entry, message, is_own } in letters {
                 erase_unneeded(sql, &entry.id, insert_entry(sql, &entry)?.state)?;
                 if let Some(message) = message {
-                    let letter = DeadLetter { entry, message, is_own };
-                    insert_message(sql, &letter, is_own.then(|| letter.entry.tenant()))?;
+                    let share = if is_own { entry.tenant().to_owned() } else { job_share(None) };
+                    insert_message(sql, &DeadLetter { entry, message, is_own }, &share)?;
                 }
             }
             Ok(())
@@ -254,6 +265,19 @@ impl Index for SqliteIndex {
     fn forget<'a>(&'a self, _: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()> {
         self.transaction(move |sql| {
             ids.iter().try_for_each(|id| sql.prepare_cached(DELETE_ENTRY)?.execute([id]).map(drop))
+        })
+    }
+
+    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool> {
+        Box::pin(async move {
+            let mut had_entries = false;
+            loop {
+                let names = [tenant.clone(), job_share(Some(&tenant))];
+                if self.transaction(|sql| sql.execute(ERASE_TENANT_STEP, names)).await? == 0 {
+                    return Ok(had_entries);
+                }
+                had_entries = true;
+            }
         })
     }
 
@@ -344,20 +368,19 @@ impl Database {
         Ok(value)
     }
 
-    /// All messages that jobs add have one share of the disk, because their metadata doesn't prove
-    /// a tenant.
-    fn add(&mut self, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
+    /// Only the disk limits the share of a job.
+    fn add(&mut self, share: &str, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
         let space = self.space.clone();
         self.transaction(|sql| {
             if !space.has_room_for_entries() {
                 return letters.iter().map(|letter| read_known(sql, &letter.entry)).collect();
             }
-            let used = sql.prepare_cached(SELECT_ADDED_BYTES)?.query_row([], |row| row.get(0))?;
+            let used = sql.prepare_cached(SELECT_SHARE)?.query_row([share], |row| row.get(0))?;
             let mut room = space.room_for_messages(used);
             let mut entries = Vec::new();
             for letter in letters {
                 entries.push(insert_entry(sql, &letter.entry)?);
-                if stored_size(&letter.message) <= room && insert_message(sql, letter, None)? {
+                if stored_size(&letter.message) <= room && insert_message(sql, letter, share)? {
                     room -= stored_size(&letter.message);
                 }
             }
@@ -377,7 +400,7 @@ impl Database {
                 return Ok(None);
             }
             insert_entry(sql, &letter.entry)?;
-            insert_message(sql, letter, Some(tenant)).map(Some)
+            insert_message(sql, letter, tenant).map(Some)
         });
 
         let problem = match inserted {

@@ -32,7 +32,7 @@ async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refu
     let folder = tempfile::tempdir().unwrap();
     let open = || SqliteIndex::open(Some(folder.path())).unwrap();
     let letters = vec![letter("a", 1), letter("b", 2)];
-    open().add(&any_lease(), letters.clone()).await.unwrap();
+    open().add(&any_lease(), None, letters.clone()).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
@@ -67,6 +67,26 @@ fn letter_of(tenant: &str, number: usize, body: String) -> DeadLetter {
     letter
 }
 
+#[tokio::test]
+async fn a_scan_can_fill_only_its_tenants_share_of_the_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let index = SqliteIndex::open(Some(folder.path())).unwrap();
+    let scan = async |tenant, number| {
+        let letters = vec![letter_of(tenant, number, String::new())];
+        index.add(&any_lease(), Some(tenant), letters).await.unwrap();
+        index.get(format!("{tenant}-{number}")).await.unwrap()
+    };
+    assert!(!scan("acme", 0).await.unwrap().is_own);
+
+    let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
+    file.execute_batch("UPDATE shares SET size = 1 << 60").unwrap();
+    assert!(scan("acme", 1).await.is_none());
+    assert!(scan("beta", 1).await.is_some());
+
+    index.record(letter_of("acme", 2, String::new())).await;
+    assert!(index.get("acme-2".into()).await.unwrap().is_some());
+}
+
 fn read_all_files(folder: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     for file in std::fs::read_dir(folder)? {
@@ -87,7 +107,7 @@ async fn removed_bodies_leave_the_disk_and_their_space_comes_back() {
     let body =
         |number: usize| format!("secret:{number:04};").repeat([1, 4, 9, 30, 500][number % 5]);
     let letters = (0..COUNT).map(|number| letter_of("acme", number, body(number)));
-    let entries = index.add(&any_lease(), letters.collect()).await.unwrap();
+    let entries = index.add(&any_lease(), None, letters.collect()).await.unwrap();
     let size_before = read_all_files(folder.path()).unwrap().len();
 
     let order: Vec<_> = (0..COUNT).map(|step| step * 617 % COUNT).collect();

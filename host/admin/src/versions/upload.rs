@@ -73,15 +73,15 @@ impl Upload {
         &self.digest
     }
 
-    /// Checks the announced size. The server reads no more than that.
+    /// Checks and returns the announced size. The server reads no more than that.
     ///
     /// # Errors
     /// The size is unknown, or above the limit.
-    pub fn check_size(&self, limit: u64) -> Result<(), UploadError> {
+    pub fn check_size(&self, limit: u64) -> Result<u64, UploadError> {
         match self.body.size_hint().exact() {
             None => Err(UploadError::UnknownSize),
             Some(size) if size > limit => Err(UploadError::TooLarge { size, limit }),
-            Some(_) => Ok(()),
+            Some(size) => Ok(size),
         }
     }
 

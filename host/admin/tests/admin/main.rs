@@ -14,8 +14,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
-    Metrics, Readiness, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
+    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, EraseError, Eraser,
+    HostReport, Hosts, LastHour, Metrics, Readiness, Upload, ValueInfo, ValueKey, ValueKind,
+    ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
@@ -252,6 +253,17 @@ impl Logs for FakeHost {
     fn read(&self, _: String, _: u64) -> StoreResult<'_, Vec<StoredLine>> {
         Box::pin(pending())
     }
+
+    fn erase_tenant(&self, _: String) -> StoreResult<'_, bool> {
+        Box::pin(pending())
+    }
+}
+
+/// The end-to-end tests erase real data.
+impl Eraser for FakeHost {
+    fn erase<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<(), EraseError>> {
+        Box::pin(pending())
+    }
 }
 
 /// The end-to-end tests deploy real components.
@@ -316,6 +328,7 @@ impl Admin {
             deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),
+            eraser: host.clone(),
             limits: host.clone(),
             values: host.clone(),
             logs: host.clone(),

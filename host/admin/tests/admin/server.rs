@@ -237,7 +237,7 @@ async fn a_flood_of_wrong_tokens_neither_ends_nor_delays_the_requests_of_others(
     let admin = Admin::start().await;
     let (name, hash) = ("acme/ci".to_owned(), tokens::hash("ph_right"));
     *admin.host.token.lock().unwrap() =
-        Some(Token { name, role: Role::Read, hash, created_at: Timestamp(0) });
+        Some(Token { name, role: Role::Read, hash, created_at: Timestamp(0), expires_at: None });
     let with_token =
         |token| format!("GET /v1/tenants HTTP/1.1\r\nauthorization: Bearer {token}\r\n\r\n");
 

@@ -50,7 +50,7 @@ pub(crate) enum Command {
     Pause(Pause),
     /// Receive the messages of a paused subscription again
     Resume(Pause),
-    /// Show what the tenants use on one host
+    /// Show what the tenants use on one host, or erase a removed tenant's data
     Tenants(Tenants),
     /// Create, list and revoke the tokens with which tenants use a host
     Tokens(tokens::Tokens),
@@ -220,6 +220,8 @@ pub(crate) struct Tail {
 
 #[derive(Debug, Args)]
 pub(crate) struct Tenants {
+    #[command(subcommand)]
+    pub(crate) command: Option<TenantCommand>,
     #[command(flatten)]
     pub(crate) host: HostOptions,
     /// Show the handlers of this tenant
@@ -228,6 +230,17 @@ pub(crate) struct Tenants {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TenantCommand {
+    /// Permanently erase a removed tenant's versions, settings, secrets, logs and indexed dead letters
+    ///
+    /// First remove the tenant from the configuration of every host. Messages in queues stay.
+    Erase {
+        /// The tenant's name
+        tenant: String,
+    },
 }
 
 #[derive(Debug, Args)]

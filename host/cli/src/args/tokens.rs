@@ -1,6 +1,9 @@
 //! The arguments of `pumphouse tokens`.
 
+use std::num::NonZeroU32;
+
 use clap::{Args, Subcommand};
+use pumphouse_config::parse_duration;
 use pumphouse_contract::tokens::Role;
 
 use super::RemoteOptions;
@@ -27,6 +30,9 @@ pub(crate) enum Action {
         /// operate: also pause and resume, and scan, redrive and discard dead letters
         #[arg(long, value_parser = role, verbatim_doc_comment)]
         role: Role,
+        /// How long the token works, such as 90d [default: until it is revoked]
+        #[arg(long, value_name = "DURATION", value_parser = seconds)]
+        expires_in: Option<NonZeroU32>,
     },
     /// Show the tokens of all tenants
     List {
@@ -50,6 +56,13 @@ fn token_name(text: &str) -> Result<String, &'static str> {
         Some((tenant, name)) if is_name(tenant) && is_name(name) => Ok(text.to_owned()),
         _ => Err("expected a tenant and a name of letters, digits, `-` and `_`, such as acme/ci"),
     }
+}
+
+fn seconds(text: &str) -> Result<NonZeroU32, &'static str> {
+    let seconds = parse_duration(text).and_then(|time| u32::try_from(time.as_secs()).ok());
+    seconds
+        .and_then(NonZeroU32::new)
+        .ok_or("expected a duration of at least 1s, such as 12h or 90d")
 }
 
 fn role(text: &str) -> Result<Role, &'static str> {

@@ -181,7 +181,7 @@ fn read(mut response: Response<Body>) -> Result<String> {
     let text = body.read_to_string().context(UNREADABLE)?;
     if status == StatusCode::UNAUTHORIZED {
         bail!(
-            "the host answers {status}: the token is missing, wrong or revoked; put a valid one in \
+            "the host answers {status}: the token is missing, wrong, expired or revoked; put a valid one in \
              {TOKEN_VARIABLE}, or run the command as the host's user and with its configuration"
         );
     }

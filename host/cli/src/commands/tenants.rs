@@ -1,9 +1,11 @@
 //! `pumphouse tenants`: shows the usage of a running host's tenants, or of one tenant's handlers.
+//! Also erases the data of a removed tenant.
 
 use anyhow::Result;
 use serde_json::{Value, json};
+use ureq::http::Method;
 
-use crate::args::Tenants;
+use crate::args::{TenantCommand, Tenants};
 use crate::commands::client::{Client, encode};
 use crate::commands::hosts::{LIMITS_NOTE, is_shared};
 use crate::commands::table::{Column, table};
@@ -14,6 +16,12 @@ const PAGE: usize = 1_000;
 
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = Client::find(&arguments.host)?;
+    if let Some(TenantCommand::Erase { tenant }) = &arguments.command {
+        client.send(Method::DELETE, &format!("/v1/tenants/{}/data", encode(tenant)))?;
+        print(format!("the data of {tenant} is erased; messages in its queues stay"));
+        return Ok(Exit::Done);
+    }
+
     let (list, path) = match &arguments.handlers {
         Some(tenant) => {
             ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant)))

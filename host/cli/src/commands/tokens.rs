@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use pumphouse_admin::{JsonToken, TokenList, TokenRequest};
+use pumphouse_contract::Timestamp;
 use ureq::http::Method;
 
 use crate::args::tokens::{Action, Tokens};
@@ -13,8 +14,9 @@ use crate::exit::{Exit, print};
 pub(crate) fn tokens(Tokens { action, host }: &Tokens) -> Result<Exit> {
     let client = Client::find(&host.into())?;
     match action {
-        Action::Create { name, role } => {
-            let created = client.post(&path(name), &TokenRequest { role: *role })?;
+        Action::Create { name, role, expires_in } => {
+            let request = TokenRequest { role: *role, expires_in_seconds: *expires_in };
+            let created = client.post(&path(name), &request)?;
             let token: JsonToken = serde_json::from_value(created)?;
             print(token.secret.context("the host sent no token")?);
         }
@@ -37,10 +39,11 @@ fn describe(tokens: &[JsonToken]) -> String {
     }
 
     let to_row = |token: &JsonToken| {
-        vec![token.name.clone(), token.role.label().to_owned(), token.created_at.rfc3339()]
+        let expires = token.expires_at.map_or_else(|| "never".to_owned(), Timestamp::rfc3339);
+        vec![token.name.clone(), token.role.label().to_owned(), token.created_at.rfc3339(), expires]
     };
     let rows: Vec<_> = tokens.iter().map(to_row).collect();
-    table(&[Left("TOKEN"), Left("ROLE"), Left("CREATED")], &rows)
+    table(&[Left("TOKEN"), Left("ROLE"), Left("CREATED"), Left("EXPIRES")], &rows)
 }
 
 fn path(name: &str) -> String {

@@ -140,7 +140,11 @@ fn diff<T: PartialEq>(old: &BTreeMap<&String, T>, new: &BTreeMap<&String, T>) ->
 }
 
 fn index_tenants(config: &Config) -> BTreeMap<&String, impl PartialEq> {
-    config.tenants.iter().map(|(name, it)| (name, (it.limits, it.messages_rate))).collect()
+    config
+        .tenants
+        .iter()
+        .map(|(name, it)| (name, (it.limits, it.messages_rate, it.storage)))
+        .collect()
 }
 
 fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {

@@ -10,7 +10,7 @@ impl Config {
     /// The effective limits of a tenant. None if it isn't in the configuration.
     #[must_use]
     pub fn effective_tenant(&self, name: &str) -> Option<EffectiveTenant> {
-        let Tenant { limits, messages_rate, .. } = self.tenants.get(name)?;
+        let Tenant { limits, messages_rate, storage, .. } = self.tenants.get(name)?;
         let prefix = format!("{name}/");
         let handlers = self.handlers.range(prefix.clone()..);
         Some(EffectiveTenant {
@@ -22,6 +22,7 @@ impl Config {
                 ("max_running", limits.max_running.to_string()),
                 ("messages_rate", messages_rate.map_or_else(none, |rate| rate.to_string())),
                 ("log_rate", format!("{}/s", format_size(limits.log_bytes_per_second))),
+                ("storage", format_size(*storage)),
             ],
         })
     }

@@ -26,6 +26,8 @@ pub struct Tenant {
     pub limits: TenantLimits,
     /// `messages_rate`: the limit for all subscriptions of the tenant together.
     pub messages_rate: Option<Rate>,
+    /// `storage`: the bytes that the uploaded versions of all its handlers may take in the store.
+    pub storage: u64,
 }
 
 impl Tenant {
@@ -45,6 +47,7 @@ impl Tenant {
                     .unwrap_or(defaults.log_bytes_per_second),
             },
             messages_rate: table.optional("messages_rate", rate()),
+            storage: table.optional("storage", size(KIB..=1024 * GIB)).unwrap_or(GIB),
         }
     }
 }

@@ -42,7 +42,7 @@ fn a_tenants_shared_limits_change_without_a_restart() {
     let base = with_subscription("");
     let change_limit =
         |line: &str| changes(&base, &format!("{base}[tenants.acme.limits]\n{line}\n"));
-    for line in ["weight = 7", "max_running = 2", "log_rate = \"1KiB\""] {
+    for line in ["weight = 7", "max_running = 2", "storage = \"1MiB\"", "log_rate = \"1KiB\""] {
         let change = change_limit(line);
         assert_eq!(change, Changes { tenants: names(&["acme"]), ..Changes::default() }, "{line}");
         assert!(!change.is_empty());

@@ -20,6 +20,7 @@ fn a_tenant_without_limits_has_the_defaults() {
     };
     assert_eq!(config.tenants["acme"].messages_rate, None);
     assert_eq!(config.tenants["acme"].limits, limits);
+    assert_eq!(config.tenants["acme"].storage, 1 << 30);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
     let pumphouse_config::Grants {
@@ -41,6 +42,7 @@ const EVERYTHING: &str = r#"
 weight = 300
 max_running = 2
 log_rate = "64KiB"
+storage = "2GiB"
 messages_rate = 50
 cpu = "1s"
 
@@ -65,6 +67,7 @@ fn every_key_of_tenants_is_read() {
     let limits =
         TenantLimits { weight: 300, max_running: 2, log_bytes_per_second: 65_536, instances: None };
     assert_eq!(config.tenants["acme"].messages_rate, Some(Rate::PerSecond(50)));
+    assert_eq!(config.tenants["acme"].storage, 2 << 30);
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(SECONDS(1)), Some(true)));

@@ -24,7 +24,8 @@ pub use job::{
 use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 pub use storage::{
-    EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, room_in_share, stored_size,
+    EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, is_job_share, job_share, room_in_share,
+    stored_size,
 };
 use utoipa::ToSchema;
 
@@ -60,10 +61,11 @@ pub trait Index: Send + Sync {
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
 
     /// Adds messages that were read from a destination, unless the index has them or has no room.
-    /// Returns the entries of all, in order.
+    /// Returns the entries of all, in order. They use the [`job_share`] of `tenant`.
     fn add<'a>(
         &'a self,
         lease: &'a KeyLease,
+        tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
     ) -> IndexResult<'a, Vec<Entry>>;
 
@@ -111,6 +113,10 @@ pub trait Index: Send + Sync {
 
     /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
     fn forget<'a>(&'a self, lease: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()>;
+
+    /// Deletes the entries that name a handler of this tenant or use its [`job_share`], with their
+    /// messages. Returns whether there were any.
+    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool>;
 
     /// Erases what is left of deleted messages on the host's disk.
     fn erase_deleted(&self) -> IndexResult<'_, ()>;

@@ -11,6 +11,9 @@ pub const MAX_RECORDED_BYTES: i64 = 1 << 30;
 /// page.
 const OVERHEAD_BYTES: usize = 3 << 10;
 
+/// No tenant's name begins like this.
+const JOB_SHARE_PREFIX: &str = "/jobs";
+
 /// Selects waiting or missing dead letters in the index.
 #[derive(Debug, Clone)]
 pub struct Query {
@@ -77,6 +80,24 @@ impl EntryState {
 pub fn stored_size(message: &Message) -> i64 {
     let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
     (OVERHEAD_BYTES + headers + message.body.len()).try_into().unwrap_or(i64::MAX)
+}
+
+/// The share of the messages that jobs read from a tenant's destinations. `None` stands for all
+/// destinations that several tenants use, because metadata doesn't prove a tenant.
+///
+/// The share of a tenant's rejections is separate, and has the tenant's name.
+#[must_use]
+pub fn job_share(tenant: Option<&str>) -> String {
+    match tenant {
+        Some(tenant) => format!("{JOB_SHARE_PREFIX}/{tenant}"),
+        None => JOB_SHARE_PREFIX.to_owned(),
+    }
+}
+
+/// Whether this name comes from [`job_share`].
+#[must_use]
+pub fn is_job_share(share: &str) -> bool {
+    share.starts_with(JOB_SHARE_PREFIX)
 }
 
 /// How many more bytes a tenant may use, if it uses `own` and all tenants together use `all`.

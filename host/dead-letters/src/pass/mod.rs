@@ -248,7 +248,8 @@ impl<'a> Pass<'a> {
     /// Keeps matching messages in memory if the index has no room for them.
     async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> JobResult<Vec<Received>> {
         let Context { index, overflow, .. } = self.context;
-        let entries = index.add(self.lease.key_lease(), letters.clone()).await?;
+        let tenant = self.context.tenant_of(self.destination);
+        let entries = index.add(self.lease.key_lease(), tenant.as_deref(), letters.clone()).await?;
         let stored = index.stored(entries.iter().map(|entry| entry.id.clone()).collect()).await?;
 
         let mut received = Vec::new();

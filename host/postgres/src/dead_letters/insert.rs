@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use pumphouse_contract::Message;
-use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
+use pumphouse_contract::dead_letters::{StoredLetter, job_share, stored_size};
 use pumphouse_contract::store::KeyLease;
 use serde_json::json;
 use tokio_postgres::Row;
@@ -12,9 +12,6 @@ use tokio_postgres::types::{ToSql, Type};
 use super::fence::write_if_held;
 use super::{as_bytes, to_sql};
 use crate::database::{Database, Parameter, Result};
-
-/// The share of the messages that jobs add. No tenant has this name.
-pub(super) const JOBS_SHARE: &str = "/jobs";
 
 const COLUMNS: &str = "
     id, state, destination, group_id, cause_hash, rejected_at, message_id, subscription, handler,
@@ -35,18 +32,21 @@ const ON_CONFLICT: &str = "
         envelope = coalesce(known.envelope, excluded.envelope),
         body = coalesce(known.body, excluded.body)";
 
-/// Stores the letters without checking their shares. Safe to repeat. A job passes its lease.
+/// Stores the letters without checking their shares. Safe to repeat. A job passes its lease, and
+/// the tenant of its destination.
 ///
 /// The statement returns no entries. A frozen host wouldn't read them, and so would keep its
 /// locks.
 pub(super) async fn insert(
     database: &Database,
     lease: Option<&KeyLease>,
+    tenant: Option<&str>,
     letters: &[StoredLetter],
 ) -> Result<()> {
     const BYTES: Type = Type::BYTEA_ARRAY;
     const NUMBERS: Type = Type::INT8_ARRAY;
 
+    let job_share = job_share(tenant);
     let columns = [
         (column(letters, |it| it.entry.id.as_bytes()), BYTES),
         (column(letters, |it| it.entry.state as i16), Type::INT2_ARRAY),
@@ -66,7 +66,7 @@ pub(super) async fn insert(
         (column(letters, |it| as_bytes(&it.entry.first_error)), BYTES),
         (column(letters, |it| as_bytes(&it.entry.redrive_error)), BYTES),
         (column(letters, |it| as_bytes(&it.entry.moved_from)), BYTES),
-        (column(letters, share), Type::TEXT_ARRAY),
+        (column(letters, |it| share(it, &job_share)), Type::TEXT_ARRAY),
         (column(letters, |it| it.message.as_ref().map(stored_size)), NUMBERS),
         (column(letters, |it| it.message.as_ref().map(envelope)), BYTES),
         (column(letters, |it| it.message.as_ref().map(|message| &*message.body)), BYTES),
@@ -106,8 +106,8 @@ fn column<'a, T: ToSql + Send + Sync + 'a>(
     Box::new(Vec::from_iter(letters.iter().map(value)))
 }
 
-fn share(letter: &StoredLetter) -> Option<&str> {
-    let share = if letter.is_own { letter.entry.tenant() } else { JOBS_SHARE };
+fn share<'a>(letter: &'a StoredLetter, job_share: &'a str) -> Option<&'a str> {
+    let share = if letter.is_own { letter.entry.tenant() } else { job_share };
     letter.message.is_some().then_some(share)
 }
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
-    Query, Stored, StoredLetter, stored_size,
+    Query, Stored, StoredLetter, is_job_share, job_share, room_in_share, stored_size,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::KeyLease;
@@ -25,7 +25,7 @@ use tokio::time::{sleep, timeout};
 use tokio_postgres::types::Type;
 
 use self::fence::write_if_held;
-use self::insert::{JOBS_SHARE, insert, read_shares};
+use self::insert::{insert, read_shares};
 use self::recorder::Recorder;
 use crate::connect::Connector;
 use crate::database::{Database, Result};
@@ -35,6 +35,8 @@ const MAX_CONNECTIONS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
+/// For the messages that jobs add. One tenant can use half of it.
+const MAX_JOB_BYTES: i64 = 2 * MAX_RECORDED_BYTES;
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
@@ -75,6 +77,17 @@ const PURGE: &str = "
     )
     SELECT FROM deleted LIMIT 1";
 
+/// Returns a row if it has deleted any.
+const ERASE_TENANT_STEP: &str = "
+    WITH deleted AS (
+        DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
+            SELECT id FROM pumphouse.dead_letters WHERE position($1 IN handler) = 1 OR share = $2
+            ORDER BY id LIMIT 2000 FOR UPDATE
+        ))
+        RETURNING 1
+    )
+    SELECT FROM deleted LIMIT 1";
+
 pub(crate) struct PostgresIndex {
     database: Arc<Database>,
     recorder: Recorder,
@@ -101,24 +114,27 @@ impl Index for PostgresIndex {
         Box::pin(async { self.recorder.push(letter) })
     }
 
-    /// All messages that jobs add have one share, because their metadata doesn't prove a tenant.
     fn add<'a>(
         &'a self,
         lease: &'a KeyLease,
+        tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
     ) -> IndexResult<'a, Vec<Entry>> {
         Box::pin(async move {
             let database = self.caught_up().await;
-            let used = read_shares(database).await?.remove(JOBS_SHARE).unwrap_or(0);
-            let mut room = MAX_RECORDED_BYTES - used;
+            let mut shares = read_shares(database).await?;
+            shares.retain(|share, _| is_job_share(share));
+            let mut own = shares.get(&job_share(tenant)).copied().unwrap_or(0);
+            let others = shares.values().sum::<i64>() - own;
 
             let mut added = Vec::new();
             for DeadLetter { entry, message, .. } in letters {
+                let room = room_in_share(MAX_JOB_BYTES, own, own + others);
                 let message = Some(message).filter(|message| stored_size(message) <= room);
-                room -= message.as_ref().map_or(0, stored_size);
+                own += message.as_ref().map_or(0, stored_size);
                 added.push(StoredLetter { entry, message, is_own: false });
             }
-            insert(database, Some(lease), &added).await?;
+            insert(database, Some(lease), tenant, &added).await?;
 
             let ids: Vec<_> = added.iter().map(|letter| letter.entry.id.clone()).collect();
             let known = query::entries(database, &ids).await?;
@@ -129,7 +145,7 @@ impl Index for PostgresIndex {
     }
 
     fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
-        Box::pin(async move { insert(self.caught_up().await, None, &letters).await })
+        Box::pin(async move { insert(self.caught_up().await, None, None, &letters).await })
     }
 
     fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
@@ -186,6 +202,19 @@ impl Index for PostgresIndex {
             let ids = all_as_bytes(&ids);
             let parameters = [(&ids as _, Type::BYTEA_ARRAY)];
             write_if_held(self.caught_up().await, lease, FORGET, &parameters).await.map(drop)
+        })
+    }
+
+    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool> {
+        Box::pin(async move {
+            let (prefix, share) = (format!("{tenant}/").into_bytes(), job_share(Some(&tenant)));
+            let parameters = [(&prefix as _, Type::BYTEA), (&share as _, Type::TEXT)];
+
+            let (database, mut had_entries) = (self.caught_up().await, false);
+            while !database.query(ERASE_TENANT_STEP, &parameters).await?.is_empty() {
+                had_entries = true;
+            }
+            Ok(had_entries)
         })
     }
 

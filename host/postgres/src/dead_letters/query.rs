@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
+    is_job_share,
 };
 use pumphouse_contract::{Headers, Message, Timestamp};
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 
-use super::insert::JOBS_SHARE;
 use super::{all_as_bytes, as_bytes, to_sql};
 use crate::database::{Database, Parameter, Result};
 
@@ -221,7 +221,7 @@ impl Columns<'_> {
             published_at: published_at.map(Timestamp),
             body: self.get::<Vec<u8>>("body")?.into(),
         };
-        Ok(DeadLetter { entry, message, is_own: self.get::<String>("share")? != JOBS_SHARE })
+        Ok(DeadLetter { entry, message, is_own: !is_job_share(&self.get::<String>("share")?) })
     }
 
     fn group(&self) -> Result<Group> {

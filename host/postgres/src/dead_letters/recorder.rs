@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::dead_letters::{
-    DeadLetter, MAX_RECORDED_BYTES, StoredLetter, room_in_share, stored_size,
+    DeadLetter, MAX_RECORDED_BYTES, StoredLetter, is_job_share, room_in_share, stored_size,
 };
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::insert::{JOBS_SHARE, insert, read_shares};
+use super::insert::{insert, read_shares};
 use super::queue::Queue;
 use crate::database::{Database, Result};
 
@@ -112,7 +112,7 @@ impl Writer {
     /// Hosts that write at the same moment can exceed a share, each by one batch.
     async fn write(&self, batch: &[(u64, DeadLetter)]) -> Result<()> {
         let mut shares = read_shares(&self.database).await?;
-        shares.remove(JOBS_SHARE);
+        shares.retain(|share, _| !is_job_share(share));
         let mut all: i64 = shares.values().sum();
 
         let mut letters = Vec::new();
@@ -128,7 +128,7 @@ impl Writer {
             all += size;
             letters.push(StoredLetter { is_own: true, ..letter.clone().into() });
         }
-        insert(&self.database, None, &letters).await?;
+        insert(&self.database, None, None, &letters).await?;
 
         let mut warned = self.warned_dropped.lock();
         for letter in &letters {

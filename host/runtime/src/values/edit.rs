@@ -2,6 +2,8 @@
 
 use pumphouse_admin::{ValueError, ValueKind};
 use pumphouse_config::Config;
+use pumphouse_contract::store::StateError;
+use pumphouse_contract::tokens::tenant_of;
 
 use super::TenantValues;
 use super::document::{DAMAGED, Document};
@@ -38,6 +40,28 @@ impl TenantValues {
             }
         }
         Err(ValueError::Conflict("too many concurrent changes of this handler; try again".into()))
+    }
+
+    /// Returns whether the tenant had values. Leaves empty documents, because other hosts would take
+    /// missing ones for lost, and restore them.
+    pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StateError> {
+        let empty = serde_json::json!(Document::new()).to_string();
+        let mut had_values = false;
+        loop {
+            self.refresh().await?;
+            let mut handlers = self.handlers_with_values();
+            handlers.retain(|handler| tenant_of(handler) == tenant);
+            if handlers.is_empty() {
+                return Ok(had_values);
+            }
+
+            had_values = true;
+            let revisions = self.store.revisions().await?;
+            for handler in handlers {
+                let revision = revisions.get(&handler).copied();
+                self.store.write(handler, revision, empty.clone()).await?;
+            }
+        }
     }
 
     /// Encrypts a new secret. Refuses if this host can't decrypt any of the existing ones, because

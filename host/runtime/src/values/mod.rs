@@ -93,6 +93,13 @@ impl TenantValues {
         known.handlers.get(handler).map(|it| &it.values).or(known.others.as_ref()).cloned()
     }
 
+    /// Includes the handlers whose values are lost or damaged.
+    pub(crate) fn handlers_with_values(&self) -> Vec<String> {
+        let known = self.known.lock();
+        let handlers = known.handlers.iter().filter(|(_, it)| !it.values.is_empty());
+        handlers.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Follows the store until `stop` is cancelled.
     pub(crate) async fn poll(self: Arc<Self>, stop: CancellationToken) {
         let polling = async {

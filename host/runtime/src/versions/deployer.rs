@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
 use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::{CanaryPlan, ChangeError, History, HistoryEntry, VersionChange};
+use pumphouse_contract::versions::{
+    CanaryPlan, ChangeError, Digest, History, HistoryEntry, Quota, VersionChange,
+};
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -32,6 +34,8 @@ struct Candidate {
     component: Component,
     /// The number of the handler's latest change when the request began.
     expected: u64,
+    /// `None` for a rollback, which stores nothing.
+    quota: Option<Quota>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -75,6 +79,16 @@ impl Deployer {
         Ok(self.services.store.versions.history(handler).await?.value)
     }
 
+    /// Counts only the handlers that take uploads, because the tenant can't change the others.
+    async fn read_quota(&self, handler: &str, upload: (Digest, u64)) -> Result<Quota> {
+        let tenant = tenant_of(handler);
+        let mut stored = self.services.store.versions.sizes(tenant).await?;
+        stored.retain(|name, _| self.find(name).is_ok());
+
+        let limit = self.registry.active().config.tenants.get(tenant).map_or(0, |it| it.storage);
+        Ok(Quota::new(limit, stored, handler, upload))
+    }
+
     /// Goes on if the client disconnects, so that every change is logged. A tenant could also fill
     /// the store otherwise, because only a change removes the components that no history names.
     async fn commit(
@@ -92,7 +106,13 @@ impl Deployer {
 
             let (handler, versions) = (candidate.handler.name(), &services.store.versions);
             let entry = match versions
-                .change(handler, candidate.expected, change, &author.token)
+                .change_within(
+                    candidate.quota.as_ref(),
+                    handler,
+                    candidate.expected,
+                    change,
+                    &author.token,
+                )
                 .await
             {
                 Err(ChangeError::Store(error)) => return Err(DeploymentError::Unconfirmed(error)),
@@ -139,7 +159,7 @@ impl Deployments for Deployer {
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(async move {
             let handler = self.find(name)?;
-            upload.check_size(SandboxSettings::default().max_component_bytes)?;
+            let size = upload.check_size(SandboxSettings::default().max_component_bytes)?;
             let permit = self.uploads.acquire(tenant_of(name))?;
             let history = self.read_history(name).await?;
             let expected = history.desired.number;
@@ -157,12 +177,15 @@ impl Deployments for Deployer {
                 }
                 None => VersionChange::Deploy(digest.clone()),
             };
+            let quota = self.read_quota(name, (digest.clone(), size)).await?;
+            quota.check(history, change.clone())?;
 
             let component = self.services.followers.folder(name).component(&digest);
             component.receive(&mut upload).await?;
             self.update_values(name).await;
 
-            let candidate = Candidate { handler, component, expected, _permit: permit };
+            let candidate =
+                Candidate { handler, component, expected, quota: Some(quota), _permit: permit };
             self.commit(candidate.check().await?, change, author).await
         })
     }
@@ -189,7 +212,8 @@ impl Deployments for Deployer {
             self.update_values(name).await;
 
             let expected = history.desired.number;
-            let candidate = Candidate { handler, component, expected, _permit: permit };
+            let candidate =
+                Candidate { handler, component, expected, quota: None, _permit: permit };
             self.commit(candidate.check().await?, VersionChange::Rollback(digest), author).await
         })
     }

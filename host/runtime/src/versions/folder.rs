@@ -19,6 +19,24 @@ const DIRECTORY: &str = "components";
 /// Contains the digest of the version that ran last.
 const LAST_RUN_FILE: &str = "last-run";
 
+/// Deletes the components of all tenants but these. Blocks.
+pub(super) fn retain_tenants(state: &Path, tenants: &[String]) {
+    for folder in fs::read_dir(state.join(DIRECTORY)).into_iter().flatten().flatten() {
+        // Some file systems ignore the case.
+        let name = folder.file_name();
+        if tenants.iter().any(|tenant| name.eq_ignore_ascii_case(tenant)) {
+            continue;
+        }
+
+        // The operator may keep other files here.
+        let handlers = fs::read_dir(folder.path()).into_iter().flatten().flatten();
+        for handler in handlers.filter(|it| it.path().join(LAST_RUN_FILE).exists()) {
+            let _ = fs::remove_dir_all(handler.path());
+        }
+        let _ = fs::remove_dir(folder.path());
+    }
+}
+
 pub(super) struct Folder {
     handler: String,
     path: PathBuf,
@@ -40,6 +58,13 @@ impl Folder {
 
     pub(super) fn last_run(&self) -> Option<Digest> {
         fs::read_to_string(self.path.join(LAST_RUN_FILE)).ok()?.try_into().ok()
+    }
+
+    /// Also removes that version's file, unless somebody keeps it.
+    pub(super) fn forget_last_run(&self) {
+        let record = self.path.join(LAST_RUN_FILE);
+        let _ = fs::remove_file(&record);
+        self.release(&record);
     }
 
     fn path_of(&self, digest: &Digest) -> PathBuf {

@@ -94,6 +94,9 @@ impl Follower {
     /// Returns when the version and the canary run, or if they never will.
     async fn follow(&mut self, wanted: &Wanted) {
         self.handler.stop_canary();
+        if wanted.desired.is_erased() {
+            self.folder.forget_last_run();
+        }
         let Some(component) = &wanted.active else {
             let is_lost = self.handler.current().is_some() || self.folder.last_run().is_some();
             return self.handler.set_problem(is_lost.then(|| LOST_HISTORY.to_owned()));

@@ -17,8 +17,10 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::folder::Folder;
+use super::folder::{self, Folder};
 use super::follower::{Follower, Progress, Wanted};
+use crate::active::ActiveConfig;
+use crate::error::run_blocking;
 use crate::handlers::LoadedHandlers;
 use crate::registry::Registry;
 use crate::rotation;
@@ -134,6 +136,16 @@ impl Followers {
     pub(super) fn folder(&self, handler: &str) -> Arc<Folder> {
         let new = || Folder::new(&self.state, handler, self.store.clone());
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
+    }
+
+    /// Deletes this host's copies of the components of tenants that it doesn't have. Otherwise a
+    /// later tenant with the same name could fall back to one.
+    pub(crate) async fn forget_other_tenants(&self, active: &ActiveConfig) {
+        self.tasks.lock().retain(|name, _| active.handlers.contains_key(name));
+
+        let tenants = Vec::from_iter(active.config.tenants.keys().cloned());
+        let state = self.state.clone();
+        let _ = run_blocking(move || folder::retain_tenants(&state, &tenants)).await;
     }
 
     /// If nothing has changed, sends one request to the store, or none if no handler takes uploads.

@@ -1,6 +1,8 @@
 //! Reads and writes the rows of single dead letters.
 
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Stored, stored_size};
+use pumphouse_contract::dead_letters::{
+    DeadLetter, Entry, EntryState, Stored, is_job_share, stored_size,
+};
 use pumphouse_contract::{Message, Timestamp};
 use rusqlite::types::Type;
 use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
@@ -77,17 +79,13 @@ pub(super) fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
 }
 
 /// Returns false if the entry has its message already, or needs none.
-pub(super) fn insert_message(
-    sql: &Connection,
-    letter: &DeadLetter,
-    tenant: Option<&str>,
-) -> Result<bool> {
+pub(super) fn insert_message(sql: &Connection, letter: &DeadLetter, share: &str) -> Result<bool> {
     let DeadLetter { entry, message, .. } = letter;
     let Message { id, headers, content_type, published_at, body, .. } = message;
     let headers = serde_json::to_string(headers)
         .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
     let (size, published_at) = (stored_size(message), published_at.map(to_sql));
-    let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
+    let fields = params![share, size, id, headers, content_type, published_at, &**body, entry.id];
     Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
 }
 
@@ -150,7 +148,7 @@ pub(super) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
     };
-    let is_own = row.get::<_, Option<String>>("tenant")?.is_some();
+    let is_own = row.get::<_, Option<String>>("tenant")?.is_some_and(|share| !is_job_share(&share));
     Ok(DeadLetter { entry, message, is_own })
 }
 

@@ -14,6 +14,7 @@ const SELECT_LINES: &str =
 const SELECT_HANDLERS: &str = "SELECT DISTINCT handler FROM log_lines";
 const INSERT: &str = "INSERT INTO log_lines VALUES (?, ?, ?)";
 const DELETE_OLD: &str = "DELETE FROM log_lines WHERE handler = ? AND number <= ?";
+const DELETE_TENANT: &str = "DELETE FROM log_lines WHERE instr(handler, ? || '/') = 1";
 
 impl Logs for TenantDatabase {
     fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
@@ -32,6 +33,10 @@ impl Logs for TenantDatabase {
             let after = i64::try_from(after).ok().filter(|after| *after <= last).unwrap_or(0);
             sql.prepare_cached(SELECT_LINES)?.query_map(params![handler, after], read)?.collect()
         })
+    }
+
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
+        self.run(move |sql| Ok(sql.execute(DELETE_TENANT, [tenant])? > 0))
     }
 }
 

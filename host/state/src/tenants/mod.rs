@@ -37,6 +37,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("3_values.sql"),
     include_str!("4_logs.sql"),
     include_str!("5_timeline.sql"),
+    include_str!("6_token_expiry.sql"),
 ];
 
 /// Opens its file at the first request, and again after an error.

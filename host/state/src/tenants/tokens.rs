@@ -1,25 +1,33 @@
 //! The tokens of a single host.
 
+use std::time::Duration;
+
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::tokens::{Role, Token, Tokens};
 use rusqlite::{Result, Row, params};
 
 use super::TenantDatabase;
+use crate::sqlite::after;
 use crate::store::to_sql;
+
+const SELECT: &str =
+    "SELECT * FROM tokens WHERE expires_at IS NULL OR expires_at > ? ORDER BY name";
+
+const DELETE_EXPIRED: &str = "DELETE FROM tokens WHERE expires_at <= ?";
 
 impl Tokens for TenantDatabase {
     fn list(&self) -> StoreResult<'_, Vec<Token>> {
-        self.run(|sql| {
-            sql.prepare_cached("SELECT * FROM tokens ORDER BY name")?.query_map([], read)?.collect()
-        })
+        self.run(|sql| sql.prepare_cached(SELECT)?.query_map([now()], read)?.collect())
     }
 
     fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool> {
-        let Token { name, role, hash, created_at } = token.clone();
+        let Token { name, role, hash, created_at, expires_at } = token.clone();
         self.run(move |sql| {
-            let values = params![name, role.label(), hash, to_sql(created_at)];
-            Ok(sql.execute("INSERT OR IGNORE INTO tokens VALUES (?, ?, ?, ?)", values)? > 0)
+            sql.execute(DELETE_EXPIRED, [now()])?;
+            let values =
+                params![name, role.label(), hash, to_sql(created_at), expires_at.map(to_sql)];
+            Ok(sql.execute("INSERT OR IGNORE INTO tokens VALUES (?, ?, ?, ?, ?)", values)? > 0)
         })
     }
 
@@ -29,8 +37,14 @@ impl Tokens for TenantDatabase {
     }
 }
 
+fn now() -> i64 {
+    to_sql(after(Duration::ZERO))
+}
+
 fn read(row: &Row<'_>) -> Result<Token> {
-    let (name, role, hash, created_at): (String, String, Vec<u8>, i64) = row.try_into()?;
+    let (name, role, hash, created_at, expires_at): (String, String, Vec<u8>, i64, Option<i64>) =
+        row.try_into()?;
     let role = Role::from_label(&role).unwrap_or(Role::Read);
-    Ok(Token { name, role, hash, created_at: Timestamp(created_at.unsigned_abs()) })
+    let time = |millis: i64| Timestamp(millis.unsigned_abs());
+    Ok(Token { name, role, hash, created_at: time(created_at), expires_at: expires_at.map(time) })
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::versions::{DesiredState, Digest, History, Snapshot, Versions};
+use pumphouse_contract::versions::{
+    ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
+};
 use rusqlite::types::Type;
 use rusqlite::{Error, OptionalExtension, Result, Row, params};
 use serde_json::{from_str, json};
@@ -29,6 +31,10 @@ const INSERT_CHUNK: &str =
 const SELECT_CHUNK: &str = "
     SELECT bytes FROM component_chunks JOIN chunk_bytes USING (id)
     WHERE handler = ? AND digest = ? AND position = ?";
+
+const SELECT_SIZES: &str = "
+    SELECT handler, digest, sum((SELECT length(bytes) FROM chunk_bytes WHERE id = chunk.id))
+    FROM component_chunks AS chunk WHERE instr(handler, ? || '/') = 1 GROUP BY handler, digest";
 
 impl TenantDatabase {
     /// Other tenants' requests get their turn between the chunks. After an error, the next change
@@ -118,6 +124,19 @@ impl Versions for TenantDatabase {
                 .optional()
         })
     }
+
+    fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes> {
+        let tenant = tenant.to_owned();
+        self.run(move |sql| {
+            let mut sizes = ComponentSizes::new();
+            for row in sql.prepare(SELECT_SIZES)?.query_map([tenant], |row| row.try_into())? {
+                let (handler, digest, size): (String, String, i64) = row?;
+                let digest = Digest::try_from(digest).map_err(damaged)?;
+                sizes.entry(handler).or_default().insert(digest, size.unsigned_abs());
+            }
+            Ok(sizes)
+        })
+    }
 }
 
 fn snapshot<T>(value: T) -> Snapshot<T> {
@@ -132,6 +151,6 @@ fn read_history(row: &Row<'_>) -> Result<History> {
     })
 }
 
-fn damaged(error: serde_json::Error) -> Error {
+fn damaged(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
     Error::FromSqlConversionFailure(0, Type::Text, error.into())
 }

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, guest};
+use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, get_with_token, guest, run};
 use pumphouse_test_brokers::Postgres;
 use serde_json::json;
 
@@ -17,6 +17,7 @@ pumphouse_e2e::tests! {
     commands_name_the_hosts_on_postgres_that_do_not_follow_them,
     a_client_that_disconnects_leaves_no_unused_component_in_postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
+    a_tenant_is_removed_when_the_last_host_on_postgres_has_lost_it,
 }
 
 /// After this long without a heartbeat, a host counts as dead.
@@ -232,4 +233,35 @@ fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command(
 
     let history = a.for_handler(ORDERS, &["history"]).ok().stdout;
     assert_eq!(history.matches("automatic").count(), 2, "{history}");
+}
+
+fn a_tenant_is_removed_when_the_last_host_on_postgres_has_lost_it() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (old, new) = (machine(&url, ""), machine(&url, ""));
+    new.configure(&config("").replace("acme", "beta"));
+    let command = |env: &TestEnv, arguments: &[&str]| run(&mut env.pumphouse(arguments), "");
+
+    let old_host = start(&old);
+    let token = command(&old, &["tokens", "create", "acme/ci", "--role", "read"]).ok().stdout;
+    let status =
+        |env: &TestEnv| get_with_token(&(env.admin() + "/status"), token.trim()).unwrap().status;
+    let _ = old.for_handler(ORDERS, &["settings", "set", "REGION", "eu"]).ok();
+    let _ = deploy(&old, ONE, &[]).ok();
+
+    let new_host = start(&new);
+    assert_eq!([&old, &new].map(status), [200, 401]);
+    assert!(command(&new, &["tenants", "erase", "acme"]).stderr.contains("still has the tenant"));
+
+    assert_eq!(old_host.stop(), 0);
+    new_host.wait_for_line("token of removed tenant revoked");
+    let _ = command(&new, &["tenants", "erase", "acme"]).ok();
+
+    // This host has missed the removal, and its disk still has the old tenant's component.
+    let old_host = start(&old);
+    let files = || fs::read_dir(old.path("state/components").join(ORDERS)).unwrap().count();
+    old_host.wait_until(TIMEOUT, "the component's removal", || files() == 0);
+    assert_eq!(status(&old), 401);
+    assert!(!runs(&old_host, ONE) && old_host.status_of("handlers", ORDERS)["problem"].is_null());
+    assert!(!old.for_handler(ORDERS, &["settings", "list"]).ok().stdout.contains("REGION"));
 }

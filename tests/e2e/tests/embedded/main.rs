@@ -43,6 +43,7 @@ mod sql_compiled;
 mod status;
 mod stored_logs;
 mod story;
+mod tenant_data;
 mod tenants;
 mod test_cases;
 mod tls;
@@ -92,6 +93,7 @@ fn main() -> std::process::ExitCode {
             sign_in::TESTS,
             status::TESTS,
             stored_logs::TESTS,
+            tenant_data::TESTS,
             tenants::TESTS,
             tls::TESTS,
             tokens::TESTS,

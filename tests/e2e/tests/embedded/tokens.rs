@@ -14,6 +14,7 @@ pumphouse_e2e::tests! {
     a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination,
     a_role_includes_only_the_roles_before_it,
     revoking_a_token_ends_its_open_requests,
+    a_token_stops_working_when_it_expires,
     a_tenant_with_too_many_open_requests_does_not_affect_others,
 }
 
@@ -259,7 +260,9 @@ fn list_operations(env: &TestEnv) -> Vec<Operation> {
 }
 
 fn is_for_operator(path: &str) -> bool {
-    ["/metrics", "/v1/queues", "/v1/tokens"].iter().any(|prefix| path.starts_with(prefix))
+    ["/metrics", "/v1/queues", "/v1/tokens", "/v1/tenants/{name}/data"]
+        .iter()
+        .any(|prefix| path.starts_with(prefix))
 }
 
 fn a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination() {
@@ -330,6 +333,19 @@ fn revoking_a_token_ends_its_open_requests() {
     assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
     assert!(as_tenant(&env, &token, &["status"]).stderr.contains("revoked"));
     assert!(!run(&mut env.pumphouse(&["tokens", "list"]), "").ok().stdout.contains("laptop"));
+}
+
+fn a_token_stops_working_when_it_expires() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+    let [short, long] = [("other/short", "1s"), ("other/long", "90d")].map(|(name, time)| {
+        let arguments = ["tokens", "create", name, "--role", "read", "--expires-in", time];
+        run(&mut env.pumphouse(&arguments), "").ok().stdout.trim().to_owned()
+    });
+
+    let status = |token| get_with_token(&(env.admin() + "/status"), token).unwrap().status;
+    host.wait_until(TIMEOUT, "the expiry", || status(&short) == 401);
+    assert_eq!(status(&long), 200);
 }
 
 fn a_tenant_with_too_many_open_requests_does_not_affect_others() {

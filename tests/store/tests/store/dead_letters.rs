@@ -47,7 +47,7 @@ fn plain(name: &str, at: u64) -> DeadLetter {
     letter("acme", name, at, "no order")
 }
 
-fn with_body(tenant: &str, number: usize, bytes: usize) -> DeadLetter {
+pub(crate) fn with_body(tenant: &str, number: usize, bytes: usize) -> DeadLetter {
     let mut letter = letter(tenant, &format!("{tenant}-{number}"), 1, "too large");
     letter.message.body = vec![b'x'; bytes].into();
     letter
@@ -62,7 +62,7 @@ fn names(entries: &[Entry]) -> String {
 }
 
 async fn add(store: &Store, letters: Vec<DeadLetter>) -> Vec<Entry> {
-    store.dead_letters.add(&job_lease(store).await, letters).await.unwrap()
+    store.dead_letters.add(&job_lease(store).await, None, letters).await.unwrap()
 }
 
 pub(crate) async fn set_state(store: &Store, letter: &DeadLetter, state: EntryState) {
@@ -227,7 +227,7 @@ async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(h
         unnamed("sqs removed", "d"),
     ];
     let index = &hosts.a.dead_letters;
-    let entries = index.add(&job_lease(&hosts.a).await, letters).await.unwrap();
+    let entries = index.add(&job_lease(&hosts.a).await, None, letters).await.unwrap();
 
     let owner = Owner { tenant: "acme".into(), destinations: vec![DESTINATION.into()] };
     let filter = Filter { owner: Some(owner), ..Filter::default() };
@@ -331,7 +331,7 @@ async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lease: &
 
     // A job adds all that it reads, but not at the expense of others.
     let letters = (0..20).map(|number| large("greedy", number)).collect();
-    let entries = index.add(lease, letters).await.unwrap();
+    let entries = index.add(lease, None, letters).await.unwrap();
     assert!(has(index, "greedy-19").await);
     assert!(has_room(large("modest", 0)).await);
     assert!(has_room(large("third", 0)).await);
@@ -356,12 +356,6 @@ async fn a_tenant_can_fill_only_its_own_share_of_postgres() {
     let used = MAX_RECORDED_BYTES - 1_000_000;
     execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('others', {used})")).await;
     assert_a_tenant_can_fill_only_its_own_share(&**index, &job_lease(&store).await).await;
-
-    execute(&url, &format!("UPDATE pumphouse.shares SET size = {used} WHERE share = '/jobs'"))
-        .await;
-    let letters = (0..2).map(|number| with_body("scanned", number, 600_000)).collect();
-    let ids = add(&store, letters).await.into_iter().map(|entry| entry.id).collect();
-    assert_eq!(index.stored(ids).await.unwrap(), [Stored::Message, Stored::Entry]);
 }
 
 #[tokio::test]
@@ -373,13 +367,13 @@ async fn postgres_refuses_every_write_of_a_job_whose_lease_has_ended() {
         let (url, _server) = database().await;
         let store = open(&url).await;
         let (index, lease) = (&store.dead_letters, job_lease(&store).await);
-        let before = index.add(&lease, vec![plain("a", 1)]).await.unwrap();
+        let before = index.add(&lease, None, vec![plain("a", 1)]).await.unwrap();
         index.set_leased(&lease, "leased".into(), true).await.unwrap();
         execute(&url, sql).await;
 
         let id = || plain("a", 1).entry.id;
         let errors = [
-            index.add(&lease, vec![plain("b", 1)]).await.err(),
+            index.add(&lease, None, vec![plain("b", 1)]).await.err(),
             index.add_failure(&lease, id(), "late".into()).await.err(),
             index.set_state(&lease, vec![id()], Missing).await.err(),
             index.forget(&lease, vec![id()]).await.err(),

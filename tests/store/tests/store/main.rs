@@ -32,6 +32,7 @@ mod logs;
 mod pauses;
 mod shared;
 mod sign_in_codes;
+mod tenants;
 mod timeline;
 mod tokens;
 mod transfer;

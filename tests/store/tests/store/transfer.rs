@@ -92,7 +92,7 @@ async fn the_index_moves_with_states_errors_and_messages() {
     let named = |name: &str| letter("acme", name, 1, "no order");
     let (index, lease) = (&single.dead_letters, job_lease(&single).await);
 
-    index.add(&lease, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
+    index.add(&lease, None, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
     index.record(named("own")).await;
     index.import(vec![StoredLetter { message: None, ..named("bare").into() }]).await.unwrap();
     index.add_failure(&lease, named("own").entry.id, "failed\0again".into()).await.unwrap();
@@ -112,7 +112,10 @@ async fn the_index_moves_with_states_errors_and_messages() {
 
     assert_eq!(contents(&hosts.b).await, before);
     let (index, lease) = (&hosts.b.dead_letters, job_lease(&hosts.b).await);
-    assert_eq!(index.add(&lease, vec![named("2")]).await.unwrap()[0].state, EntryState::Removed);
+    assert_eq!(
+        index.add(&lease, None, vec![named("2")]).await.unwrap()[0].state,
+        EntryState::Removed
+    );
 
     index.add_failure(&lease, named("own").entry.id, "failed\0twice".into()).await.unwrap();
     let entry = index.get("own".into()).await.unwrap().unwrap().entry;

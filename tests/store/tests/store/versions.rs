@@ -24,7 +24,7 @@ on_every_store![
 ];
 
 pub(crate) const ORDERS: &str = "acme/orders";
-const PLAN: CanaryPlan = CanaryPlan { percent: 10, min_seconds: 60, min_messages: 100 };
+pub(crate) const PLAN: CanaryPlan = CanaryPlan { percent: 10, min_seconds: 60, min_messages: 100 };
 
 pub(crate) async fn history(store: &Store) -> History {
     store.versions.history(ORDERS).await.unwrap().value
@@ -35,7 +35,7 @@ async fn change(store: &Store, change: VersionChange) -> Result<HistoryEntry, Ch
     store.versions.change(ORDERS, expected, change, "laptop").await
 }
 
-async fn put(store: &Store, handler: &str, component: &[u8]) -> Digest {
+pub(crate) async fn put(store: &Store, handler: &str, component: &[u8]) -> Digest {
     let digest = Digest::of(component);
     for (index, chunk) in (0..).zip(component.chunks(CHUNK_BYTES)) {
         store.versions.put_chunk(handler, &digest, index, chunk.to_vec()).await.unwrap();

@@ -3,16 +3,21 @@
 //! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
 //! only keeps it and replaces it with compare-and-set.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod quota;
+mod store;
+
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use utoipa::ToSchema;
 
+pub use self::quota::Quota;
+pub use self::store::{ComponentSizes, Snapshot, Versions};
 use crate::Timestamp;
 use crate::copy::shorten;
-use crate::store::{StateError, StoreResult};
+use crate::store::StateError;
 
 /// A store keeps a component in chunks of this size, so that each request is short.
 pub const CHUNK_BYTES: usize = 1 << 20;
@@ -112,6 +117,14 @@ pub struct DesiredState {
     /// The first line of the error, if the latest change has rolled a canary back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canary_error: Option<String>,
+}
+
+impl DesiredState {
+    /// Whether the handler's versions were erased with its tenant, and not lost.
+    #[must_use]
+    pub fn is_erased(&self) -> bool {
+        self.number > 0 && self.active.is_none()
+    }
 }
 
 /// A new version that is on trial.
@@ -220,7 +233,7 @@ pub enum ChangeError {
     Conflict,
     /// No entry has this number or digest.
     #[error(
-        "the history has no version {0:?}; it keeps the last {MAX_COMPONENTS} versions, which `pumphouse history` lists"
+        "the history has no version {0:?}; it keeps at most the last {MAX_COMPONENTS} versions, which `pumphouse history` lists"
     )]
     UnknownVersion(String),
     /// Several digests begin with this text.
@@ -253,6 +266,16 @@ pub enum ChangeError {
     /// There is no canary to promote or roll back.
     #[error("the handler has no canary")]
     NoCanary,
+    /// The versions that can't be removed would exceed the tenant's [`Quota`].
+    #[error(
+        "the tenant's versions would need {needed} bytes, limit {limit}; deploy a smaller component, or ask the operator to raise limits.storage"
+    )]
+    QuotaExceeded {
+        /// The bytes of all the tenant's versions after the change.
+        needed: u64,
+        /// The limit in bytes.
+        limit: u64,
+    },
     /// The store failed. The change may still have been made.
     #[error(transparent)]
     Store(#[from] StateError),
@@ -418,82 +441,6 @@ impl History {
             let is_optional = |entry: &HistoryEntry| !needed.contains(&Some(entry.number));
             let Some(oldest) = self.entries.iter().position(is_optional) else { return };
             self.entries.remove(oldest);
-        }
-    }
-}
-
-/// Something that was read from a store, with the time of the store's clock.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Snapshot<T> {
-    /// What was read.
-    pub value: T,
-    /// When it was read.
-    pub now: Timestamp,
-}
-
-/// The histories and components of all handlers, by `tenant/name`. Handlers share no components, so
-/// a digest is of no use to another tenant.
-pub trait Versions: Send + Sync {
-    /// The desired state of each handler that has a history.
-    fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>>;
-
-    /// A handler's history. It is empty before the first deployment.
-    fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>>;
-
-    /// Replaces a history, if its latest change still has the number `expected`. Returns whether it
-    /// did. In the same step, removes the handler's components that the new history doesn't name.
-    fn replace<'a>(
-        &'a self,
-        handler: &'a str,
-        expected: u64,
-        history: &'a History,
-    ) -> StoreResult<'a, bool>;
-
-    /// Stores a chunk of a component. Chunks count from 0, and all but the last have
-    /// [`CHUNK_BYTES`].
-    ///
-    /// Read the number that you will pass as `expected` before the first chunk. If another change
-    /// removes the chunks in the meantime, yours then fails.
-    fn put_chunk<'a>(
-        &'a self,
-        handler: &'a str,
-        digest: &'a Digest,
-        index: u32,
-        bytes: Vec<u8>,
-    ) -> StoreResult<'a, ()>;
-
-    /// Reads a chunk of a component. `None` after the last one.
-    fn chunk<'a>(
-        &'a self,
-        handler: &'a str,
-        digest: &'a Digest,
-        index: u32,
-    ) -> StoreResult<'a, Option<Vec<u8>>>;
-}
-
-impl dyn Versions {
-    /// Changes a history whose latest change has the number `expected`, and returns the new entry.
-    /// Of several callers that expect the same number, one succeeds.
-    ///
-    /// # Errors
-    /// Another change came first, this one isn't possible, or the store failed.
-    pub async fn change(
-        &self,
-        handler: &str,
-        expected: u64,
-        change: VersionChange,
-        author: &str,
-    ) -> Result<HistoryEntry, ChangeError> {
-        let Snapshot { value: mut history, now } = self.history(handler).await?;
-        if history.desired.number != expected {
-            return Err(ChangeError::Conflict);
-        }
-
-        history.apply(change, author, now)?;
-        let is_replaced = self.replace(handler, expected, &history).await?;
-        match history.entries.pop() {
-            Some(entry) if is_replaced => Ok(entry),
-            _ => Err(ChangeError::Conflict),
         }
     }
 }

@@ -1,0 +1,124 @@
+//! How much a tenant may store, and what remains when it is removed.
+
+use pumphouse_e2e::script::reject;
+use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, get, get_with_token, guest, run};
+
+use crate::tokens::create_token;
+
+pumphouse_e2e::tests! {
+    the_tokens_of_a_removed_tenant_never_work_again,
+    a_later_tenant_gets_nothing_of_an_erased_one,
+    an_upload_beyond_the_quota_is_refused,
+}
+
+const HANDLER: &str = "acme/work";
+
+fn config(tenants: &[&str]) -> String {
+    let section = |name: &&str| {
+        format!(
+            "[tenants.{name}.handlers.work]
+            [subscriptions.{name}]
+            handler = '{name}/work'
+            source.embedded.queue = '{name}'
+            dead_letter.embedded.queue = '{name}-dead'"
+        )
+    };
+    Vec::from_iter(tenants.iter().map(section)).join("\n")
+}
+
+fn start(env: &TestEnv) -> Host {
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    host
+}
+
+fn reload(env: &TestEnv, host: &Host, text: &str) {
+    let reloads = || host.log.text().matches("configuration reloaded").count();
+    let before = reloads();
+    env.configure(text);
+    host.signal(Signal::HUP);
+    host.wait_until(TIMEOUT, "the reload", || reloads() > before);
+}
+
+fn deploy(env: &TestEnv, name: &str) -> Output {
+    env.for_handler(HANDLER, &["deploy", guest(name).to_str().unwrap()])
+}
+
+fn the_tokens_of_a_removed_tenant_never_work_again() {
+    let tenants = ["kept", "restarted", "reloaded"];
+    let env = TestEnv::new(&config(&tenants));
+    let host = start(&env);
+    let tokens = tenants.map(|name| create_token(&env, &format!("{name}/ci"), "deploy"));
+    let status = |token: &String| get_with_token(&(env.admin() + "/status"), token).unwrap().status;
+
+    env.configure("[tenants.kept");
+    host.signal(Signal::HUP);
+    host.wait_for_line("configuration rejected");
+    assert_eq!(tokens.each_ref().map(status), [200, 200, 200]);
+
+    reload(&env, &host, &config(&tenants[..2]));
+    assert_eq!(tokens.each_ref().map(status), [200, 200, 401]);
+    reload(&env, &host, &config(&tenants));
+    host.kill();
+
+    env.configure(&config(&["kept", "reloaded"]));
+    let host = start(&env);
+    reload(&env, &host, &config(&tenants));
+    assert_eq!(tokens.each_ref().map(status), [200, 401, 401]);
+}
+
+fn a_later_tenant_gets_nothing_of_an_erased_one() {
+    let (with, without) = (config(&["acme", "beta"]), config(&["beta"]));
+    let env = TestEnv::new(&with);
+    let host = start(&env);
+    let erase = || run(&mut env.pumphouse(&["tenants", "erase", "acme"]), "");
+    let has_data = || {
+        [
+            ("handlers/acme/work/versions", "operator"),
+            ("handlers/acme/work/settings", "REGION"),
+            ("handlers/acme/work/logs", "level"),
+            ("dead-letters", HANDLER),
+        ]
+        .map(|(path, text)| get(&format!("{}/v1/{path}", env.admin())).unwrap().text.contains(text))
+    };
+
+    let _ = env.for_handler(HANDLER, &["settings", "set", "REGION", "eu"]).ok();
+    let _ = deploy(&env, "conformance").ok();
+    env.publish("acme", &reject());
+    host.wait_until(TIMEOUT, "the data", || has_data() == [true; 4]);
+    assert!(erase().stderr.contains("still has the tenant"));
+
+    // A removal by mistake loses no data.
+    reload(&env, &host, &without);
+    host.wait_for_line("data of removed tenant kept");
+    assert!(!env.path("state/components/acme").exists());
+    reload(&env, &host, &with);
+    assert_eq!(has_data(), [true; 4]);
+    host.wait_until(TIMEOUT, "the version", || {
+        env.path("state/components/acme/work/last-run").exists()
+    });
+
+    reload(&env, &host, &without);
+    let _ = erase().ok();
+    assert!(erase().stderr.contains("no data"));
+    reload(&env, &host, &with);
+    assert_eq!(has_data(), [false; 4]);
+    let _ = deploy(&env, "version_one").ok();
+    assert!(env.for_handler(HANDLER, &["rollback"]).stderr.contains("no earlier version"));
+}
+
+fn an_upload_beyond_the_quota_is_refused() {
+    let limited =
+        |bytes| format!("{}\n[tenants.acme.limits]\nstorage = '{bytes}B'", config(&["acme"]));
+    let size = |name| guest(name).metadata().unwrap().len();
+    let both = size("version_one") + size("version_two");
+    let env = TestEnv::new(&limited(both - 1));
+    let host = start(&env);
+
+    let _ = deploy(&env, "version_one").ok();
+    let refused = deploy(&env, "version_two");
+    assert!(refused.stderr.contains("limits.storage"), "{refused:?}");
+
+    reload(&env, &host, &limited(both));
+    let _ = deploy(&env, "version_two").ok();
+}

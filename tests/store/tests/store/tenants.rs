@@ -1,0 +1,114 @@
+//! What one tenant may store, and how it is erased.
+
+use pumphouse_contract::dead_letters::{MAX_RECORDED_BYTES, Stored};
+use pumphouse_contract::store::Store;
+use pumphouse_contract::versions::VersionChange::{self, Deploy, StartCanary};
+use pumphouse_contract::versions::{ChangeError, Digest, Quota};
+
+use crate::common::{Hosts, job_lease, open};
+use crate::dead_letters::with_body;
+use crate::shared::{database, execute};
+use crate::versions::{ORDERS, PLAN, get, history, put};
+
+on_every_store![
+    a_tenant_that_keeps_uploading_stays_within_its_quota,
+    erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names,
+];
+
+/// Uploads a component of 100 bytes for `acme`, whose limit is 800.
+async fn upload(
+    store: &Store,
+    handler: &str,
+    byte: u8,
+    kind: fn(Digest) -> VersionChange,
+) -> Result<(), ChangeError> {
+    let (versions, component) = (&store.versions, [byte; 100]);
+    let (digest, history) = (Digest::of(&component), versions.history(handler).await?.value);
+    let quota = Quota::new(800, versions.sizes("acme").await?, handler, (digest.clone(), 100));
+    let (expected, change) = (history.desired.number, kind(digest));
+
+    quota.check(history, change.clone())?;
+    put(store, handler, &component).await;
+    versions.change_within(Some(&quota), handler, expected, change, "ci").await.map(drop)
+}
+
+async fn used(store: &Store, tenant: &str) -> u64 {
+    store.versions.sizes(tenant).await.unwrap().values().flat_map(|it| it.values()).sum()
+}
+
+async fn a_tenant_that_keeps_uploading_stays_within_its_quota(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    put(a, "acme2/orders", &[0; 1000]).await;
+
+    for (handler, total) in [(ORDERS, 400), ("acme/second", 600), ("acme/third", 800)] {
+        for byte in 0..6 {
+            upload(a, handler, byte, Deploy).await.unwrap();
+        }
+        assert_eq!(used(b, "acme").await, total, "{handler}");
+    }
+    let exceeded = ChangeError::QuotaExceeded { needed: 900, limit: 800 };
+    assert_eq!(upload(b, "acme/fourth", 0, Deploy).await, Err(exceeded));
+
+    // A canary keeps the active version and the one before it, and the others make room.
+    upload(b, ORDERS, 6, |digest| StartCanary(digest, PLAN)).await.unwrap();
+    for (byte, size) in [(3, 0), (4, 100), (5, 100), (6, 100)] {
+        assert_eq!(get(a, ORDERS, &Digest::of(&[byte; 100])).await.len(), size, "{byte}");
+    }
+    assert_eq!(upload(b, "acme/fourth", 0, Deploy).await, Ok(()));
+}
+
+async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let (tenants, lease) = (["acme", "acme2", "Acme", "my-acme"], job_lease(a).await);
+    for tenant in tenants {
+        let handler = format!("{tenant}/orders");
+        let digest = put(a, &handler, b"code").await;
+        a.versions.change(&handler, 0, Deploy(digest), "ci").await.unwrap();
+        put(a, &format!("{tenant}/interrupted"), b"code").await;
+        a.logs.append([(handler, vec!["line".to_owned()])].into()).await.unwrap();
+
+        a.dead_letters.record(with_body(tenant, 0, 1)).await;
+        let mut unnamed = with_body(tenant, 1, 1);
+        unnamed.entry.handler = None;
+        a.dead_letters.add(&lease, Some(tenant), vec![unnamed]).await.unwrap();
+    }
+
+    for had_data in [true, false] {
+        assert_eq!(b.versions.erase_tenant("acme").await, Ok(had_data));
+        assert_eq!(b.logs.erase_tenant("acme".into()).await, Ok(had_data));
+        assert_eq!(b.dead_letters.erase_tenant("acme".into()).await, Ok(had_data));
+    }
+
+    assert!(history(a).await.desired.is_erased() && history(a).await.entries.is_empty());
+    for tenant in tenants {
+        let is_kept = [
+            used(a, tenant).await > 0,
+            !a.logs.read(format!("{tenant}/orders"), 0).await.unwrap().is_empty(),
+            a.dead_letters.get(format!("{tenant}-0")).await.unwrap().is_some(),
+            a.dead_letters.get(format!("{tenant}-1")).await.unwrap().is_some(),
+        ];
+        assert_eq!(is_kept, [tenant != "acme"; 4], "{tenant}");
+    }
+}
+
+#[tokio::test]
+async fn a_scan_can_fill_only_its_tenants_share_of_postgres() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    let (index, lease) = (&store.dead_letters, job_lease(&store).await);
+    let used = MAX_RECORDED_BYTES - 500_000;
+    execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('/jobs/acme', {used})")).await;
+
+    for (tenant, second) in
+        [(Some("acme"), Stored::Entry), (Some("beta"), Stored::Message), (None, Stored::Message)]
+    {
+        let letters = (0..2).map(|number| with_body(tenant.unwrap_or("any"), number, 600_000));
+        let entries = index.add(&lease, tenant, letters.collect()).await.unwrap();
+        let ids = entries.into_iter().map(|entry| entry.id).collect();
+        assert_eq!(index.stored(ids).await.unwrap(), [Stored::Message, second], "{tenant:?}");
+    }
+
+    index.record(with_body("acme", 2, 600_000)).await;
+    assert!(index.get("acme-2".into()).await.unwrap().unwrap().is_own);
+    assert!(!index.get("acme-0".into()).await.unwrap().unwrap().is_own);
+}
