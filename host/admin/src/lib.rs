@@ -28,6 +28,7 @@ mod body;
 mod caller;
 mod dead_letters;
 mod deliveries;
+mod erase;
 mod hosts;
 mod jobs;
 mod last_error;
@@ -56,6 +57,7 @@ pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_S
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
+pub use erase::{EraseError, Eraser};
 pub use hosts::{Hosts, Reports};
 pub use jobs::{JobList, RunningJob};
 pub use logs::{LogEntry, LogPage};

@@ -187,7 +187,9 @@ pub(crate) fn passive_elements() -> Result<Vec<Component>> {
 }
 
 pub(crate) fn tables() -> Result<Vec<Component>> {
-    Ok(vec![handler_with("", &"(table 100000 funcref)".repeat(16), "")?])
+    let instances = "(core instance (instantiate $part))".repeat(15);
+    let parts = format!("(core module $part (table 100000 funcref)) {instances}");
+    Ok(vec![handler_with(&parts, "", "")?])
 }
 
 pub(crate) fn own_handles() -> Result<Vec<Component>> {

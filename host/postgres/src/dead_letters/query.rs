@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
+    is_job_share,
 };
 use pumphouse_contract::ordering_key::abbreviate;
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 
-use super::insert::JOBS_SHARE;
 use super::{all_as_bytes, as_bytes, envelope, to_sql};
 use crate::database::{Database, Parameter, Result};
 
@@ -213,7 +213,7 @@ impl Columns<'_> {
         let key = self.optional_text("ordering_key")?;
         let message = envelope::decode(&self.text("envelope")?, key, self.get("body")?)
             .ok_or_else(|| self.database.failure(format!("dead letter {} is damaged", entry.id)))?;
-        Ok(DeadLetter { entry, message, is_own: self.get::<String>("share")? != JOBS_SHARE })
+        Ok(DeadLetter { entry, message, is_own: !is_job_share(&self.get::<String>("share")?) })
     }
 
     fn group(&self) -> Result<Group> {
