@@ -9,6 +9,7 @@ use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
     tenant_of_job,
 };
+use pumphouse_contract::isolation::IsolationStatus;
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
     TenantStatus, Tenants, UnreadQueue,
@@ -149,6 +150,10 @@ impl Tenants for TenantView {
         let mut tenants = self.all.tenants.list();
         tenants.retain(|status| status.name == self.tenant);
         tenants
+    }
+
+    fn isolation(&self) -> IsolationStatus {
+        self.all.tenants.isolation()
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use pumphouse_config::{Config, Loaded};
-use pumphouse_sandbox::CompileWorker;
+use pumphouse_sandbox::WorkerProgram;
 use pumphouse_telemetry::{LogSettings, init_logs};
 
 use crate::exit::InvalidConfig;
@@ -55,7 +55,7 @@ fn filter(level: &str) -> String {
     }
 }
 
-/// Starts this program again to compile a component in a separate process.
-pub(crate) fn compile_worker() -> CompileWorker {
-    CompileWorker::this_program("compile-worker")
+/// Starts this program again, to compile a component or to run a tenant's handlers.
+pub(crate) fn worker_program() -> WorkerProgram {
+    WorkerProgram::this_program("worker")
 }

@@ -60,8 +60,8 @@ fn main() -> ExitCode {
         Command::Wrap(wrap) => commands::wrap(&wrap),
         Command::Version(version) => commands::version(&version),
         Command::Completions(completions) => commands::completions(&completions),
-        Command::CompileWorker(worker) => {
-            return pumphouse_sandbox::compile_worker(worker.arguments);
+        Command::Worker(worker) => {
+            return pumphouse_sandbox::run_worker(worker.arguments);
         }
     };
 

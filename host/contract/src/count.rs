@@ -1,7 +1,11 @@
 //! Delivery counts. The broker counts, the host only reads the number (C-1 to C-6).
 
+use serde::{Deserialize, Serialize};
+
 /// The number of earlier deliveries of a message: 0 for the first. Handlers see this number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
 pub struct Count(pub u32);
 
 impl Count {

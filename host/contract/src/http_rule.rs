@@ -3,6 +3,8 @@
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
+use serde::{Deserialize, Serialize};
+
 /// Maximum length of a DNS name.
 const MAX_HOST_LEN: usize = 253;
 const MAX_LABEL_LEN: usize = 63;
@@ -10,7 +12,7 @@ const MAX_LABEL_LEN: usize = 63;
 const ANY_HOST: &str = "*";
 
 /// Allows requests to one server, to all servers of a domain, or to any public server.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpRule {
     /// The scheme of the URL.
     pub scheme: HttpScheme,
@@ -101,7 +103,7 @@ impl fmt::Display for HttpRule {
 }
 
 /// The scheme of a URL.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum HttpScheme {
     /// Without encryption.
     Http,
@@ -130,7 +132,7 @@ impl fmt::Display for HttpScheme {
 }
 
 /// The host of a rule: a name, an address, all subdomains of a name, or any host.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpHost {
     /// In lower case. Addresses are in their shortest form. `*` for any host.
     name: String,

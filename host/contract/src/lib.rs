@@ -44,6 +44,7 @@ pub mod findings;
 mod future;
 pub mod hold;
 pub mod http_rule;
+pub mod isolation;
 pub mod lambda;
 pub mod lease;
 pub mod logs;

@@ -3,8 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// The handler's answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// The message was handled.
     Ack,
@@ -15,7 +17,7 @@ pub enum Outcome {
 }
 
 /// A handler's rejection of a message.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
     /// Determines the destination.
     pub reason: Reason,
@@ -24,7 +26,7 @@ pub struct Rejection {
 }
 
 /// Why a message is rejected. Determines the destination (C-10).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Reason {
     /// The message is invalid.
     Unacceptable,
@@ -88,7 +90,7 @@ impl Fault {
 }
 
 /// The kinds of fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FaultKind {
     /// The handler returned an error or threw an exception.
     Error,
@@ -190,7 +192,7 @@ impl fmt::Display for FaultKind {
 }
 
 /// The resources that a call used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CallUsage {
     /// Processor time.
     pub cpu: Duration,

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::Headers;
 
 /// The header that carries the context.
@@ -17,7 +19,7 @@ pub const AWS_TRACE_HEADER: &str = "AWSTraceHeader";
 const SAMPLED: u8 = 1;
 
 /// A trace context. `Display` formats it as a `traceparent` header of version 00.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TraceContext {
     /// The trace's id. Never 0.
     pub trace_id: u128,

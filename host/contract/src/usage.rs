@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::isolation::{IsolationStatus, WorkerStatus};
 use crate::{CallReport, FaultKind, Outcome};
 
 /// The resources that a tenant or a handler has used since the host started. All numbers only
@@ -169,12 +170,17 @@ pub struct TenantStatus {
     pub waiting: usize,
     /// Whether its subscriptions receive fewer messages, because its calls wait too long (C-18).
     pub throttled: bool,
+    /// Its workers. Empty without isolation.
+    pub workers: WorkerStatus,
 }
 
 /// The tenants of a running host, for the admin API.
 pub trait Tenants: Send + Sync {
     /// All tenants that have limits or had handlers, sorted by name.
     fn list(&self) -> Vec<TenantStatus>;
+
+    /// What separates them.
+    fn isolation(&self) -> IsolationStatus;
 }
 
 #[cfg(test)]

@@ -31,11 +31,17 @@ pub struct AwsEndpoint {
 impl Default for AwsEndpoint {
     /// Has a random token, and no keys yet.
     fn default() -> Self {
-        Self { token: format!("{:032x}", rand::random::<u128>()), document: Mutex::default() }
+        Self::with_token(format!("{:032x}", rand::random::<u128>()))
     }
 }
 
 impl AwsEndpoint {
+    /// Has no keys yet.
+    #[must_use]
+    pub fn with_token(token: String) -> Self {
+        Self { token, document: Mutex::default() }
+    }
+
     /// The environment variables that lead the SDKs here.
     pub fn variables(&self) -> [(&'static str, &str); 2] {
         [

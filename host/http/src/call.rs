@@ -8,17 +8,12 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::client::HttpClient;
+use crate::log::RequestLog;
 use crate::open_requests::OpenRequests;
 use crate::trace::CallTrace;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
-
-/// Reports a request that isn't allowed.
-type OnDenied = Box<dyn Fn(&str) + Send + Sync>;
-
-/// Removes secrets from a text.
-type Redact = Box<dyn Fn(&str) -> String + Send + Sync>;
 
 pub(crate) struct Call {
     pub(crate) client: Arc<HttpClient>,
@@ -28,10 +23,9 @@ pub(crate) struct Call {
     pub(crate) pending_requests: Semaphore,
     pub(crate) traffic: Traffic,
     pub(crate) trace: CallTrace,
-    pub(crate) redact: Redact,
+    pub(crate) log: Box<dyn RequestLog>,
     logged_requests: AtomicUsize,
     last_refusal: Mutex<Option<String>>,
-    on_denied: OnDenied,
 }
 
 impl Call {
@@ -40,8 +34,7 @@ impl Call {
         requests: Arc<OpenRequests>,
         trace: CallTrace,
         deadline: Instant,
-        on_denied: OnDenied,
-        redact: Redact,
+        log: Box<dyn RequestLog>,
     ) -> Self {
         let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
         Self {
@@ -51,10 +44,9 @@ impl Call {
             pending_requests: Semaphore::new(max_requests),
             traffic: Traffic::default(),
             trace,
-            redact,
+            log,
             logged_requests: AtomicUsize::new(0),
             last_refusal: Mutex::default(),
-            on_denied,
         }
     }
 
@@ -63,7 +55,7 @@ impl Call {
     }
 
     pub(crate) fn report_refusal(&self, explanation: String) {
-        (self.on_denied)(&explanation);
+        self.log.log_refusal(&explanation);
         if let Some(mock) = &self.client.mock {
             mock.report_refusal(&explanation);
         }

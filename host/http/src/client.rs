@@ -4,12 +4,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 
 use crate::aws::AwsEndpoint;
 use crate::connect::Connector;
+use crate::dialer::Dialer;
 use crate::dns::Resolvers;
 use crate::grant::{HttpGrant, HttpScheme};
 use crate::limit::{Limit, Limits};
@@ -53,7 +55,13 @@ pub struct HttpClients {
     pools: Mutex<Vec<Weak<Pool>>>,
     /// Created for the first handler that needs it, because reading the system's certificates takes
     /// milliseconds.
-    tls: OnceLock<ClientConfig>,
+    tls: OnceLock<Tls>,
+}
+
+#[derive(Debug)]
+struct Tls {
+    roots: Vec<Bytes>,
+    config: ClientConfig,
 }
 
 impl Default for HttpClients {
@@ -104,6 +112,7 @@ impl HttpClients {
             reserved: self.reserved.clone(),
             proxies: self.proxies.clone(),
             tls: needs_tls.then(|| self.new_tls_config()).transpose()?,
+            dialer: None,
         };
 
         let pool = Arc::new(Pool::new(self.idle_limits.for_tenant(tenant)));
@@ -112,7 +121,6 @@ impl HttpClients {
         }
 
         Ok(HttpClient {
-            handler: handler.into(),
             grant: grant.clone(),
             connector,
             active_limit: self.active_limits.for_tenant(tenant),
@@ -128,15 +136,32 @@ impl HttpClients {
         pools.retain(|pool| pool.upgrade().inspect(|pool| pool.close_expired()).is_some());
     }
 
+    /// The trusted certificate authorities, as DER. Empty until a client has needed them.
+    pub fn roots(&self) -> Vec<Bytes> {
+        self.tls.get().map(|tls| tls.roots.clone()).unwrap_or_default()
+    }
+
+    /// Trusts these certificate authorities instead of reading files. Does nothing if the list is
+    /// empty, or if there are trusted ones already.
+    pub fn set_roots(&self, roots: Vec<Bytes>) {
+        drop(self.get_or_create_tls(|| Ok(roots)));
+    }
+
     /// Doesn't store failures, so the next deployment tries again.
+    fn get_or_create_tls(
+        &self,
+        roots: impl FnOnce() -> Result<Vec<Bytes>, String>,
+    ) -> Result<&Tls, String> {
+        if let Some(tls) = self.tls.get() {
+            return Ok(tls);
+        }
+        let roots = roots()?;
+        let config = tls::config(&roots)?;
+        Ok(self.tls.get_or_init(|| Tls { roots, config }))
+    }
+
     fn new_tls_config(&self) -> Result<Arc<ClientConfig>, String> {
-        let mut config = match self.tls.get() {
-            Some(config) => config.clone(),
-            None => {
-                let config = tls::config(&self.ca_files)?;
-                self.tls.get_or_init(|| config).clone()
-            }
-        };
+        let mut config = self.get_or_create_tls(|| tls::read_roots(&self.ca_files))?.config.clone();
 
         // With a shared cache, a handler could tell which servers other tenants call.
         config.resumption = Resumption::in_memory_sessions(MAX_TLS_SESSIONS);
@@ -147,7 +172,6 @@ impl HttpClients {
 /// The client of one version of a handler. Dropping it closes its connections.
 #[derive(Debug)]
 pub struct HttpClient {
-    pub(crate) handler: Arc<str>,
     pub(crate) grant: HttpGrant,
     pub(crate) connector: Connector,
     /// Limits the connections in use.
@@ -162,5 +186,18 @@ impl HttpClient {
     #[must_use]
     pub fn with_aws(self, aws: Option<Arc<AwsEndpoint>>) -> Self {
         Self { aws, ..self }
+    }
+
+    /// Gets its sockets from the dialer, instead of opening them.
+    #[must_use]
+    pub fn with_dialer(mut self, dialer: impl Dialer + 'static) -> Self {
+        self.connector.dialer = Some(Box::new(dialer));
+        self
+    }
+
+    /// Whether a rule allows HTTPS.
+    #[must_use]
+    pub fn needs_roots(&self) -> bool {
+        self.connector.tls.is_some()
     }
 }

@@ -13,6 +13,7 @@ use tokio_util::io::InspectReader;
 use wasmtime_wasi_http::Error;
 
 use crate::connection::{Connection, Stream};
+use crate::dialer::{Dialer, Socket, SocketRequest};
 use crate::dns::Resolver;
 use crate::errors::{Failure, Refusal};
 use crate::grant::{HttpRule, HttpScheme};
@@ -32,6 +33,8 @@ pub(crate) struct Connector {
     pub(crate) proxies: Arc<Proxies>,
     /// `None` if no rule allows HTTPS.
     pub(crate) tls: Option<Arc<ClientConfig>>,
+    /// Set in a worker.
+    pub(crate) dialer: Option<Box<dyn Dialer>>,
 }
 
 impl Connector {
@@ -41,14 +44,9 @@ impl Connector {
         rule: &HttpRule,
         deadline: Instant,
     ) -> Result<Connection, Failure> {
-        let addresses = timeout_at(deadline, self.resolve(target)).await;
-        let addresses = addresses.map_err(|_| Error::DnsTimeout)??;
-        let is_private = has_private(&addresses);
-        if is_private && !rule.allows_private() {
-            return Err(Refusal::Private.into());
-        }
-
-        let stream = try_each(&addresses, deadline, |ip| self.open(target, ip, deadline)).await?;
+        let Socket { stream, is_private } =
+            self.dial(target, rule.allows_private(), deadline).await?;
+        let stream = TcpStream::from_std(stream).map_err(|error| convert_error(&error))?;
         let stream = InspectReader::new(stream, count_steps);
         let stream: Box<dyn Stream> = match target.scheme {
             HttpScheme::Http => Box::new(stream),
@@ -59,6 +57,31 @@ impl Connector {
             }
         };
         Ok(Connection::new(stream, target.clone(), is_private).await?)
+    }
+
+    pub(crate) async fn dial(
+        &self,
+        target: &Target,
+        allows_private: bool,
+        deadline: Instant,
+    ) -> Result<Socket, Failure> {
+        if let Some(dialer) = &self.dialer {
+            let Target { scheme, host, port } = target.clone();
+            let timeout = deadline.saturating_duration_since(Instant::now());
+            let request = SocketRequest { scheme, host, port, allows_private, timeout };
+            return Ok(dialer.dial(request).await?);
+        }
+
+        let addresses = timeout_at(deadline, self.resolve(target)).await;
+        let addresses = addresses.map_err(|_| Error::DnsTimeout)??;
+        let is_private = has_private(&addresses);
+        if is_private && !allows_private {
+            return Err(Refusal::Private.into());
+        }
+
+        let stream = try_each(&addresses, deadline, |ip| self.open(target, ip, deadline)).await?;
+        let stream = stream.into_std().map_err(|error| convert_error(&error))?;
+        Ok(Socket { stream, is_private })
     }
 
     /// Refuses what [`Connector::connect`] would refuse, as far as the URL shows it.

@@ -5,6 +5,7 @@ use std::error::Error as _;
 use std::fmt;
 
 use pumphouse_contract::copy::shorten;
+use serde::{Deserialize, Serialize};
 use wasmtime_wasi_http::Error;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 
@@ -19,6 +20,10 @@ pub(crate) const MAX_HEADER_BYTES: usize = 32 * 1024;
 const MAX_METHOD_LEN: usize = 32;
 const MAX_HOST_LEN: usize = 253;
 
+/// The values that `error.type` can have in the span of a request.
+pub const FAILURE_KINDS: [&str; 7] =
+    ["denied", "dns", "timeout", "unavailable", "connection-closed", "tls", "_OTHER"];
+
 /// Why a request got no response.
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -27,7 +32,7 @@ pub(crate) enum Failure {
 }
 
 /// Why the host didn't send a request.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) enum Refusal {
     NoRule,
     /// The server has a private address, and the rule doesn't allow that.
@@ -69,7 +74,7 @@ impl Failure {
         }
     }
 
-    /// The `error.type` of the request's span.
+    /// The `error.type` of the request's span: one of [`FAILURE_KINDS`].
     pub(crate) fn kind(&self) -> &'static str {
         let Self::Failed(error) = self else { return "denied" };
         match error {

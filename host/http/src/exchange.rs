@@ -21,6 +21,7 @@ use crate::connection::{Connection, SendError};
 use crate::errors::{self, Failure, Refusal};
 use crate::grant::HttpRule;
 use crate::limit::Permit;
+use crate::log::LoggedRequest;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
@@ -54,7 +55,7 @@ pub(crate) async fn run(
     if let Err(refusal @ Failure::Refused(_)) = &result {
         call.report_refusal(refusal.explain(method.as_str(), &target, &call.client));
     }
-    if tracing::enabled!(tracing::Level::DEBUG) && call.may_log_request() {
+    if call.log.logs_requests() && call.may_log_request() {
         log(call, &method, &target, result.as_ref().map(|(response, _)| response));
     }
     result
@@ -63,7 +64,7 @@ pub(crate) async fn run(
 /// A span gets no path, because that may contain a secret or a part of the message.
 fn start_span(call: &Call, method: &Method, target: &Target) -> Option<Box<dyn ChildSpan>> {
     let parent = call.trace.span.as_ref()?;
-    let host = &(call.redact)(&target.host);
+    let host = &call.log.redact(&target.host);
     parent.start_child(Operation::Request { method: method.as_str(), host, port: target.port })
 }
 
@@ -77,11 +78,11 @@ fn log(
         Ok(response) => response.status().as_u16().to_string(),
         Err(failure) => failure.to_string(),
     };
-    let [method, host, outcome] = [method.as_str(), &target.host, &outcome].map(&call.redact);
+    let [method, host, outcome] =
+        [method.as_str(), &target.host, &outcome].map(|text| call.log.redact(text));
 
-    // The `http` crate allows only visible ASCII in both, so they need no escaping.
     let (method, host) = errors::shorten_names(&method, &host);
-    tracing::debug!(handler = &*call.client.handler, method, host, outcome, "outgoing request");
+    call.log.log_request(LoggedRequest { method, host, outcome });
 }
 
 struct Exchange<'a> {

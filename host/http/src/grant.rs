@@ -1,9 +1,11 @@
 //! `grants.http`: the servers that a handler may call, and the limits.
 
+use serde::{Deserialize, Serialize};
+
 pub use pumphouse_contract::http_rule::{HttpHost, HttpRule, HttpScheme};
 
 /// Outgoing HTTP: the allowed requests and their limits. Requests that match no rule are rejected.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpGrant {
     /// `grants.http`: the allowed requests.
     pub rules: Vec<HttpRule>,

@@ -11,6 +11,8 @@
 //! itself answers a request for the handler's `aws` keys, and requests to SQS with the host's own
 //! `receipt_handles`. In a handler's tests, a `mock` answers all others.
 //!
+//! A worker can't open sockets. It does all of this except connecting, for which it has a `dialer`.
+//!
 //! # Example
 //!
 //! A handler version has one [`HttpClient`], each of its instances one [`OpenRequests`], and each
@@ -25,10 +27,9 @@
 //! # async fn main() -> Result<(), String> {
 //! let client = HttpClients::default().create("acme/orders", &HttpGrant::default())?;
 //! let deadline = Instant::now() + Duration::from_secs(30);
-//! let span = tracing::Span::none();
 //! let trace = CallTrace::default();
 //! let (client, requests) = (client.into(), OpenRequests::default().into());
-//! let call = HttpState::new(client, requests, trace, span, deadline, |_| {}, str::to_owned);
+//! let call = HttpState::new(client, requests, trace, deadline, ());
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };
@@ -44,6 +45,7 @@ mod call;
 mod client;
 mod connect;
 mod connection;
+mod dialer;
 mod dns;
 mod errors;
 mod exchange;
@@ -51,6 +53,7 @@ mod fetch;
 mod grant;
 mod gzip;
 mod limit;
+mod log;
 mod memory;
 mod mock;
 mod open_requests;
@@ -68,8 +71,12 @@ mod wasi;
 
 pub use aws::AwsEndpoint;
 pub use client::{HttpClient, HttpClients, HttpSettings};
+pub use dialer::{DialError, Dialer, Socket, SocketRequest};
+pub use errors::FAILURE_KINDS;
 pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use limit::Permit;
+pub use log::{LoggedRequest, RequestLog};
 pub use mock::HttpMock;
 pub use open_requests::OpenRequests;
 pub use trace::CallTrace;

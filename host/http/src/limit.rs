@@ -41,9 +41,9 @@ pub(crate) struct Limit {
     reserved: Arc<Semaphore>,
 }
 
-/// Counts towards the limits until it is dropped.
+/// Counts towards a tenant's and the host's limit until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub struct Permit {
     _reserved_or_host: OwnedSemaphorePermit,
     _tenant: OwnedSemaphorePermit,
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -35,19 +36,26 @@ fn convert_error(error: &io::Error) -> Error {
     }
 }
 
-/// Trusts the system's certificate authorities and those in `files`.
+/// Reads the system's certificate authorities and those in `files`, as DER.
 ///
 /// # Errors
-/// A file can't be read or contains no certificate, or there is no trusted certificate at all.
-pub(crate) fn config(files: &[PathBuf]) -> Result<ClientConfig, String> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+/// A file can't be read, or contains no certificate or an invalid one.
+pub(crate) fn read_roots(files: &[PathBuf]) -> Result<Vec<Bytes>, String> {
+    let mut roots = rustls_native_certs::load_native_certs().certs;
     for path in files {
         for certificate in read_certificates(path)? {
-            roots.add(certificate).map_err(|error| format!("{}: {error}", path.display()))?;
+            let check = RootCertStore::empty().add(certificate.clone());
+            check.map_err(|error| format!("{}: {error}", path.display()))?;
+            roots.push(certificate);
         }
     }
+    Ok(roots.iter().map(|root| Bytes::copy_from_slice(root)).collect())
+}
 
+/// Trusts these certificate authorities. Fails if there are none.
+pub(crate) fn config(certificates: &[Bytes]) -> Result<ClientConfig, String> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates.iter().map(|der| CertificateDer::from_slice(der)));
     if roots.is_empty() {
         return Err("no trusted certificate authorities found; install `ca-certificates`, or set \
                     `SSL_CERT_FILE`"

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::header::{HeaderMap, HeaderValue};
 use pumphouse_contract::Message;
-use pumphouse_contract::ports::ProcessSpan;
+use pumphouse_contract::ports::ParentSpan;
 use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
 
 const TRACESTATE: &str = "tracestate";
@@ -16,7 +16,7 @@ const MAX_TRACESTATE_LEN: usize = 512;
 #[derive(Default)]
 pub struct CallTrace {
     /// `None` if traces are off.
-    pub(crate) span: Option<Arc<dyn ProcessSpan>>,
+    pub(crate) span: Option<Arc<dyn ParentSpan>>,
     context: Option<TraceContext>,
     state: Option<HeaderValue>,
 }
@@ -24,7 +24,7 @@ pub struct CallTrace {
 impl CallTrace {
     /// Requests become children of `span`. Without one, they carry the message's trace context.
     #[must_use]
-    pub fn new(message: &Message, span: Option<Arc<dyn ProcessSpan>>) -> Self {
+    pub fn new(message: &Message, span: Option<Arc<dyn ParentSpan>>) -> Self {
         let headers = &message.headers;
         let context =
             span.as_ref().map(|span| span.context()).or_else(|| TraceContext::of(headers));

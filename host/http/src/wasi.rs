@@ -5,7 +5,6 @@ use std::time::Instant;
 
 use http::{Request, Response};
 use tokio::sync::oneshot;
-use tracing::{Instrument as _, Span};
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, Resource, ResourceTable};
 use wasmtime_wasi_http::p2::bindings::http::outgoing_handler::Host as _;
@@ -21,6 +20,7 @@ use crate::client::HttpClient;
 use crate::errors;
 use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
+use crate::log::RequestLog;
 use crate::memory::{self, BODY_CHUNK, MemoryGuard};
 use crate::open_requests::OpenRequests;
 use crate::trace::CallTrace;
@@ -42,23 +42,18 @@ pub struct HttpState {
 }
 
 impl HttpState {
-    /// Requests belong to `trace`, and are logged in `span`. `deadline` is the
-    /// call's. If a request isn't allowed, `on_denied` gets a text that says what to change.
-    /// `redact` removes secrets from a text for the log or a span.
+    /// Requests belong to `trace`, and are reported to `log`. `deadline` is the call's.
     pub fn new(
         client: Arc<HttpClient>,
         requests: Arc<OpenRequests>,
         trace: CallTrace,
-        span: Span,
         deadline: Instant,
-        on_denied: impl Fn(&str) + Send + Sync + 'static,
-        redact: impl Fn(&str) -> String + Send + Sync + 'static,
+        log: impl RequestLog + 'static,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(errors::MAX_HEADER_BYTES);
-        let (on_denied, redact) = (Box::new(on_denied), Box::new(redact));
-        let call = Call::new(client, requests, trace, deadline.into(), on_denied, redact);
-        Self { ctx, hooks: Hooks { call: Arc::new(call), span }, host_calls: 0 }
+        let call = Call::new(client, requests, trace, deadline.into(), Box::new(log));
+        Self { ctx, hooks: Hooks { call: Arc::new(call) }, host_calls: 0 }
     }
 
     /// Returns the view that the functions of `wasi:http` work on.
@@ -80,8 +75,7 @@ impl HttpState {
         request: FetchRequest,
         max_memory: u64,
     ) -> Result<FetchResponse, String> {
-        let Hooks { call, span } = &self.hooks;
-        fetch::fetch(call, request, max_memory).instrument(span.clone()).await
+        fetch::fetch(&self.hooks.call, request, max_memory).await
     }
 
     /// The bytes that this call's requests have sent.
@@ -109,7 +103,6 @@ impl Drop for HttpState {
 
 struct Hooks {
     call: Arc<Call>,
-    span: Span,
 }
 
 type SendResult = Result<(Response<WasiBody>, Driver), Error>;
@@ -125,7 +118,7 @@ impl WasiHttpHooks for Hooks {
         let memory = MemoryGuard::new(&self.call.requests, memory::of_request(&request));
         let (respond, response) = oneshot::channel();
         let send = send(self.call.clone(), request, options.unwrap_or_default(), respond, memory);
-        self.call.requests.start(Box::pin(send.instrument(self.span.clone())));
+        self.call.requests.start(Box::pin(send));
         Box::new(async { response.await.unwrap_or(Err(Error::ConnectionTerminated)) })
     }
 

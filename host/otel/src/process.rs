@@ -12,7 +12,8 @@ use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider, Span};
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::ports::{
-    ChildSpan, DeliveryResult, Operation, ProcessSpan, RetryCause, TracedDelivery, Tracer,
+    ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, TracedDelivery,
+    Tracer,
 };
 use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::versions::short_digest;
@@ -93,7 +94,7 @@ struct Delivery {
     children: Children,
 }
 
-impl ProcessSpan for Delivery {
+impl ParentSpan for Delivery {
     fn context(&self) -> TraceContext {
         self.context
     }
@@ -108,7 +109,9 @@ impl ProcessSpan for Delivery {
         span.set_attribute(self.tenant.clone());
         Some(Box::new(OperationSpan::new(span)?))
     }
+}
 
+impl ProcessSpan for Delivery {
     fn record_retry(&self, cause: RetryCause, digest: &str) {
         let cause = match cause {
             RetryCause::Canary => "canary",

@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{Databases, Sts, Tracer};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
-use pumphouse_sandbox::{CompileMode, CompileWorker, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
 use pumphouse_telemetry::Metrics;
 use tokio::net::TcpListener;
 
@@ -40,7 +40,7 @@ pub struct Builder {
     store: Option<Store>,
     sandbox: Option<Sandbox>,
     handlers: LoadedHandlers,
-    compile_worker: Option<CompileWorker>,
+    worker_program: Option<WorkerProgram>,
     sts: Option<Arc<dyn Sts>>,
     databases: Option<Arc<dyn Databases>>,
     tracer: Option<Arc<dyn Tracer>>,
@@ -57,7 +57,7 @@ impl Host {
             store: None,
             sandbox: None,
             handlers: LoadedHandlers::new(),
-            compile_worker: None,
+            worker_program: None,
             sts: None,
             databases: None,
             tracer: None,
@@ -90,10 +90,11 @@ impl Builder {
         self
     }
 
-    /// Compiles components in a separate process, which has limits on memory and time. Set this if
-    /// you don't trust the components. The default is a thread of this process.
-    pub fn compile_worker(mut self, worker: CompileWorker) -> Self {
-        self.compile_worker = Some(worker);
+    /// Compiles components and runs each tenant's handlers in confined processes of this program.
+    /// Set this if you don't trust the components. Without it, both happen in this process, whatever
+    /// `host.isolation` says.
+    pub fn worker_program(mut self, worker: WorkerProgram) -> Self {
+        self.worker_program = Some(worker);
         self
     }
 
@@ -160,7 +161,7 @@ impl Builder {
         let values = Arc::new(TenantValues::load(&config, store.values.clone()).await?);
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
-            None => create_sandbox(&config, self.compile_worker, self.sts)?,
+            None => create_sandbox(&config, self.worker_program, self.sts).await?,
         };
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
@@ -233,15 +234,19 @@ async fn open_store(config: &Config, given: Option<Store>) -> Result<Store> {
 }
 
 /// Warns if the system's limits are too low for the configured handlers.
-fn create_sandbox(
+async fn create_sandbox(
     config: &Config,
-    worker: Option<CompileWorker>,
+    worker: Option<WorkerProgram>,
     sts: Option<Arc<dyn Sts>>,
 ) -> Result<Sandbox> {
     let defaults = SandboxSettings::default();
-    let compile_mode = worker.map_or(defaults.compile_mode, CompileMode::Worker);
     let sandbox =
-        Sandbox::new(SandboxSettings { sts, ..handlers::sandbox_settings(config, compile_mode) })?;
+        Sandbox::new(SandboxSettings { sts, ..handlers::sandbox_settings(config, worker) })?;
+    if sandbox.check_isolation().await?.isolation != config.host.isolation {
+        tracing::warn!(
+            "handlers are not isolated: call `Builder::worker_program`, or set `host.isolation = \"none\"`"
+        );
+    }
 
     let loaded = config.handlers.len().min(defaults.max_loaded);
     for warning in pumphouse_sandbox::check_system_limits(loaded) {

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt;
 use futures_util::stream;
 use pumphouse_config::{Config, HandlerConfig};
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::with_causes;
 use pumphouse_sandbox::{
     CompileMode, Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings,
+    WorkerProgram,
 };
 use tokio::time::timeout_at;
 
@@ -30,10 +32,11 @@ const NEW_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Loaded handlers by full name.
 pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
 
-pub(crate) fn sandbox_settings(config: &Config, compile_mode: CompileMode) -> SandboxSettings {
+pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -> SandboxSettings {
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
-        compile_mode,
+        workers: worker.clone().filter(|_| config.host.isolation == Isolation::Process),
+        compile_mode: worker.map_or(CompileMode::InProcess, |it| CompileMode::Worker(it.into())),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_addresses: config.host.listen_addresses(),
         max_instances: config.host.max_instances,

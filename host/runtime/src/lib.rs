@@ -19,7 +19,7 @@
 //!
 //! Signals, the format of logs and the limits of the process are left to the program. It should
 //! call [`make_private`] if other users share the machine, and set
-//! [`Builder::compile_worker`] if it doesn't trust the components.
+//! [`Builder::worker_program`] if it doesn't trust the components.
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
 //! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.

@@ -22,7 +22,7 @@ use std::time::Duration;
 use pumphouse_contract::ports::Handlers;
 use pumphouse_runtime::{ComponentWatcher, EmbeddedTransport, Fallback, Host, Transports};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
+    CompileMode, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use tempfile::TempDir;
 
@@ -266,12 +266,11 @@ async fn a_reload_does_not_keep_a_version_that_no_longer_starts() {
 
 #[tokio::test]
 async fn replacing_the_file_cancels_its_compilation() {
-    let worker = CompileWorker {
-        program: "/bin/sh".into(),
+    let worker = WorkerProgram {
+        path: "/bin/sh".into(),
         arguments: ["-c", "exec sleep 600"].map(Into::into).into(),
-        ..CompileWorker::this_program("")
     };
-    let compile_mode = CompileMode::Worker(worker);
+    let compile_mode = CompileMode::Worker(worker.into());
     let settings = SandboxSettings { max_instances: 8, compile_mode, ..SandboxSettings::default() };
     let (sandbox, path) = (Sandbox::new(settings).unwrap(), common::file(&version(1)));
     let handler = sandbox.create(common::spec("outdated", &path)).unwrap();

@@ -20,8 +20,9 @@ use std::time::Duration;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
-use pumphouse_sandbox::CompileWorker;
+use pumphouse_sandbox::WorkerProgram;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -56,15 +57,15 @@ fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
 #[tokio::test]
 async fn a_host_waits_up_to_five_minutes_for_its_first_compilation() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let (config, address) = configure(directory.path())?;
+    let (mut config, address) = configure(directory.path())?;
     fs::write(directory.path().join("orders.wasm"), common::version(1))?;
-    let slow_worker = CompileWorker {
-        program: "/bin/sh".into(),
+    let slow_worker = WorkerProgram {
+        path: "/bin/sh".into(),
         arguments: ["-c", "exec sleep 120"].map(Into::into).into(),
-        ..CompileWorker::this_program("")
     };
 
-    let host = Host::builder(config).compile_worker(slow_worker).start().await?;
+    config.host.isolation = Isolation::None;
+    let host = Host::builder(config).worker_program(slow_worker).start().await?;
     let response = get_readiness(address).await?;
     assert!(response.starts_with("HTTP/1.1 503") && response.contains("starting"), "{response}");
 

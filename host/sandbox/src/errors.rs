@@ -33,6 +33,9 @@ pub enum SandboxError {
     /// The folder for compiled components can't be trusted or used.
     #[error("can't use cache folder {path}: {1}", path = .0.display())]
     Cache(PathBuf, io::Error),
+    /// The process for a tenant's handlers doesn't start.
+    #[error("{0}; if you trust all handlers, set `host.isolation = \"none\"`")]
+    Worker(String),
     /// The operating system couldn't start a thread.
     #[error("can't start thread {0}: {1}")]
     Thread(&'static str, io::Error),

@@ -7,7 +7,8 @@
 //!
 //! Time, memory and output of every call are limited, and a guest reaches only what its [`Grants`]
 //! allow. Every call ends within its deadline, with an answer or with a fault that explains what
-//! happened. Guests run on separate threads.
+//! happened. Guests run on separate threads, or with [`SandboxSettings::workers`] in a confined
+//! process for each tenant (docs/adr/0062).
 //!
 //! # Example
 //!
@@ -45,8 +46,12 @@
 //! |---|---|
 //! | `sandbox`, `system` | Lists the handlers, and checks the operating system's limits. |
 //! | `handler` | Deploys and calls handlers. |
+//! | `worker` | The main function of a tenant's process. |
 //! | `resources` | Holds the threads, pools and caches that all handlers share. |
 //! | `pool` | Limits the number of instances, and keeps idle ones. |
+//! | `supervisor` | Starts, calls, watches and replaces workers. |
+//! | `protocol` | What the host and a worker send to each other. |
+//! | `executor` | Loads compiled code and runs guests. |
 //! | `worlds` | Checks, links and calls the interfaces that components export. |
 //! | `capabilities` | Implements the interfaces that components import. |
 //! | `guest` | Holds the state, the limits and the log of one instance. |
@@ -58,13 +63,16 @@
 //! | `files` | Holds the files that a guest sees: bundled and temporary ones. |
 //! | `memory` | Counts the memory of one instance. |
 //! | `settings`, `errors`, `util` | Types and helpers for all of these. |
+//! | `confine` | Takes away a process's access to everything outside it. |
 //! | `os` | Holds the differences between Linux and other systems. |
 
 mod cache;
 mod capabilities;
 mod compile;
+mod confine;
 mod engine;
 mod errors;
+mod executor;
 mod file;
 mod files;
 mod guest;
@@ -72,20 +80,23 @@ mod handler;
 mod memory;
 mod os;
 mod pool;
+#[doc(hidden)]
+pub mod protocol;
 mod resources;
 mod role;
 mod sandbox;
 mod schedule;
 mod settings;
+mod supervisor;
 mod system;
 mod tenant;
 mod util;
+mod worker;
 mod worlds;
 
 // Lets all builds of the workspace share wasmtime.
 use pumphouse_features as _;
 
-pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::Fingerprint;
 pub use files::FILES_SECTION;
@@ -96,8 +107,9 @@ pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileMode, CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings,
-    SecretText, TenantLimits,
+    SecretText, TenantLimits, WorkerProgram,
 };
 pub use system::{check_system_limits, raise_open_files};
 pub use tenant::{HandlerLog, LogLine};
+pub use worker::run_worker;
 pub use worlds::precheck::check_component;

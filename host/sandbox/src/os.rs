@@ -2,8 +2,11 @@
 //!
 //! `docs/security.md` lists the protections that only Linux has.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Write as _};
 use std::path::PathBuf;
+
+use rustix::process::{Pid, Resource, Rlimit, getppid, setrlimit};
 
 const IS_LINUX: bool = cfg!(target_os = "linux");
 
@@ -48,8 +51,39 @@ pub(crate) fn lower_process_priority(niceness: i32) -> io::Result<()> {
 }
 
 /// Makes Linux kill this process when its parent dies. Does nothing on other systems.
-pub(crate) fn die_with_parent() -> io::Result<()> {
+pub(crate) fn die_with_parent(parent: u64) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+
+    // The parent may have died before the signal was set.
+    if getppid() != Pid::from_raw(parent.try_into().map_err(io::Error::other)?) {
+        return Err(io::Error::other("the host that started this is gone"));
+    }
     Ok(())
+}
+
+pub(crate) fn set_limit(resource: Resource, soft: u64, hard: u64) -> io::Result<()> {
+    // A process can't raise a limit above the one it inherited.
+    let inherited = rustix::process::getrlimit(resource).maximum.unwrap_or(u64::MAX);
+    let limits = Rlimit { current: Some(soft.min(inherited)), maximum: Some(hard.min(inherited)) };
+    Ok(setrlimit(resource, limits)?)
+}
+
+/// Creates a file without a name. On Linux, it needs no disk.
+pub(crate) fn memory_file(bytes: &[u8]) -> io::Result<File> {
+    #[cfg(target_os = "linux")]
+    let mut file =
+        File::from(rustix::fs::memfd_create("pumphouse", rustix::fs::MemfdFlags::CLOEXEC)?);
+    #[cfg(not(target_os = "linux"))]
+    let mut file = tempfile::tempfile()?;
+
+    file.write_all(bytes)?;
+    Ok(file)
+}
+
+/// Whether the file's pages may be mapped as code.
+pub(crate) fn is_executable(file: &File) -> bool {
+    const LINUX_NOEXEC: u64 = 8;
+    !IS_LINUX
+        || rustix::fs::fstatvfs(file).is_ok_and(|mount| mount.f_flag.bits() & LINUX_NOEXEC == 0)
 }

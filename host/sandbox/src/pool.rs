@@ -13,27 +13,18 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Invocation;
 use tokio::sync::oneshot;
-use wasmtime::{Engine, Store};
 
-use crate::engine::{self, Profile, Ticker};
-use crate::errors::SandboxError;
-use crate::guest::{Guest, Services};
+use crate::engine::{PoolSizes, Profile};
+use crate::executor;
 use crate::schedule::{FairSemaphore, LimitedBy, Permit};
 use crate::settings::{InstancePolicy, SandboxSettings};
+use crate::supervisor::RemoteInstance;
 use crate::tenant::{Owner, TenantRegistry};
-use crate::worlds::{Exports, LinkedComponent};
 
-/// An instance's memory may grow during this many messages without counting as a leak.
-const WARM_UP_MESSAGES: u32 = 10;
-
-/// The instances of one kind of guest (a `Profile`), for all handlers.
+/// The instances of one kind of guest (a `Profile`), for all handlers and in all workers.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
-    pub(crate) engine: Engine,
-    pub(crate) ticker: Ticker,
     /// Maximum number of concurrent instances.
     pub(crate) size: usize,
     /// Has `size` permits, so a call with a permit never finds the engine's pool exhausted.
@@ -86,26 +77,21 @@ impl InstanceGroup {
 }
 
 impl Pool {
-    /// Reserves the pool and starts its ticker.
     pub(crate) fn new(
         profile: Profile,
         settings: &SandboxSettings,
         tenants: &TenantRegistry,
-    ) -> Result<Arc<Self>, SandboxError> {
-        let engine = engine::with_pool(profile, settings)?;
-        let ticker = Ticker::start(&engine)?;
-        let size = profile.pool_size(settings);
+    ) -> Arc<Self> {
+        let size = PoolSizes::new(settings).instances(profile);
         let semaphore = tenants.add_pool(size);
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             profile,
-            engine,
-            ticker,
             size,
             semaphore,
             idle_timeout: settings.idle_timeout,
             idle: Mutex::default(),
             waiting: Mutex::default(),
-        }))
+        })
     }
 
     /// Waits until the tenant may create an instance, or another of its calls hands over a slot.
@@ -159,8 +145,8 @@ impl Pool {
         let slot = if instance.belongs_to(&call.group) {
             Slot::Warm(instance)
         } else {
-            let Instance { store, permit, .. } = instance;
-            drop(store);
+            let Instance { state, permit } = instance;
+            drop(state);
             Slot::Empty(permit.move_to(call.group))
         };
         // If the call has just stopped waiting, this frees the slot.
@@ -240,24 +226,31 @@ pub(crate) enum Slot {
     Warm(Instance),
 }
 
-/// Creates the instances of one version, and keeps the idle ones. Dropping this drops them.
+impl Slot {
+    pub(crate) fn into_parts(self) -> (InstancePermit, Option<InstanceState>) {
+        match self {
+            Self::Empty(permit) => (permit, None),
+            Self::Warm(Instance { state, permit }) => (permit, Some(state)),
+        }
+    }
+}
+
+/// Keeps the idle instances of one version. Dropping this drops them.
 pub(crate) struct WarmPool {
-    pub(crate) pool: Arc<Pool>,
-    services: Arc<Services>,
+    pool: Arc<Pool>,
     group: Arc<InstanceGroup>,
-    policy: InstancePolicy,
+    pub(crate) policy: InstancePolicy,
 }
 
 impl WarmPool {
-    pub(crate) fn new(pool: Arc<Pool>, services: Arc<Services>) -> Self {
-        let policy = services.spec.instances.unwrap_or(match pool.profile {
+    pub(crate) fn new(pool: Arc<Pool>, owner: Arc<Owner>, policy: Option<InstancePolicy>) -> Self {
+        let policy = policy.unwrap_or(match pool.profile {
             // An async guest may leave tasks behind, which would go on during the next message.
             Profile::Lean | Profile::Async => InstancePolicy::Fresh,
             Profile::Heavy => InstancePolicy::Reused,
         });
-        let group =
-            Arc::new(InstanceGroup { owner: services.owner.clone(), count: AtomicUsize::new(0) });
-        Self { pool, services, group, policy }
+        let group = Arc::new(InstanceGroup { owner, count: AtomicUsize::new(0) });
+        Self { pool, group, policy }
     }
 
     /// Returns an idle instance, or waits for a slot. The future can be dropped at any time.
@@ -278,34 +271,9 @@ impl WarmPool {
         Some(idle.remove(index).instance)
     }
 
-    /// Prepares the store for a message. Runs no guest code yet.
-    pub(crate) fn prepare(
-        &self,
-        slot: Slot,
-        invocation: &Invocation,
-        deadline: Instant,
-    ) -> Instance {
-        match slot {
-            Slot::Empty(permit) => {
-                let Pool { profile, engine, .. } = &*self.pool;
-                let guest = Guest::new(self.services.clone(), *profile, invocation, deadline);
-                Instance { store: guest.into_store(engine), exports: None, messages: 0, permit }
-            }
-            Slot::Warm(mut instance) => {
-                instance.store.data_mut().reset(invocation, deadline);
-                instance.store.set_epoch_deadline(1);
-                instance
-            }
-        }
-    }
-
-    /// Reuses an instance after its call has returned, if the policy allows it. An instance that
-    /// leaks is dropped before it fails a message.
-    pub(crate) fn release(&self, mut instance: Instance) {
-        instance.store.data_mut().end_call();
-        if self.policy == InstancePolicy::Reused && !instance.should_be_replaced() {
-            self.pool.release(instance);
-        }
+    /// Reuses an instance after its call has returned.
+    pub(crate) fn release(&self, state: InstanceState, permit: InstancePermit) {
+        self.pool.release(Instance { state, permit });
     }
 }
 
@@ -315,57 +283,30 @@ impl Drop for WarmPool {
     }
 }
 
-/// An instance with its store. Dropping it releases its slot.
+/// Where an instance lives. Dropping this drops the instance.
+pub(crate) enum InstanceState {
+    Local(executor::Instance),
+    Remote(RemoteInstance),
+}
+
+impl InstanceState {
+    pub(crate) fn into_local(self) -> Option<executor::Instance> {
+        if let Self::Local(instance) = self { Some(instance) } else { None }
+    }
+
+    pub(crate) fn into_remote(self) -> Option<RemoteInstance> {
+        if let Self::Remote(instance) = self { Some(instance) } else { None }
+    }
+}
+
+/// An instance between two calls. Dropping it releases its slot.
 pub(crate) struct Instance {
-    store: Store<Guest>,
-    /// `None` before the first call.
-    exports: Option<Exports>,
-    /// Number of messages that it has handled.
-    messages: u32,
-    /// Declared after the store, so the slot is released after the instance is dropped.
+    state: InstanceState,
+    /// Declared last, so the slot is released after the instance is dropped.
     permit: InstancePermit,
 }
 
 impl Instance {
-    /// Passes one message to the guest and returns its answer. The first call instantiates the
-    /// component.
-    ///
-    /// Sets `instantiation_time` before the guest sees the message, so it is known even if the
-    /// future is dropped.
-    pub(crate) async fn call(
-        &mut self,
-        component: &LinkedComponent,
-        invocation: &Invocation,
-        instantiation_time: &mut Option<Duration>,
-    ) -> wasmtime::Result<Outcome> {
-        let start = Instant::now();
-        let exports = match &mut self.exports {
-            Some(exports) => exports,
-            none => none.insert(component.instantiate(&mut self.store).await?),
-        };
-        *instantiation_time = Some(start.elapsed());
-        self.messages = self.messages.saturating_add(1);
-        exports.call(&mut self.store, invocation).await
-    }
-
-    /// Starts the component without a message. The instance can't be called afterwards.
-    pub(crate) async fn start(&mut self, component: &LinkedComponent) -> wasmtime::Result<()> {
-        component.start(&mut self.store).await
-    }
-
-    pub(crate) fn guest(&self) -> &Guest {
-        self.store.data()
-    }
-
-    /// Memory never shrinks, so an instance that reached its limit may fail every later message,
-    /// even if the guest catches the error.
-    fn should_be_replaced(&mut self) -> bool {
-        let guest = self.store.data_mut();
-        guest.limiter.denied().is_some()
-            || guest.holds_many_handles()
-            || (self.messages > WARM_UP_MESSAGES && guest.is_running_out())
-    }
-
     fn tenant(&self) -> usize {
         self.permit.group.tenant()
     }

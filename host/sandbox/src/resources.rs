@@ -6,21 +6,23 @@ use std::sync::Arc;
 use std::{fmt, fs};
 
 use parking_lot::Mutex;
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_http::{HttpClients, HttpSettings};
 use rustix::process::{Resource, getrlimit};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
-use wasmtime::component::Component;
+use wasmtime::Engine;
 
-use crate::cache::{DiskCache, DropQueue, MemoryCache};
+use crate::cache::{DiskCache, MemoryCache};
 use crate::compile::Compiler;
-use crate::engine::Profile;
+use crate::engine::{self, PoolSizes, Profile};
 use crate::errors::{ComponentError, SandboxError};
+use crate::executor::{Code, Executor};
 use crate::os;
 use crate::pool::Pool;
 use crate::settings::SandboxSettings;
+use crate::supervisor::{RemoteCode, Supervisor};
 use crate::tenant::{MAX_CONCURRENT_DEPLOYS, TenantRegistry};
-use crate::worlds::{LinkedComponent, Linkers};
 
 /// Threads that load components: they read, hash and link. The compiler has a separate thread.
 /// Deployments get half of them, and the others load components for waiting messages.
@@ -47,17 +49,55 @@ pub(crate) struct Resources {
     pub(crate) compiler: Compiler,
     pub(crate) disk_cache: Option<Arc<DiskCache>>,
     pub(crate) memory_cache: MemoryCache<LoadedComponent>,
-    pub(crate) drop_queue: DropQueue,
-    pub(crate) linkers: Linkers,
-    pub(crate) http_clients: HttpClients,
+    pub(crate) runner: Runner,
+    pub(crate) http_clients: Arc<HttpClients>,
     /// Identifies this build of the host.
     pub(crate) build_id: String,
     /// Limits how many deployments read their files concurrently.
     pub(crate) deploy_limit: Arc<Semaphore>,
-    /// Guests have a separate runtime, so that they never delay brokers' connections and timers.
+    /// Guests and the connections to workers have a separate runtime, so that they never delay
+    /// brokers' connections and timers.
     pub(crate) guest_runtime: Handle,
     /// Keeps the guests' runtime alive until the shutdown.
-    runtime: Mutex<Option<Runtime>>,
+    runtime: BackgroundRuntime,
+}
+
+/// Where guests run.
+pub(crate) enum Runner {
+    Local(Arc<Executor>),
+    Workers(Arc<Supervisor>),
+}
+
+impl Runner {
+    /// Workers reserve their own pools. The host only tries it, so that a wrong setting is reported
+    /// early.
+    fn reserve_pool(
+        &self,
+        profile: Profile,
+        settings: &SandboxSettings,
+    ) -> Result<Engine, SandboxError> {
+        match self {
+            Self::Local(executor) => executor.engine(profile),
+            Self::Workers(_) => engine::with_pool(profile, PoolSizes::new(settings)),
+        }
+    }
+}
+
+/// A runtime that may be dropped in async code, where a plain one would panic.
+struct BackgroundRuntime(Mutex<Option<Runtime>>);
+
+impl BackgroundRuntime {
+    fn stop(&self) {
+        if let Some(runtime) = self.0.lock().take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl Drop for BackgroundRuntime {
+    fn drop(&mut self) {
+        self.stop();
+    }
 }
 
 impl Resources {
@@ -65,15 +105,25 @@ impl Resources {
         validate(&settings).map_err(SandboxError::Setting)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let tenants = TenantRegistry::new(settings.guest_threads.unwrap_or(cores));
-        let lean_pool = Pool::new(Profile::Lean, &settings, &tenants)?;
-        let open_cache = |folder| DiskCache::open(folder, &lean_pool.engine).map(Arc::new);
+        let http_clients = Arc::new(http_clients(&settings));
+        let threads = settings.guest_threads.unwrap_or(cores + SPARE_THREADS);
+        let runtime = BackgroundRuntime(Mutex::new(None));
+        let guest_runtime = runtime.0.lock().insert(build_runtime(threads)?).handle().clone();
+        let runner = match &settings.workers {
+            Some(program) => Runner::Workers(Supervisor::start(
+                program,
+                &settings,
+                guest_runtime.clone(),
+                http_clients.clone(),
+            )?),
+            None => Runner::Local(Executor::new(PoolSizes::new(&settings))?),
+        };
+
+        let lean_engine = runner.reserve_pool(Profile::Lean, &settings)?;
+        let lean_pool = Pool::new(Profile::Lean, &settings, &tenants);
+        let open_cache = |folder| DiskCache::open(folder, &lean_engine).map(Arc::new);
         let disk_cache = settings.cache.as_deref().map(open_cache).transpose()?;
         let compiler = Compiler::start(&settings, disk_cache.clone())?;
-        let drop_queue = DropQueue::spawn()?;
-
-        // Keep this last: nothing may fail after it, because a runtime can't be dropped in async
-        // code.
-        let runtime = build_runtime(settings.guest_threads.unwrap_or(cores + SPARE_THREADS))?;
 
         Ok(Self {
             tenants,
@@ -81,13 +131,12 @@ impl Resources {
             compiler,
             disk_cache,
             memory_cache: MemoryCache::new(settings.max_loaded),
-            drop_queue,
-            linkers: Linkers::default(),
-            http_clients: http_clients(&settings),
+            runner,
+            http_clients,
             build_id: build_id(),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
-            guest_runtime: runtime.handle().clone(),
-            runtime: Mutex::new(Some(runtime)),
+            guest_runtime,
+            runtime,
             settings,
         })
     }
@@ -99,7 +148,8 @@ impl Resources {
         if let Some(pool) = pools.get(&profile) {
             return Ok(pool.clone());
         }
-        let pool = Pool::new(profile, &self.settings, &self.tenants)?;
+        self.runner.reserve_pool(profile, &self.settings)?;
+        let pool = Pool::new(profile, &self.settings, &self.tenants);
         tracing::debug!(?profile, slots = pool.size, "instance pool reserved");
         Ok(pools.entry(profile).or_insert(pool).clone())
     }
@@ -121,16 +171,12 @@ impl Resources {
     /// Aborts all calls. Does not wait: a guest releases its thread within a tick.
     pub(crate) fn stop(&self) {
         self.compiler.stop();
-        if let Some(runtime) = self.runtime.lock().take() {
-            runtime.shutdown_background();
-        }
+        self.runtime.stop();
         self.pools().for_each(|pool| pool.drop_all_idle());
     }
 }
 
 impl Drop for Resources {
-    /// The last reference may be dropped on one of the runtime's own threads, where a plain drop
-    /// would panic.
     fn drop(&mut self) {
         self.stop();
     }
@@ -144,17 +190,14 @@ impl fmt::Debug for Resources {
 
 /// A component in memory. Running calls keep it alive after it is evicted.
 pub(crate) struct LoadedComponent {
-    pub(crate) linked: LinkedComponent,
-    pub(crate) component: Component,
+    pub(crate) code: LoadedCode,
     /// Whether the disk cache has its artifact. Otherwise it must stay in memory.
     pub(crate) is_cached: bool,
-    pub(crate) drop_queue: DropQueue,
 }
 
-impl Drop for LoadedComponent {
-    fn drop(&mut self) {
-        self.drop_queue.push(self.component.clone());
-    }
+pub(crate) enum LoadedCode {
+    Local(Arc<Code>),
+    Remote(RemoteCode),
 }
 
 fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
@@ -164,6 +207,10 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
         Err("`limits.memory` must be between 1 byte and 4 GiB")
     } else if settings.guest_threads == Some(0) {
         Err("`guest_threads` must be at least 1")
+    } else if settings.workers.is_some() && !Isolation::IS_SUPPORTED {
+        Err("workers need Linux on x86-64 or ARM64; set `host.isolation = \"none\"`")
+    } else if settings.workers.is_some() && settings.http_mock.is_some() {
+        Err("`http_mock` can't answer the requests of `workers`")
     } else if settings.cleanup_interval.is_zero() {
         Err("`cleanup_interval` must not be zero")
     } else {
@@ -190,7 +237,7 @@ fn build_id() -> String {
     }
 }
 
-fn build_runtime(threads: usize) -> Result<Runtime, SandboxError> {
+pub(crate) fn build_runtime(threads: usize) -> Result<Runtime, SandboxError> {
     Builder::new_multi_thread()
         .worker_threads(threads)
         .max_blocking_threads(LOADING_THREADS)

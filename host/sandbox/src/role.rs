@@ -1,6 +1,5 @@
 //! A handler's AWS role: gets its keys, and renews them before they expire. See docs/adr/0039.
 
-use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
@@ -35,9 +34,7 @@ pub(crate) struct AssumedRole {
 
 #[derive(Debug, Default)]
 struct Shared {
-    endpoint: Arc<AwsEndpoint>,
-    redactor: ArcSwap<Redactor>,
-    region: OnceLock<String>,
+    keys: Arc<RoleKeys>,
     state: watch::Sender<State>,
 }
 
@@ -67,27 +64,13 @@ impl AssumedRole {
         runtime: &Handle,
     ) -> Self {
         let shared = Arc::new(Shared::default());
-        let renewer = Renewer {
-            handler: handler.to_owned(),
-            role: role.clone(),
-            shared: shared.clone(),
-            recent_keys: VecDeque::new(),
-        };
+        let renewer =
+            Renewer { handler: handler.to_owned(), role: role.clone(), shared: shared.clone() };
         Self { shared, _renewals: AbortOnDropHandle::new(runtime.spawn(renewer.run(sts))) }
     }
 
-    pub(crate) fn endpoint(&self) -> &Arc<AwsEndpoint> {
-        &self.shared.endpoint
-    }
-
-    /// Masks the current and the previous keys.
-    pub(crate) fn redactor(&self) -> Arc<Redactor> {
-        self.shared.redactor.load_full()
-    }
-
-    /// The host's region. `None` before the first keys.
-    pub(crate) fn region(&self) -> Option<&str> {
-        self.shared.region.get().map(String::as_str)
+    pub(crate) fn keys(&self) -> &Arc<RoleKeys> {
+        &self.shared.keys
     }
 
     /// Whether there are keys that will last for a call.
@@ -113,15 +96,71 @@ impl AssumedRole {
     }
 }
 
+/// The part of a role that its handler's calls use. A worker has a copy.
+#[derive(Debug, Default)]
+pub(crate) struct RoleKeys {
+    endpoint: Arc<AwsEndpoint>,
+    redactor: ArcSwap<Redactor>,
+    region: OnceLock<String>,
+    /// The current keys come first.
+    recent: watch::Sender<Vec<AwsKeys>>,
+}
+
+impl RoleKeys {
+    pub(crate) fn with_token(token: String) -> Self {
+        Self { endpoint: Arc::new(AwsEndpoint::with_token(token)), ..Self::default() }
+    }
+
+    /// Gives the first keys to the guest, and masks all of them.
+    pub(crate) fn set(&self, recent: Vec<AwsKeys>) {
+        // Mask the keys before the guest can see them.
+        self.redactor.store(Arc::new(self.new_redactor(&recent)));
+        if let Some(current) = recent.first() {
+            self.endpoint.set_keys(current);
+            self.region.get_or_init(|| current.region.clone());
+        }
+        self.recent.send_replace(recent);
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Vec<AwsKeys>> {
+        self.recent.subscribe()
+    }
+
+    pub(crate) fn endpoint(&self) -> &Arc<AwsEndpoint> {
+        &self.endpoint
+    }
+
+    /// Masks the current and the previous keys.
+    pub(crate) fn redactor(&self) -> Arc<Redactor> {
+        self.redactor.load_full()
+    }
+
+    /// The host's region. `None` before the first keys.
+    pub(crate) fn region(&self) -> Option<&str> {
+        self.region.get().map(String::as_str)
+    }
+
+    fn new_redactor(&self, recent: &[AwsKeys]) -> Redactor {
+        let keys = recent.iter().flat_map(|keys| {
+            [
+                ("AWS_ACCESS_KEY_ID", keys.access_key_id.as_str()),
+                ("AWS_SECRET_ACCESS_KEY", &keys.secret_access_key),
+                ("AWS_SESSION_TOKEN", &keys.session_token),
+            ]
+        });
+        let token = ("AWS_CONTAINER_AUTHORIZATION_TOKEN", self.endpoint.token());
+        Redactor::new(keys.chain([token]))
+    }
+}
+
 struct Renewer {
     handler: String,
     role: AwsRole,
     shared: Arc<Shared>,
-    recent_keys: VecDeque<AwsKeys>,
 }
 
 impl Renewer {
-    async fn run(mut self, sts: Option<Arc<dyn Sts>>) {
+    async fn run(self, sts: Option<Arc<dyn Sts>>) {
         let Some(sts) = sts else { return self.report_failure(NO_STS) };
 
         let mut retry_delay = MIN_RETRY_DELAY;
@@ -141,16 +180,14 @@ impl Renewer {
     }
 
     /// Gives the handler new keys, and returns when to renew them.
-    fn publish(&mut self, keys: AwsKeys) -> Result<SystemTime, String> {
+    fn publish(&self, keys: AwsKeys) -> Result<SystemTime, String> {
         let lifetime = keys.expires.duration_since(SystemTime::now());
         let lifetime = lifetime.map_err(|_| "the new keys have expired; check the host's clock")?;
 
-        // Mask the keys before the guest can see them.
-        self.recent_keys.truncate(MAX_REDACTED_KEY_SETS - 1);
-        self.recent_keys.push_front(keys.clone());
-        self.shared.redactor.store(Arc::new(self.new_redactor()));
-        self.shared.endpoint.set_keys(&keys);
-        self.shared.region.get_or_init(|| keys.region);
+        let mut recent = self.shared.keys.recent.borrow().clone();
+        recent.insert(0, keys.clone());
+        recent.truncate(MAX_REDACTED_KEY_SETS);
+        self.shared.keys.set(recent);
 
         // For keys of an hour, this leaves five minutes to the calls that have started.
         let usable_until = Some(keys.expires - lifetime / 12);
@@ -161,18 +198,6 @@ impl Renewer {
 
         // The SDKs ask again up to 15 minutes before the expiry, and must get new keys by then.
         Ok(keys.expires - lifetime / 2)
-    }
-
-    fn new_redactor(&self) -> Redactor {
-        let keys = self.recent_keys.iter().flat_map(|keys| {
-            [
-                ("AWS_ACCESS_KEY_ID", keys.access_key_id.as_str()),
-                ("AWS_SECRET_ACCESS_KEY", &keys.secret_access_key),
-                ("AWS_SESSION_TOKEN", &keys.session_token),
-            ]
-        });
-        let token = ("AWS_CONTAINER_AUTHORIZATION_TOKEN", self.shared.endpoint.token());
-        Redactor::new(keys.chain([token]))
     }
 
     /// Logs only the first of several failures in a row.

@@ -5,11 +5,12 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use pumphouse_contract::isolation::IsolationStatus;
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 
 use crate::errors::{DeployError, SandboxError};
 use crate::handler::LoadedHandler;
-use crate::resources::Resources;
+use crate::resources::{Resources, Runner};
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
 use crate::tenant::HandlerLog;
 use crate::util::spawn_thread;
@@ -103,7 +104,22 @@ impl Sandbox {
     /// Returns the usage of every tenant that has limits or had handlers, by name.
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
-        self.shared.resources.tenants.status()
+        let mut tenants = self.shared.resources.tenants.status();
+        if let Runner::Workers(supervisor) = &self.shared.resources.runner {
+            tenants.iter_mut().for_each(|status| supervisor.add_status(status));
+        }
+        tenants
+    }
+
+    /// Starts and ends one worker, to learn which parts of its confinement this system allows.
+    ///
+    /// # Errors
+    /// The worker doesn't start.
+    pub async fn check_isolation(&self) -> Result<IsolationStatus, SandboxError> {
+        if let Runner::Workers(supervisor) = &self.shared.resources.runner {
+            supervisor.try_worker().await.map_err(SandboxError::Worker)?;
+        }
+        Ok(self.isolation())
     }
 
     /// Takes the new log lines of each handler, with its full name. A tenant's buffer is emptied
@@ -128,7 +144,14 @@ impl Sandbox {
 
 impl Tenants for Sandbox {
     fn list(&self) -> Vec<TenantStatus> {
-        self.shared.resources.tenants.status()
+        self.tenants()
+    }
+
+    fn isolation(&self) -> IsolationStatus {
+        match &self.shared.resources.runner {
+            Runner::Local(_) => IsolationStatus::NONE,
+            Runner::Workers(supervisor) => supervisor.isolation(),
+        }
     }
 }
 

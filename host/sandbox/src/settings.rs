@@ -11,6 +11,7 @@ use std::time::Duration;
 use pumphouse_contract::ports::{AwsRole, Sts};
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
 use pumphouse_http::{HttpGrant, HttpMock};
+use tokio::process::Command;
 
 use crate::os;
 
@@ -25,11 +26,15 @@ pub struct SandboxSettings {
     pub cache: Option<PathBuf>,
     /// Where components are compiled.
     pub compile_mode: CompileMode,
+    /// Runs each tenant's handlers in a confined process of this program. With `None`, they run in
+    /// this process, and only the engine separates them.
+    pub workers: Option<WorkerProgram>,
     /// Maximum number of components in memory. The others are loaded from the cache when a message
     /// arrives for them, and replace the least recently called ones. Without a cache, all stay in
     /// memory.
     pub max_loaded: usize,
-    /// Number of threads that run guests. The default is one for each core, plus four.
+    /// Number of threads that run guests. The default is one for each core, plus four. A worker has
+    /// at most one for each core.
     pub guest_threads: Option<usize>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
@@ -63,6 +68,7 @@ impl Default for SandboxSettings {
         Self {
             cache: None,
             compile_mode: CompileMode::InProcess,
+            workers: None,
             max_loaded: 2_048,
             guest_threads: None,
             max_instances: 512,
@@ -92,15 +98,36 @@ pub enum CompileMode {
     Worker(CompileWorker),
 }
 
-/// How to start a compile worker: a program that passes the arguments after `arguments` to
-/// [`compile_worker`](crate::compile_worker). It must be built with the same engine as this
-/// program.
+/// A program that passes the arguments after `arguments` to [`run_worker`](crate::run_worker). It
+/// must be built from the same version of this crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CompileWorker {
+pub struct WorkerProgram {
     /// The absolute path of the program.
-    pub program: PathBuf,
+    pub path: PathBuf,
     /// The first arguments on its command line.
     pub arguments: Vec<OsString>,
+}
+
+impl WorkerProgram {
+    /// Uses the running program, with one argument before the sandbox's own. On Linux, this works
+    /// even if the program's file was replaced since the start.
+    pub fn this_program(argument: impl Into<OsString>) -> Self {
+        Self { path: os::this_program(), arguments: vec![argument.into()] }
+    }
+
+    /// The process gets none of the host's variables.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = Command::new(&self.path);
+        command.args(&self.arguments).env_clear().current_dir("/").kill_on_drop(true);
+        command
+    }
+}
+
+/// The process that compiles a component, and its limits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CompileWorker {
+    /// The program to start.
+    pub program: WorkerProgram,
     /// Maximum address space, in bytes. Has no effect on macOS.
     pub max_memory: u64,
     /// Maximum processor time, in whole seconds.
@@ -110,13 +137,10 @@ pub struct CompileWorker {
     pub timeout: Duration,
 }
 
-impl CompileWorker {
-    /// Uses the running program, with one argument before the sandbox's own. On Linux, this works
-    /// even if the program's file was replaced since the start.
-    pub fn this_program(argument: impl Into<OsString>) -> Self {
+impl From<WorkerProgram> for CompileWorker {
+    fn from(program: WorkerProgram) -> Self {
         Self {
-            program: os::this_program(),
-            arguments: vec![argument.into()],
+            program,
             max_memory: 2 * 1024 * MIB,
             max_cpu_time: Duration::from_secs(120),
             timeout: Duration::from_secs(1_200),

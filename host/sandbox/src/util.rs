@@ -1,5 +1,8 @@
 //! Helpers for threads, digests and untrusted text.
 
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -20,6 +23,18 @@ pub(crate) fn spawn_thread(
 /// The processor time that this thread has used.
 pub(crate) fn thread_cpu_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
+/// The time on a clock that the host and its workers share.
+pub(crate) fn monotonic_time() -> Duration {
+    clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
+}
+
+/// Doesn't use the file's position, which other processes may share.
+pub(crate) fn read_whole(file: &File) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; file.metadata()?.len().try_into().map_err(io::Error::other)?];
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(bytes)
 }
 
 pub(crate) fn truncate_to_millis(time: Duration) -> Duration {

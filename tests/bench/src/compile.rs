@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use pumphouse_contract::ports::Version;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, HandlerSpec, LoadedVersion, Sandbox, SandboxSettings,
+    CompileMode, HandlerSpec, LoadedVersion, Sandbox, SandboxSettings, WorkerProgram,
 };
 use tokio::task::JoinSet;
 
@@ -23,13 +23,13 @@ const COMPONENTS: usize = 10;
 const MAX_P99_RATIO: f64 = 2.0;
 
 /// The argument that makes this program a compile worker.
-pub(crate) const WORKER: &str = "compile-worker";
+pub(crate) const WORKER: &str = "worker";
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let runtime = crate::runtime::build()?;
     let mut lines = Vec::new();
     for (mode, compile_mode) in [
-        ("worker", CompileMode::Worker(CompileWorker::this_program(WORKER))),
+        ("worker", CompileMode::Worker(WorkerProgram::this_program(WORKER).into())),
         ("thread", CompileMode::InProcess),
     ] {
         let sandbox = Sandbox::new(SandboxSettings { compile_mode, ..SandboxSettings::default() })?;

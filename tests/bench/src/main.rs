@@ -47,7 +47,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let mut arguments = std::env::args_os().skip(1);
     if arguments.next().is_some_and(|first| first == compile::WORKER) {
-        return pumphouse_sandbox::compile_worker(arguments);
+        return pumphouse_sandbox::run_worker(arguments);
     }
     if let Some(result) = many::run_child_step(&std::env::args().skip(1).collect::<Vec<_>>()) {
         return exit_code(result);

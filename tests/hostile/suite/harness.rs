@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
+    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
@@ -20,7 +20,7 @@ use crate::server;
 use crate::subscription::TestSubscription;
 
 /// The argument that makes this program a compile worker.
-pub(crate) const WORKER: &str = "compile-worker";
+pub(crate) const WORKER: &str = "worker";
 
 /// Long enough for a debug build.
 const COMPILE_TIME: Duration = Duration::from_secs(30);
@@ -86,7 +86,7 @@ impl Harness {
 /// Compiles in a separate process, as a real host does. That process runs this program.
 pub(crate) fn settings() -> SandboxSettings {
     let worker =
-        CompileWorker { max_cpu_time: COMPILE_TIME, ..CompileWorker::this_program(WORKER) };
+        CompileWorker { max_cpu_time: COMPILE_TIME, ..WorkerProgram::this_program(WORKER).into() };
     SandboxSettings { compile_mode: CompileMode::Worker(worker), ..environment() }
 }
 

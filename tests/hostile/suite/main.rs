@@ -51,7 +51,7 @@ const TRIAL_TIMEOUT: Duration = Duration::from_secs(900);
 fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|first| first == harness::WORKER) {
-        return pumphouse_sandbox::compile_worker(args);
+        return pumphouse_sandbox::run_worker(args);
     }
     let mut arguments = Arguments::from_args();
     arguments.test_threads = arguments.test_threads.or(Some(CONCURRENT_TRIALS));

@@ -83,9 +83,9 @@ pub(crate) enum Command {
     Version(Version),
     /// Print shell completions
     Completions(Completions),
-    /// Compile one component; the host starts this
+    /// Compile a component or run a tenant's handlers; the host starts this
     #[command(hide = true)]
-    CompileWorker(CompileWorker),
+    Worker(Worker),
 }
 
 #[derive(Debug, Args)]
@@ -254,8 +254,9 @@ pub(crate) struct Version {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct CompileWorker {
+pub(crate) struct Worker {
     /// Written by the host
+    #[arg(allow_hyphen_values = true)]
     pub(crate) arguments: Vec<std::ffi::OsString>,
 }
 

@@ -69,7 +69,7 @@ async fn run_until_stopped(
 async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host> {
     let store_url = config.host.store.clone();
     let mut builder = Host::builder(config)
-        .compile_worker(host::compile_worker())
+        .worker_program(host::worker_program())
         .sts(transports::sts())
         .tracer(traces.tracer())
         .paused(arguments.paused);

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::settings::LogFormat;
 use pumphouse_reader::Secret;
 use pumphouse_reader::parser::{duration, integer, one_of, string};
@@ -39,12 +40,15 @@ pub struct Host {
     pub log: Log,
     /// Maximum number of handler instances, for all tenants together.
     pub max_instances: usize,
+    /// Where handlers run.
+    pub isolation: Isolation,
     /// `http.ca_file`.
     pub http_ca_file: Option<PathBuf>,
 }
 
 impl Host {
     pub(super) fn read(table: &Table<'_>) -> Self {
+        let isolations = [Isolation::Process, Isolation::None].map(|it| (it.label(), it));
         Self {
             state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
             store: table.optional("store", Secret::parser(table.directory())),
@@ -64,6 +68,7 @@ impl Host {
                 .unwrap_or(30 * SECOND),
             log: Log::read(&table.table("log")),
             max_instances: table.optional("max_instances", integer(1..=10_000)).unwrap_or(512),
+            isolation: table.optional("isolation", one_of(isolations)).unwrap_or_default(),
             http_ca_file: table.table("http").optional_file("ca_file"),
         }
     }
@@ -93,6 +98,7 @@ impl Host {
             shutdown_timeout,
             log,
             max_instances,
+            isolation,
             http_ca_file,
         } = self;
         vec![
@@ -106,6 +112,7 @@ impl Host {
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
             ("host.log", *log != new.log),
             ("host.max_instances", *max_instances != new.max_instances),
+            ("host.isolation", *isolation != new.isolation),
             ("host.http.ca_file", *http_ca_file != new.http_ca_file),
         ]
     }

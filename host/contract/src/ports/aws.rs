@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::SystemTime;
 
+use serde::{Deserialize, Serialize};
+
 use crate::future::BoxFuture;
 
 /// The longest session name that AWS allows.
@@ -43,7 +45,7 @@ impl AwsRole {
 }
 
 /// The temporary keys of a role. `Debug` omits them.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct AwsKeys {
     /// The access key's id.
     pub access_key_id: String,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::future::BoxFuture;
 use crate::store::IdHash;
@@ -111,9 +112,8 @@ pub trait Database: Send + Sync {
     }
 }
 
-/// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
-/// it is the same as [`roll_back`](Self::roll_back).
-pub trait Transaction: Send + Sync {
+/// The part of a [`Transaction`] that a handler may use.
+pub trait Queryable: Send + Sync {
     /// Runs one of the handler's statements. If the future is dropped, the transaction can't be
     /// committed.
     ///
@@ -121,7 +121,11 @@ pub trait Transaction: Send + Sync {
     /// The server or the host refused the statement, its result is too large, or the transaction
     /// has ended.
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>>;
+}
 
+/// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
+/// it is the same as [`roll_back`](Self::roll_back).
+pub trait Transaction: Queryable {
     /// Why the call may have failed through no fault of the handler, if there was such an event.
     fn interruption(&self) -> Option<Interruption>;
 
@@ -205,7 +209,7 @@ pub struct Statement {
 }
 
 /// A parameter of a statement.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameter {
     /// The OID of its type. With 0, the server infers the type. With 705 (`unknown`) it does so too,
     /// and a value such as `\x7b7d` stands for its bytes, also if the type is `text` or `jsonb`.
@@ -215,7 +219,7 @@ pub struct Parameter {
 }
 
 /// The result of a statement.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct QueryResult {
     /// Empty if the statement is of a kind that returns no rows.
     pub columns: Vec<Column>,
@@ -228,7 +232,7 @@ pub struct QueryResult {
 }
 
 /// A column of a result.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Column {
     /// Its name.
     pub name: String,
@@ -237,7 +241,7 @@ pub struct Column {
 }
 
 /// Why a statement failed. The fields are those of PostgreSQL's errors.
-#[derive(Debug, Clone, PartialEq, Eq, Default, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, thiserror::Error, Serialize, Deserialize)]
 #[error("{message} (SQLSTATE {code})")]
 pub struct SqlError {
     /// The SQLSTATE, such as `23505`. The host's own refusals have the nearest standard code.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use super::{ProcessSpan, Transaction};
+use super::{ParentSpan, Queryable};
 use crate::canary::RunningCanary;
 use crate::future::BoxFuture;
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
@@ -33,9 +33,9 @@ pub struct Effects {
     /// `None` without `grants.publish`.
     pub outbox: Option<Arc<dyn Outbox>>,
     /// `None` without `grants.database`.
-    pub transaction: Option<Arc<dyn Transaction>>,
+    pub transaction: Option<Arc<dyn Queryable>>,
     /// The parent of the call's requests and statements. `None` if traces are off.
-    pub span: Option<Arc<dyn ProcessSpan>>,
+    pub span: Option<Arc<dyn ParentSpan>>,
 }
 
 impl fmt::Debug for Effects {
@@ -115,7 +115,8 @@ pub trait Version: Send + Sync {
 /// A call that can start immediately. Dropping it frees its instance.
 pub trait Call: Send {
     /// Calls the handler. The sandbox enforces the deadline and all other limits: the call ends at
-    /// most 100 ms after its deadline. Dropping the future aborts the call.
+    /// most 100 ms after its deadline, or two seconds if its worker must be killed. Dropping the
+    /// future aborts the call.
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport>;
 }
 

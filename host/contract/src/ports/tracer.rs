@@ -28,15 +28,18 @@ pub struct TracedDelivery<'a> {
     pub count: Count,
 }
 
-/// The span of one delivery.
-pub trait ProcessSpan: Send + Sync {
+/// The part of a [`ProcessSpan`] that a call may use.
+pub trait ParentSpan: Send + Sync {
     /// The context that makes other spans children of this one.
     fn context(&self) -> TraceContext;
 
     /// Starts a child. Returns `None` if the trace isn't sampled, or if this span already has too
     /// many children.
     fn start_child(&self, operation: Operation<'_>) -> Option<Box<dyn ChildSpan>>;
+}
 
+/// The span of one delivery.
+pub trait ProcessSpan: ParentSpan {
     /// Records that the answer of a call to this version doesn't count, and another call follows.
     fn record_retry(&self, cause: RetryCause, version: &str);
 

@@ -51,8 +51,7 @@ impl Handler {
         let runner = tokio::spawn(run_requests(requests.clone(), started.clone()));
 
         let (client, trace) = (self.0.clone(), CallTrace::default());
-        let (span, deadline) = (tracing::Span::none(), Instant::now() + MINUTE);
-        let state = HttpState::new(client, requests, trace, span, deadline, |_| {}, str::to_owned);
+        let state = HttpState::new(client, requests, trace, Instant::now() + MINUTE, ());
         Call { state, started, _runner: AbortOnDropHandle::new(runner) }
     }
 

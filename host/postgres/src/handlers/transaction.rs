@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    BoxFuture, CommitError, Interruption, LockWait, QueryResult, SqlError, Statement, Transaction,
+    BoxFuture, CommitError, Interruption, LockWait, QueryResult, Queryable, SqlError, Statement,
+    Transaction,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -41,14 +42,16 @@ struct State {
     failure: Option<String>,
 }
 
-impl Transaction for PostgresTransaction {
+impl Queryable for PostgresTransaction {
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
         Box::pin(async move {
             let result = self.rolled_back.run_until_cancelled(self.run(&statement)).await;
             result.unwrap_or_else(|| Err(ended()))
         })
     }
+}
 
+impl Transaction for PostgresTransaction {
     fn interruption(&self) -> Option<Interruption> {
         self.state.lock().interruption.clone()
     }

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::decide::COMMITTED_MARKER;
 use pumphouse_contract::ports::{
-    BoxFuture, CommitError, Effects, Event, Interruption, Operation, Outbox, ProcessSpan,
-    RetryCause, StoredMark,
+    BoxFuture, CommitError, Effects, Event, Interruption, Operation, Outbox, ParentSpan,
+    ProcessSpan, RetryCause, StoredMark,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
@@ -51,6 +51,7 @@ pub(super) struct CallEffects {
 impl CallEffects {
     /// The references that the sandbox uses during the call.
     pub(super) fn lend(effects: Option<&Self>, span: Option<Arc<dyn ProcessSpan>>) -> Effects {
+        let span = span.map(|span| span as Arc<dyn ParentSpan>);
         let Some(Self { transaction, outbox }) = effects else {
             return Effects { span, ..Effects::default() };
         };
@@ -60,7 +61,7 @@ impl CallEffects {
 
         Effects {
             outbox: outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
-            transaction: transaction.as_ref().map(OpenTransaction::lend),
+            transaction: transaction.as_ref().map(|transaction| transaction.lend() as _),
             span,
         }
     }

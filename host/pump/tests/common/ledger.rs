@@ -9,8 +9,8 @@ use bytes::Bytes;
 use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
-    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, RunawayStatement, Sink,
-    SqlError, Statement, StoredMark, Transaction, Version,
+    Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Queryable,
+    RunawayStatement, Sink, SqlError, Statement, StoredMark, Transaction, Version,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
@@ -340,12 +340,14 @@ impl FakeTransaction {
     }
 }
 
-impl Transaction for FakeTransaction {
+impl Queryable for FakeTransaction {
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
         self.open.lock().unwrap().as_mut().unwrap().call = statement.text.parse().ok();
         Box::pin(async { Ok(QueryResult::default()) })
     }
+}
 
+impl Transaction for FakeTransaction {
     fn interruption(&self) -> Option<Interruption> {
         (self.ending()? == Ending::Deadlock).then(|| Interruption::Conflict("deadlock".into()))
     }

@@ -1,28 +1,24 @@
 //! Keeps compiled components ("artifacts") on disk across restarts.
 //!
-//! Loading an artifact means running it as machine code in this process. The cache therefore trusts
+//! Loading an artifact means running it as machine code. The cache therefore trusts
 //! an artifact only if no other user can have written it, and if its digest is the one in its
 //! manifest. See docs/adr/0019.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::{self, Read, Seek};
-use std::os::fd::AsRawFd;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use wasmtime::Engine;
-use wasmtime::component::Component;
 
 use super::files;
 use crate::engine::TIME_CHECKS_VERSION;
 use crate::errors::SandboxError;
-use crate::os::OPEN_FILES;
 use crate::util::sha256;
 
 /// Change this whenever the format of the files changes.
@@ -53,8 +49,6 @@ pub(crate) struct DiskCache {
     index: Mutex<HashMap<String, IndexEntry>>,
     /// Held while a manifest is changed, so that concurrent changes aren't lost.
     write_lock: Mutex<()>,
-    /// False if the file system is mounted `noexec`.
-    can_map: AtomicBool,
 }
 
 #[derive(Default)]
@@ -96,7 +90,6 @@ impl DiskCache {
             engine: hasher.finish(),
             index: Mutex::new(index),
             write_lock: Mutex::new(()),
-            can_map: AtomicBool::new(true),
         })
     }
 
@@ -155,16 +148,6 @@ impl DiskCache {
         true
     }
 
-    /// Loads a component if its artifact exists and is unchanged. Blocks for less than a
-    /// millisecond, or for a few if the component is large.
-    pub(crate) fn load(&self, engine: &Engine, component: &str) -> Option<Component> {
-        let result = self.deserialize(engine, self.verified_copy(component)?);
-        if let Err(error) = &result {
-            tracing::warn!(%error, "cached component not usable: compiling it again");
-        }
-        result.ok()
-    }
-
     /// Returns the bytes that were inserted under this name, if they are unchanged.
     pub(crate) fn load_bytes(&self, name: &str) -> Option<Vec<u8>> {
         let manifest = self.read_manifest(name)?;
@@ -177,42 +160,13 @@ impl DiskCache {
 
     /// Copies an artifact, so that nobody can change or truncate it after the check or while its
     /// code runs.
-    fn verified_copy(&self, component: &str) -> Option<CachedArtifact> {
+    pub(crate) fn verified_copy(&self, component: &str) -> Option<File> {
         let manifest = self.read_manifest(component)?;
         self.read(&manifest.artifact_name(), |file| {
             let (copy, digest) =
                 files::copy_privately(file.take(MAX_ARTIFACT_BYTES), &self.folder)?;
-            manifest.verify(&digest).map(|()| CachedArtifact(copy))
+            manifest.verify(&digest).map(|()| copy)
         })
-    }
-
-    /// Maps the artifact if possible. Mapped pages belong to the page cache, so they don't add to
-    /// this process's memory.
-    #[expect(unsafe_code, reason = "loads machine code")]
-    fn deserialize(
-        &self,
-        engine: &Engine,
-        artifact: CachedArtifact,
-    ) -> wasmtime::Result<Component> {
-        if self.can_map.load(Relaxed) {
-            // SAFETY: only the host's user can have written the artifact and its manifest, and this
-            // copy has the digest of the compiler's output. It has no name, so nobody else can open
-            // it, and the host no longer writes to it.
-            let error = match unsafe { Component::deserialize_file(engine, artifact.path()) } {
-                Ok(component) => return Ok(component),
-                Err(error) => error,
-            };
-            let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
-            let is_denied = causes.any(|cause| cause.kind() == io::ErrorKind::PermissionDenied);
-            if is_denied && self.can_map.swap(false, Relaxed) {
-                tracing::warn!(
-                    "compiled code can't be mapped from the cache (mounted noexec?): handlers need more memory"
-                );
-            }
-        }
-
-        // SAFETY: as above.
-        unsafe { Component::deserialize(engine, artifact.bytes()?) }
     }
 
     /// The name of a component's files, without the suffix. It starts with a hash of the tenant,
@@ -329,23 +283,6 @@ impl Manifest {
 
     fn artifact_name(&self) -> String {
         format!("{}{ARTIFACT}", self.key)
-    }
-}
-
-/// A private, verified copy of an artifact.
-struct CachedArtifact(File);
-
-impl CachedArtifact {
-    fn path(&self) -> String {
-        format!("{OPEN_FILES}/{}", self.0.as_raw_fd())
-    }
-
-    fn bytes(&self) -> io::Result<Vec<u8>> {
-        let mut file = &self.0;
-        let mut bytes = Vec::new();
-        file.rewind()?;
-        file.read_to_end(&mut bytes)?;
-        Ok(bytes)
     }
 }
 

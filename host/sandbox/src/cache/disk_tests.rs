@@ -1,4 +1,5 @@
 use super::*;
+use crate::util::read_whole;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ impl Fixture {
     }
 
     fn get(&self, component: &str) -> Option<Vec<u8>> {
-        let bytes = self.cache.verified_copy(component).map(|copy| copy.bytes().unwrap());
+        let bytes = self.cache.verified_copy(component).map(|copy| read_whole(&copy).unwrap());
         assert_eq!(self.cache.load_bytes(component), bytes);
         bytes
     }
@@ -41,7 +42,7 @@ fn an_artifact_survives_a_restart_and_only_its_owner_can_read_it() {
     assert!(fixture.cache.insert("a", b"machine code"));
     assert!(fixture.cache.insert("a", b"machine code"));
     assert_eq!(fixture.get("a").as_deref(), Some(&b"machine code"[..]));
-    assert_eq!(fixture.reopen().verified_copy("a").unwrap().bytes().unwrap(), b"machine code");
+    assert_eq!(read_whole(&fixture.reopen().verified_copy("a").unwrap()).unwrap(), b"machine code");
     assert_eq!(fixture.get("b"), None);
     let folder = fixture.dir.path().join("cache");
     assert_eq!(fs::metadata(&folder).unwrap().mode() & 0o777, 0o700);
@@ -195,7 +196,7 @@ fn changing_the_file_does_not_affect_a_loaded_artifact() {
     let copy = fixture.cache.verified_copy("a").unwrap();
     for bytes in [&b"evil machine"[..], b""] {
         write(&fixture.path("a", ARTIFACT), bytes);
-        assert_eq!(copy.bytes().unwrap(), b"machine code");
+        assert_eq!(read_whole(&copy).unwrap(), b"machine code");
         assert_eq!(fs::read(copy.path()).unwrap(), b"machine code");
     }
     assert_eq!(

@@ -44,8 +44,7 @@ impl Guest {
         let settings = self.services().spec.grants.config.as_ref();
         if settings.is_none() {
             let line = format!("grants.config.{} = \"value\"", toml_key(name));
-            self.services()
-                .warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
+            self.log.warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
         }
         settings
     }

@@ -10,7 +10,7 @@ use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
 use super::{Capability, Versions, WIT_VERSION};
 use crate::guest::bindings::pumphouse::handler::http;
-use crate::guest::{Guest, GuestLog};
+use crate::guest::{Guest, GuestLog, HttpLog};
 
 pub(super) const WASI: Capability = Capability {
     names: &["wasi:http"],
@@ -59,17 +59,12 @@ impl http::Host for Guest {
 }
 
 fn http_state(
-    log: &GuestLog,
+    log: &Arc<GuestLog>,
     effects: &Effects,
     requests: &Arc<OpenRequests>,
     deadline: Instant,
 ) -> Box<HttpState> {
-    let services = log.services.clone();
-    let context = log.context();
-    let client = services.http.clone();
-    let on_denied = move |problem: &str| services.warn_missing_grant(problem);
-    let services = log.services.clone();
-    let redact = move |text: &str| services.redactor.redact(text).into_owned();
-    let (trace, span) = (CallTrace::new(&context.message, effects.span.clone()), context.span());
-    Box::new(HttpState::new(client, requests.clone(), trace, span, deadline, on_denied, redact))
+    let client = log.services.http.clone();
+    let trace = CallTrace::new(&log.context().message, effects.span.clone());
+    Box::new(HttpState::new(client, requests.clone(), trace, deadline, HttpLog(log.clone())))
 }

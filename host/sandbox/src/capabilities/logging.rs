@@ -5,6 +5,7 @@ use wasmtime::component::HasSelf;
 use super::{Capability, Versions};
 use crate::guest::bindings::wasi::logging::logging::{self, Level};
 use crate::guest::{Guest, check_result_size};
+use crate::tenant::LogLevel;
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["wasi:logging/logging"],
@@ -22,6 +23,14 @@ pub(super) const CAPABILITY: Capability = Capability {
 impl logging::Host for Guest {
     fn log(&mut self, level: Level, context: String, message: String) -> wasmtime::Result<()> {
         check_result_size(context.len() + message.len())?;
+        let level = match level {
+            Level::Trace => LogLevel::Trace,
+            Level::Debug => LogLevel::Debug,
+            Level::Info => LogLevel::Info,
+            Level::Warn => LogLevel::Warn,
+            Level::Error => LogLevel::Error,
+            Level::Critical => LogLevel::Critical,
+        };
         self.log.log(level, &context, &message);
         Ok(())
     }

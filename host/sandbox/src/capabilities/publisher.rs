@@ -26,7 +26,7 @@ impl publisher::Host for Guest {
         message: OutgoingMessage,
     ) -> wasmtime::Result<Result<(), String>> {
         let Some(outbox) = &self.effects.outbox else {
-            self.services().warn_missing_grant(NOT_GRANTED);
+            self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(NOT_GRANTED.to_owned()));
         };
 

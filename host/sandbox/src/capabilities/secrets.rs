@@ -24,8 +24,7 @@ impl secrets::Host for Guest {
             } else {
                 format!(", or use one of {granted:?}")
             };
-            self.services()
-                .warn_missing_grant(&format!("a secret is not granted; add `{line}`{others}"));
+            self.log.warn_missing_grant(&format!("a secret is not granted; add `{line}`{others}"));
         }
 
         let secret = secret.map(|secret| secret.expose().to_owned());

@@ -27,7 +27,7 @@ impl sql::Host for Guest {
         parameters: Vec<sql::Parameter>,
     ) -> wasmtime::Result<Result<sql::QueryResult, sql::QueryError>> {
         let Some(transaction) = self.effects.transaction.clone() else {
-            self.services().warn_missing_grant(NOT_GRANTED);
+            self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NOT_GRANTED))));
         };
 

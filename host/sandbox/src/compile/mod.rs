@@ -26,7 +26,7 @@ use crate::util::{sha256, spawn_thread};
 use crate::{file, files};
 use queue::{MAX_RUNNING_PER_TENANT, RoundRobin};
 
-pub use worker::compile_worker;
+pub(crate) use worker::compile_worker;
 
 const THREAD_NAME: &str = "pumphouse-compile";
 /// One more than a tenant can occupy. Each worker may use gigabytes of memory.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -64,15 +64,13 @@ pub(super) async fn compile(
 }
 
 fn spawn(worker: &CompileWorker, args: WorkerArgs) -> io::Result<Child> {
-    Command::new(&worker.program)
-        .args(&worker.arguments)
+    worker
+        .program
+        .command()
         .args(args.format())
-        .env_clear()
-        .current_dir("/")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .kill_on_drop(true)
         .spawn()
 }
 

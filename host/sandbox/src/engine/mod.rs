@@ -15,9 +15,9 @@ use wasmtime::{
 };
 
 use crate::errors::SandboxError;
-use crate::settings::SandboxSettings;
 
-pub(crate) use profile::{HEAVY, Profile};
+pub(crate) use profile::HEAVY;
+pub use profile::{PoolSizes, Profile};
 pub(crate) use ticker::Ticker;
 pub(crate) use time_checks::TIME_CHECKS_VERSION;
 
@@ -76,12 +76,9 @@ fn compiler_config(profile: Profile) -> Config {
 }
 
 /// Creates an engine with an instance pool.
-pub(crate) fn with_pool(
-    profile: Profile,
-    settings: &SandboxSettings,
-) -> Result<Engine, SandboxError> {
-    let instances = profile.pool_size(settings);
-    let memory = settings.max_memory;
+pub(crate) fn with_pool(profile: Profile, sizes: PoolSizes) -> Result<Engine, SandboxError> {
+    let instances = sizes.instances(profile);
+    let memory = sizes.max_memory;
     let mut config = compiler_config(profile);
     config
         .max_wasm_stack(GUEST_STACK_BYTES)
@@ -135,6 +132,7 @@ fn pool_config(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::SandboxSettings;
     use std::hash::{DefaultHasher, Hash, Hasher};
 
     #[test]
@@ -145,7 +143,7 @@ mod tests {
             ..SandboxSettings::default()
         };
         for profile in [Profile::Lean, Profile::Heavy] {
-            let error = with_pool(profile, &settings).unwrap_err();
+            let error = with_pool(profile, PoolSizes::new(&settings)).unwrap_err();
             assert!(matches!(error, SandboxError::Pool { instances: 60_000, .. }), "{error}");
             assert!(error.to_string().contains("lower `host.max_instances`"), "{error}");
         }
@@ -158,7 +156,8 @@ mod tests {
             engine.precompile_compatibility_hash().hash(&mut hasher);
             hasher.finish()
         };
-        let pooled = |profile| with_pool(profile, &SandboxSettings::default()).unwrap();
+        let pooled =
+            |profile| with_pool(profile, PoolSizes::new(&SandboxSettings::default())).unwrap();
         let compiler = hash(without_pool(Profile::Lean, None).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
         assert_eq!(hash(pooled(Profile::Heavy)), compiler);

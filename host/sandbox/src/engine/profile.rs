@@ -1,5 +1,6 @@
 //! The kinds of instance pools, and how to choose one for a component.
 
+use serde::{Deserialize, Serialize};
 use wasmparser::{Instance, Parser, Payload};
 
 use super::features;
@@ -12,8 +13,8 @@ const MAX_LEAN_BYTES: usize = MIB;
 
 /// The kind of guest that an engine's pool is made for. It depends only on the component's bytes,
 /// so a component has only one artifact.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Profile {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Profile {
     /// Compiled guests: many small instances.
     Lean,
     /// Guests that include an interpreter: large instances that live long.
@@ -69,11 +70,30 @@ impl Profile {
             Self::Async => ASYNC,
         }
     }
+}
 
-    pub(crate) fn pool_size(self, settings: &SandboxSettings) -> usize {
-        match self {
-            Self::Lean => settings.max_instances,
-            Self::Heavy | Self::Async => settings.max_heavy_instances,
+/// The sizes of the instance pools.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct PoolSizes {
+    lean_instances: usize,
+    heavy_instances: usize,
+    /// The linear memory of one instance, in bytes.
+    pub(super) max_memory: u64,
+}
+
+impl PoolSizes {
+    pub(crate) fn new(settings: &SandboxSettings) -> Self {
+        Self {
+            lean_instances: settings.max_instances,
+            heavy_instances: settings.max_heavy_instances,
+            max_memory: settings.max_memory,
+        }
+    }
+
+    pub(crate) fn instances(self, profile: Profile) -> usize {
+        match profile {
+            Profile::Lean => self.lean_instances,
+            Profile::Heavy | Profile::Async => self.heavy_instances,
         }
     }
 }

@@ -1,10 +1,13 @@
-//! Interrupts guests regularly. Its thread ticks while calls run, and sleeps otherwise.
+//! Interrupts guests regularly. Its thread ticks while a guest computes, and sleeps otherwise.
 
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use wasmtime::{Engine, EngineWeak};
 
 use crate::errors::SandboxError;
@@ -13,38 +16,51 @@ use crate::util::spawn_thread;
 /// How long a guest runs before it yields its thread.
 const TICK: Duration = Duration::from_millis(1);
 
-/// Ticks without a call before the thread sleeps. Waking it costs a call some microseconds.
-const IDLE_TICKS: u32 = 200;
+/// Ticks without a computing guest before the thread sleeps. Waking it costs a call some
+/// microseconds, but every worker has such a thread, so it must not tick for long.
+const IDLE_TICKS: u32 = 4;
 
 /// The ticking thread. Dropping this stops it.
-#[derive(Debug)]
 pub(crate) struct Ticker {
     state: Arc<State>,
     thread: Thread,
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct State {
+    engines: Mutex<Vec<EngineWeak>>,
+    /// The calls that compute.
     calls: AtomicUsize,
     is_parked: AtomicBool,
     is_stopped: AtomicBool,
 }
 
 /// Counts a running call until dropped.
-#[derive(Debug)]
-pub(crate) struct TickGuard<'a>(&'a State);
+struct TickGuard<'a>(&'a State);
 
 impl Ticker {
-    pub(crate) fn start(engine: &Engine) -> Result<Self, SandboxError> {
+    pub(crate) fn start() -> Result<Self, SandboxError> {
         let state = Arc::new(State::default());
         let shared = state.clone();
-        let engine = engine.weak();
-        let handle = spawn_thread("pumphouse-tick", move || tick(&shared, &engine))?;
+        let handle = spawn_thread("pumphouse-tick", move || tick(&shared))?;
         Ok(Self { state, thread: handle.thread().clone() })
     }
 
+    pub(crate) fn add_engine(&self, engine: &Engine) {
+        self.state.engines.lock().push(engine.weak());
+    }
+
+    /// Runs a guest, and ticks whenever it is polled.
+    pub(crate) async fn run<F: Future>(&self, mut guest: Pin<&mut F>) -> F::Output {
+        poll_fn(|cx| {
+            let _ticking = self.keep_ticking();
+            guest.as_mut().poll(cx)
+        })
+        .await
+    }
+
     /// Keeps the thread ticking until the returned guard is dropped.
-    pub(crate) fn keep_ticking(&self) -> TickGuard<'_> {
+    fn keep_ticking(&self) -> TickGuard<'_> {
         self.state.calls.fetch_add(1, SeqCst);
         // The thread sets `is_parked` before it checks `calls` again. So either this call sees
         // `is_parked`, or the thread sees the call.
@@ -68,12 +84,13 @@ impl Drop for Ticker {
     }
 }
 
-fn tick(state: &State, engine: &EngineWeak) {
+fn tick(state: &State) {
     let mut idle_ticks = 0;
     while !state.is_stopped.load(SeqCst) {
         thread::sleep(TICK);
-        let Some(engine) = engine.upgrade() else { return };
-        engine.increment_epoch();
+        for engine in state.engines.lock().iter().filter_map(EngineWeak::upgrade) {
+            engine.increment_epoch();
+        }
         idle_ticks = if state.calls.load(SeqCst) == 0 { idle_ticks + 1 } else { 0 };
         if idle_ticks >= IDLE_TICKS {
             park_until_needed(state);
@@ -84,7 +101,7 @@ fn tick(state: &State, engine: &EngineWeak) {
 
 fn park_until_needed(state: &State) {
     state.is_parked.store(true, SeqCst);
-    while state.calls.load(SeqCst) == 0 && !state.is_stopped.load(SeqCst) {
+    if state.calls.load(SeqCst) == 0 && !state.is_stopped.load(SeqCst) {
         thread::park();
     }
     state.is_parked.store(false, SeqCst);

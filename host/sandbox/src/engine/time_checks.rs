@@ -2,8 +2,8 @@
 //!
 //! The engine checks the time on entering a function or a loop. A guest can avoid both for minutes:
 //! it computes while it returns from a deep recursion, or it calls the host a million times without
-//! a loop. With the added checks, no instruction runs twice between two checks, and at most one
-//! of them calls the host.
+//! a loop. Between two of the added checks, no instruction runs twice, and the guest calls the host
+//! at most once.
 
 use wasm_encoder::{BlockType, CodeSection, ComponentSectionId, Encode, InstructionSink, Section};
 use wasmparser::{

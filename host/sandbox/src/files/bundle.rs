@@ -4,14 +4,17 @@
 //! would have to unpack it in calls that no tick can interrupt.
 
 use std::io::{self, Write as _};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
+use serde::{Deserialize, Serialize};
 use wasmparser::BinaryReader;
 
 use super::tree::{Entry, MAX_PATH_BYTES, Tree, resolve};
 use super::{ErrorCode, File, is_temporary};
+use crate::os;
 use crate::util::escape;
 
 /// The name of the custom section with a handler's files. It must be the component's last section,
@@ -60,13 +63,20 @@ fn find_archive(component: &[u8]) -> Option<(&[u8], &[u8])> {
 pub(crate) struct Bundle {
     pub(super) tree: Tree,
     pub(crate) archive_bytes: u64,
+    storage: Option<Arc<Storage>>,
 }
+
+/// A bundle's paths, for a worker. A folder comes before its entries. A file has its place in the
+/// archive.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BundleIndex(Vec<(String, Option<Range<u64>>)>);
 
 impl Bundle {
     /// The bundle of all components without files.
     pub(crate) fn empty() -> Arc<Self> {
-        static EMPTY: LazyLock<Arc<Bundle>> =
-            LazyLock::new(|| Arc::new(Bundle { tree: Tree::new(), archive_bytes: 0 }));
+        static EMPTY: LazyLock<Arc<Bundle>> = LazyLock::new(|| {
+            Arc::new(Bundle { tree: Tree::new(), archive_bytes: 0, storage: None })
+        });
         EMPTY.clone()
     }
 
@@ -80,7 +90,38 @@ impl Bundle {
         let tree = list(archive, &storage).map_err(|error| {
             format!("can't read its bundled files: {}", escape(&error.to_string(), MAX_SHOWN_BYTES))
         })?;
-        Ok(Self { tree, archive_bytes: archive.len() as u64 })
+        Ok(Self { tree, archive_bytes: archive.len() as u64, storage: Some(storage) })
+    }
+
+    /// Returns what [`Self::import`] needs, or `None` if there are no files.
+    pub(crate) fn export(&self) -> io::Result<Option<(BundleIndex, std::fs::File)>> {
+        let archive = match self.storage.as_deref() {
+            None => return Ok(None),
+            Some(Storage::Disk(file)) => file.try_clone()?,
+            Some(Storage::Memory(bytes)) => os::memory_file(bytes)?,
+        };
+
+        let entries = self.tree.iter().map(|(path, entry)| match entry {
+            Entry::File(File::Bundled(file)) => (path, Some(file.offset..file.offset + file.size)),
+            _ => (path, None),
+        });
+        Ok(Some((BundleIndex(entries.collect()), archive)))
+    }
+
+    /// Creates a worker's copy of the host's bundle.
+    pub(crate) fn import(BundleIndex(entries): BundleIndex, archive: std::fs::File) -> Self {
+        let storage = Arc::new(Storage::Disk(archive));
+        let mut tree = Tree::new();
+        for (path, place) in entries {
+            let entry = place.map_or(Entry::Folder, |Range { start, end }| {
+                let file =
+                    BundledFile { storage: storage.clone(), offset: start, size: end - start };
+                Entry::File(File::Bundled(file))
+            });
+            // Fails only for the temporary folder, which every tree has.
+            let _ = tree.insert(&path, entry);
+        }
+        Self { tree, archive_bytes: 0, storage: Some(storage) }
     }
 }
 

@@ -17,8 +17,8 @@ use crate::memory::MemoryBudget;
 use bundle::BundledFile;
 use temporary::TemporaryFolder;
 
-pub use bundle::FILES_SECTION;
 pub(crate) use bundle::{Bundle, split};
+pub use bundle::{BundleIndex, FILES_SECTION};
 pub(crate) use temporary::TemporaryFile;
 pub(crate) use tree::{Entry, resolve};
 

@@ -77,6 +77,14 @@ impl Tree {
         Ok(entry)
     }
 
+    /// Lists all entries with their paths. A folder comes before its entries.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (String, &Entry)> {
+        self.folders.iter().flat_map(|(folder, entries)| {
+            let slash = if folder.is_empty() { "" } else { "/" };
+            entries.iter().map(move |(name, entry)| (format!("{folder}{slash}{name}"), entry))
+        })
+    }
+
     /// Lists a path and everything below it. A folder comes before its entries.
     pub(super) fn walk(&self, path: &str) -> Result<Vec<(String, Entry)>> {
         let mut found = vec![(path.to_owned(), self.get(path)?.clone())];

@@ -26,7 +26,7 @@ pub(crate) struct Limiter {
     max_table_elements: u64,
     total_table_elements: u64,
     last_growth: u64,
-    /// The total size of the tables that was denied in this call.
+    /// How many elements all tables would have had, if this call was denied growth.
     denied_table: Option<u64>,
 }
 
@@ -85,7 +85,7 @@ impl ResourceLimiter for Limiter {
             self.denied_table = Some(total);
             return Ok(false);
         }
-        // The engine would refuse this too, but only after it was counted.
+        // Otherwise the total would include growth that the engine then refuses.
         if maximum.is_some_and(|maximum| desired > maximum) {
             return Ok(false);
         }

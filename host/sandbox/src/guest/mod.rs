@@ -9,7 +9,7 @@ mod services;
 mod state;
 
 pub(crate) use limiter::DeniedGrowth;
-pub(crate) use log::{GuestLog, Stream};
+pub(crate) use log::{GuestLog, HttpLog, MAX_TAIL_LINE_BYTES, Stream};
 pub use redactor::MIN_SECRET_BYTES;
 pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aho_corasick::{AhoCorasick, AhoCorasickKind, Input, MatchKind};
 use pumphouse_contract::{Fault, Outcome};
 
-use crate::role::AssumedRole;
+use crate::role::RoleKeys;
 use crate::settings::Grants;
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
@@ -32,12 +32,12 @@ pub(crate) struct Redactor {
     /// The names of secrets that are too short to redact.
     pub(super) too_short: Vec<String>,
     /// Its keys change while a version runs, so it has a separate redactor.
-    role: Option<Arc<AssumedRole>>,
+    role: Option<Arc<RoleKeys>>,
 }
 
 impl Redactor {
     /// Redacts secrets, and settings that were read from a variable or a file.
-    pub(super) fn from_grants(grants: &Grants, role: Option<Arc<AssumedRole>>) -> Self {
+    pub(super) fn from_grants(grants: &Grants, role: Option<Arc<RoleKeys>>) -> Self {
         let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.expose()));
         let config = grants.config.iter().flatten();
         let references = config.filter(|(name, _)| grants.config_references.contains(*name));
@@ -284,6 +284,6 @@ mod tests {
         let redactor = Redactor::from_grants(&grants, None);
         let text = redactor.redact("postgres://secret in production");
         assert_eq!(text, "[secret url] in production");
-        assert!(Redactor::from_grants(&Grants::default()).replacements.is_empty());
+        assert!(Redactor::from_grants(&Grants::default(), None).searcher.is_none());
     }
 }

@@ -17,13 +17,14 @@ use super::services::Services;
 use crate::engine::Profile;
 use crate::files::FileSystem;
 use crate::schedule::record_yield;
+use crate::tenant::LogSink;
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MAX_HANDLES: usize = 1_024;
 /// The same for the tasks, streams and futures of an async guest. The engine needs three entries
 /// for a stream.
 const MAX_ASYNC_ENTRIES: usize = 3 * MAX_HANDLES;
-/// The same for all handles, including those that a component creates for its own types.
+/// Maximum number of handles in the engine, including those that a component creates for its own types.
 const MAX_ENGINE_HANDLES: usize = 10_000;
 /// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host
 /// in one call.
@@ -77,6 +78,7 @@ impl Guest {
         services: Arc<Services>,
         profile: Profile,
         invocation: &Invocation,
+        log: Arc<dyn LogSink>,
         deadline: Instant,
     ) -> Self {
         let mut table = ResourceTable::new();
@@ -91,7 +93,7 @@ impl Guest {
             created: Instant::now(),
             deadline,
             limiter: Limiter::new(services.spec.limits.memory, profile.limits().table_elements),
-            log: Arc::new(GuestLog::new(services, invocation)),
+            log: Arc::new(GuestLog::new(services, invocation, log)),
             host_calls: 0,
             bytes_read: 0,
             bytes_written: 0,
@@ -101,7 +103,12 @@ impl Guest {
     }
 
     /// Prepares a reused instance for its next message. The guest keeps its memory and handles.
-    pub(crate) fn reset(&mut self, invocation: &Invocation, deadline: Instant) {
+    pub(crate) fn reset(
+        &mut self,
+        invocation: &Invocation,
+        log: Arc<dyn LogSink>,
+        deadline: Instant,
+    ) {
         self.deadline = deadline;
         self.host_calls = 0;
         self.bytes_read = 0;
@@ -109,7 +116,7 @@ impl Guest {
         self.effects = invocation.effects.clone();
         self.hold = None;
         self.limiter.reset();
-        self.log.reset(invocation);
+        self.log.reset(invocation, log);
     }
 
     /// Ends the call's requests, although the guest may keep their handles.
@@ -139,7 +146,7 @@ impl Guest {
             memory_peak: self.limiter.memory.peak(),
             host_calls: self.host_calls,
             bytes_in: self.bytes_read as u64 + received,
-            bytes_out: self.log.usage().written_bytes + self.bytes_written as u64 + sent,
+            bytes_out: self.log.written_bytes() + self.bytes_written as u64 + sent,
             ..CallUsage::default()
         }
     }

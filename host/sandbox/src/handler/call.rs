@@ -1,29 +1,107 @@
 //! One call: waits for an instance, runs the guest, reports its answer or its fault.
 
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{self, BoxFuture, Invocation};
-use pumphouse_contract::{CallReport, Fault, FaultKind, HeaderValue, Outcome};
+use pumphouse_contract::ports::{self, BoxFuture, Effects, Invocation};
+use pumphouse_contract::{CallReport, Count, Fault, FaultKind, HeaderValue, Outcome};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
-use super::advice::{add_advice, add_refusal};
 use super::component::{HandlerContext, LazyComponent};
-use super::faults::FaultContext;
-use crate::guest::{Services, run_with_requests};
-use crate::pool::{Slot, WarmPool};
-use crate::resources::LoadedComponent;
+use crate::errors::ComponentError;
+use crate::executor::{FinishedCall, GuestCall, Purpose};
+use crate::guest::Services;
+use crate::pool::{InstanceState, Slot, WarmPool};
+use crate::resources::{LoadedCode, LoadedComponent};
 use crate::schedule::{Permit, TimeSlicer};
+use crate::settings::InstancePolicy;
+use crate::supervisor::RemoteVersion;
+use crate::tenant::{CallLog, VersionLog};
 
 /// Everything that the calls of one version share.
 pub(super) struct VersionContext {
     pub(super) instances: WarmPool,
     pub(super) component: Arc<LazyComponent>,
     pub(super) services: Arc<Services>,
+    pub(super) log: Arc<VersionLog>,
+    pub(super) remote: RemoteVersion,
+}
+
+impl VersionContext {
+    /// Runs a guest here or in a worker. `waited` is how long the call has waited so far.
+    async fn run(
+        &self,
+        code: &LoadedCode,
+        call: GuestCall<'_>,
+        slot: Slot,
+        waited: Duration,
+    ) -> FinishedCall {
+        let HandlerContext { resources, spec, owner, .. } = &*self.component.handler;
+        let (permit, reused) = slot.into_parts();
+
+        let (finished, kept) = match code {
+            LoadedCode::Local(code) => {
+                let processor = Permit::new(&resources.tenants.cpu, owner.tenant.id);
+                let mut slicer =
+                    TimeSlicer::new(processor, &owner.tenant.concurrency, &spec.limits, waited);
+                slicer.start().await;
+                let reused = reused.and_then(InstanceState::into_local);
+                let (finished, kept) = code.run(call, reused, slicer).await;
+                (finished, kept.map(InstanceState::Local))
+            }
+            LoadedCode::Remote(code) => {
+                let reused = reused.and_then(InstanceState::into_remote);
+                let (finished, kept) = code.run(&self.remote, call, reused, waited).await;
+                (finished, kept.map(InstanceState::Remote))
+            }
+        };
+
+        if let Some(instance) = kept {
+            self.instances.release(instance, permit);
+        }
+        finished
+    }
+
+    /// A start has the limits and grants of a call, and uses its tenant's share of the host.
+    async fn start_instance(&self) -> Result<Outcome, Fault> {
+        let loaded = self.component.get().await?;
+        let slot = self.instances.acquire().await;
+        let invocation = &no_message();
+        let log = Arc::new(CallLog::new(self.log.clone(), invocation));
+        let call =
+            GuestCall { purpose: Purpose::CheckStart, services: &self.services, invocation, log };
+        self.run(&loaded.code, call, slot, Duration::ZERO).await.report.result
+    }
+}
+
+/// Starts one instance of a new version, to find out whether it can take messages. Dropping the
+/// future aborts the start.
+pub(super) async fn check_start(version: Arc<VersionContext>) -> Result<(), ComponentError> {
+    let runtime = version.component.handler.resources.guest_runtime.clone();
+    let task = AbortOnDropHandle::new(runtime.spawn(async move { version.start_instance().await }));
+
+    match task.await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(fault)) if fault.kind.is_host_fault() => Err(ComponentError::Host(fault.detail)),
+        Ok(Err(fault)) => Err(ComponentError::NotStarted(Box::new(fault))),
+        Err(error) if error.is_cancelled() => Err(ComponentError::ShutDown),
+        Err(error) => Err(ComponentError::Host(error.to_string())),
+    }
+}
+
+/// The context of the lines that a guest logs while it starts.
+fn no_message() -> Invocation {
+    Invocation {
+        message: Arc::default(),
+        source: "".into(),
+        subscription: "".into(),
+        count: Count(0),
+        queue_arn: None,
+        effects: Effects::default(),
+    }
 }
 
 /// A waiting or running call. It counts towards its tenant's unfinished calls until it is dropped.
@@ -50,7 +128,7 @@ impl Call {
     /// # Errors
     /// The component can't be loaded, or the grants allow no call.
     pub(super) async fn reserve(self) -> Result<ReadyCall, Fault> {
-        let VersionContext { component, instances, services } = &*self.version;
+        let VersionContext { component, instances, services, remote, .. } = &*self.version;
         if let Some(problem) = &services.spec.grants.blocked_by {
             return Err(Fault::new(FaultKind::Host, problem.as_str()));
         }
@@ -60,6 +138,9 @@ impl Call {
         let slot = instances.acquire().await;
         // The component may have been evicted while the call waited.
         let component = component.get().await?;
+        if let LoadedCode::Remote(code) = &component.code {
+            code.warm_up(remote, services).await?;
+        }
         Ok(ReadyCall { slot, component, call: self, _handler_permit })
     }
 
@@ -71,76 +152,33 @@ impl Call {
         loaded: &LoadedComponent,
         invocation: &Invocation,
     ) -> CallReport {
-        let VersionContext { component, instances, services } = &*self.version;
-        let HandlerContext { resources, spec, owner, .. } = &*component.handler;
-        let permit = Permit::new(&resources.tenants.cpu, owner.tenant.id);
-        let waited = self.created.elapsed();
-        let mut slicer = TimeSlicer::new(permit, &owner.tenant.concurrency, &spec.limits, waited);
-        slicer.start().await;
-
-        let deadline = Instant::now() + spec.limits.deadline;
-        let _ticking = instances.pool.ticker.keep_ticking();
-        let mut instance = instances.prepare(slot, invocation, deadline);
-        let mut instantiation_time = None;
-        let result = {
-            let guest = instance.guest();
-            let (requests, memory) = (guest.requests.clone(), guest.limiter.memory.clone());
-            // Pinned here because the future is large: passing it on by value would copy it.
-            let call = pin!(instance.call(&loaded.linked, invocation, &mut instantiation_time));
-            let call = pin!(run_with_requests(call, requests, memory));
-            slicer.run(call, deadline).await
+        let VersionContext { component, instances, services, log, .. } = &*self.version;
+        let purpose = match instances.policy {
+            InstancePolicy::Fresh => Purpose::HandleOnce,
+            InstancePolicy::Reused => Purpose::HandleAndKeep,
         };
+        let log = Arc::new(CallLog::new(log.clone(), invocation));
+        let call = GuestCall { purpose, services, invocation, log: log.clone() };
+        let FinishedCall { mut report, waited, is_late } =
+            self.version.run(&loaded.code, call, slot, self.created.elapsed()).await;
 
-        let guest = instance.guest();
-        let context = || FaultContext {
-            is_instantiated: instantiation_time.is_some(),
-            limits: &spec.limits,
-            denied: guest.limiter.denied(),
-            meter: &slicer.meter,
-            redactor: &services.redactor,
-            last_logs: guest.log.last_lines(),
-        };
-
-        let mut result = match result {
-            Ok(answer) => answer.map_err(|error| {
-                let fault = add_advice(context().guest_fault(&error), spec);
-                add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
-            }),
-            Err(overrun) => Err(context().overrun_fault(overrun)),
-        };
-        services.redactor.redact_result(&mut result);
-
-        let mut usage = guest.usage();
-        let log_usage = guest.log.finish();
-        if let Err(fault) = &result {
-            guest.log.keep_fault(fault);
+        if let Err(fault) = &report.result {
+            log.keep_fault(fault);
         }
-        let output =
-            if log_usage.written_bytes == 0 { Vec::new() } else { guest.log.take_output() };
-        let hold = guest.hold;
-        usage.instantiation = instantiation_time.unwrap_or_default();
-        usage.bytes_in += invocation_size(invocation);
-        usage.bytes_out += answer_size(&result);
-        match result {
-            // The handler returned normally, with an outcome or with an error.
-            Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
-            Err(_) => drop(instance),
-        }
-        slicer.finish();
-        usage.cpu = slicer.meter.cpu;
+        report.usage.bytes_in += invocation_size(invocation);
+        report.usage.bytes_out += answer_size(&report.result);
+        let (log_usage, now) = (log.usage(), Instant::now());
+        component.handler.owner.record(|usage| usage.record_call(&report, waited, log_usage, now));
 
-        let report = CallReport { result, usage, output, hold };
-        let now = Instant::now();
-        owner.record(|usage| usage.record_call(&report, slicer.meter.waited, log_usage, now));
         self.is_finished = true;
-        self.is_timely = !slicer.is_late && !report.result.as_ref().is_err_and(ran_out_of_time);
+        self.is_timely = !is_late && !report.result.as_ref().is_err_and(ran_out_of_time);
         report
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        let owner = &self.version.services.owner;
+        let owner = &self.version.component.handler.owner;
         if !self.is_finished {
             owner.record(|usage| usage.record_dropped_call());
         }

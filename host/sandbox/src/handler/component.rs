@@ -1,5 +1,6 @@
 //! A version's component: in memory while it is used, otherwise in the disk cache.
 
+use std::fs::File;
 use std::path::{Path, absolute};
 use std::pin::pin;
 use std::sync::Arc;
@@ -8,17 +9,18 @@ use std::time::{Duration, Instant};
 use pumphouse_contract::{Fault, FaultKind};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
-use wasmtime::component::Component;
 
 use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
 use crate::compile::CompileOutput;
 use crate::errors::ComponentError;
+use crate::executor::{Artifact, LoadError};
 use crate::file::Fingerprint;
 use crate::files::Bundle;
 use crate::pool::Pool;
-use crate::resources::{LoadedComponent, Resources};
+use crate::resources::{LoadedCode, LoadedComponent, Resources, Runner};
 use crate::role::AssumedRole;
 use crate::settings::HandlerSpec;
+use crate::supervisor::RemoteCode;
 use crate::tenant::Owner;
 use crate::worlds::compat::Incompatibility;
 
@@ -152,18 +154,40 @@ impl LazyComponent {
     }
 
     async fn load(self: &Arc<Self>) -> LoadResult {
-        let this = self.clone();
-        match self.handler.resources.run_blocking(move || this.load_cached().transpose()).await? {
+        match self.load_from_cache().await? {
             Some(loaded) => Ok(loaded),
             None => self.compile().await,
         }
     }
 
-    /// Loads the component from the disk cache. Returns `None` if there is no usable artifact.
-    /// Blocks.
-    pub(super) fn load_cached(&self) -> Option<LoadResult> {
-        let cache = self.handler.resources.disk_cache.as_ref()?;
-        Some(self.link(cache.load(&self.pool.engine, &self.key)?, true))
+    /// Returns `None` if the disk cache has no usable artifact.
+    async fn load_from_cache(
+        self: &Arc<Self>,
+    ) -> Result<Option<Arc<LoadedComponent>>, ComponentError> {
+        let this = self.clone();
+        match self.handler.resources.run_blocking(move || Ok(this.open_cached())).await? {
+            Some(artifact) => self.load_cached(artifact).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Returns a verified copy of the artifact in the disk cache. Blocks.
+    pub(super) fn open_cached(&self) -> Option<File> {
+        self.handler.resources.disk_cache.as_ref()?.verified_copy(&self.key)
+    }
+
+    /// Returns `None` if the artifact isn't usable.
+    pub(super) async fn load_cached(
+        &self,
+        artifact: File,
+    ) -> Result<Option<Arc<LoadedComponent>>, ComponentError> {
+        match self.load_artifact(Artifact::File(artifact)).await {
+            Err(LoadError::Rejected(error)) => {
+                tracing::warn!(error, "cached component not usable: compiling it again");
+                Ok(None)
+            }
+            code => Ok(Some(self.keep(code?, true))),
+        }
     }
 
     /// Compiles the component and loads it.
@@ -192,39 +216,82 @@ impl LazyComponent {
                 compiling.await?
             }
         };
-        let this = self.clone();
-        resources.run_blocking(move || this.load_compiled(output)).await
+        self.load_compiled(output).await
     }
 
-    #[expect(unsafe_code, reason = "loads machine code")]
-    fn load_compiled(&self, output: CompileOutput) -> LoadResult {
+    async fn load_compiled(self: &Arc<Self>, output: CompileOutput) -> LoadResult {
         // Prefer the cache, because a mapped file needs less memory.
         if output.is_cached
-            && let Some(result) = self.load_cached()
+            && let Some(loaded) = self.load_from_cache().await?
         {
-            return result;
+            return Ok(loaded);
         }
 
         let Some(artifact) = output.artifact else {
             return Err(ComponentError::Host("it was just removed from the cache".to_owned()));
         };
+        Ok(self.keep(self.load_artifact(Artifact::Bytes(artifact)).await?, false))
+    }
 
-        // SAFETY: this host's compiler has just created the bytes, and they have never been in a
-        // file.
-        match unsafe { Component::deserialize(&self.pool.engine, artifact) } {
-            Ok(component) => self.link(component, false),
-            // The engine rejects a valid artifact only if it doesn't fit into the pool.
-            Err(error) => Err(Incompatibility::ExceedsPool(format!("{error:#}")).into()),
+    /// Checks and links a compiled component, here or in the tenant's worker.
+    async fn load_artifact(&self, artifact: Artifact) -> Result<LoadedCode, LoadError> {
+        let HandlerContext { resources, spec, owner, .. } = &*self.handler;
+        let (profile, max_memory) = (self.pool.profile, spec.limits.memory);
+        match &resources.runner {
+            Runner::Local(executor) => {
+                let executor = executor.clone();
+                let code = self.run_blocking(move || executor.load(artifact, profile, max_memory));
+                Ok(LoadedCode::Local(code.await?.into()))
+            }
+            Runner::Workers(supervisor) => {
+                let workers = supervisor.tenant(&owner.tenant);
+                let code = self
+                    .run_blocking(move || RemoteCode::new(workers, artifact, profile, max_memory));
+                Ok(LoadedCode::Remote(code.await?.checked().await?))
+            }
         }
     }
 
-    /// Checks and links the component, and keeps it in memory.
-    pub(super) fn link(&self, component: Component, is_cached: bool) -> LoadResult {
-        let HandlerContext { resources, spec, .. } = &*self.handler;
-        let linked = resources.linkers.link(&component, self.pool.profile, spec)?;
-        let drop_queue = resources.drop_queue.clone();
-        let loaded = Arc::new(LoadedComponent { linked, component, is_cached, drop_queue });
-        resources.memory_cache.insert(&self.entry, loaded.clone(), is_cached);
-        Ok(loaded)
+    /// Checks and links another handler's component for this one.
+    pub(super) async fn inherit(&self, previous: &LoadedComponent) -> LoadResult {
+        let max_memory = self.handler.spec.limits.memory;
+        let code = match &previous.code {
+            LoadedCode::Local(code) => {
+                let code = code.clone();
+                LoadedCode::Local(
+                    self.run_blocking(move || code.with_memory_limit(max_memory)).await?.into(),
+                )
+            }
+            LoadedCode::Remote(code) => {
+                LoadedCode::Remote(code.with_memory_limit(max_memory).checked().await?)
+            }
+        };
+        Ok(self.keep(code, previous.is_cached))
+    }
+
+    /// Keeps the component in memory.
+    fn keep(&self, code: LoadedCode, is_cached: bool) -> Arc<LoadedComponent> {
+        let loaded = Arc::new(LoadedComponent { code, is_cached });
+        self.handler.resources.memory_cache.insert(&self.entry, loaded.clone(), is_cached);
+        loaded
+    }
+
+    async fn run_blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
+    ) -> Result<T, LoadError> {
+        let result = self.handler.resources.guest_runtime.spawn_blocking(work).await;
+        result.map_err(|error| LoadError::Host(error.to_string()))?
+    }
+}
+
+impl From<LoadError> for ComponentError {
+    fn from(error: LoadError) -> Self {
+        match error {
+            // The engine rejects a new artifact only if it doesn't fit into the pool.
+            LoadError::Rejected(reason) => Incompatibility::ExceedsPool(reason).into(),
+            LoadError::Incompatible(reason) => Self::Incompatible(reason),
+            LoadError::Host(reason) => Self::Host(reason),
+        }
     }
 }

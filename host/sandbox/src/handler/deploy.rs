@@ -1,5 +1,6 @@
 //! Turns a file into a component: reads, compiles, checks and links it.
 
+use std::fs::File;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Arc;
@@ -20,11 +21,12 @@ use crate::worlds::{compat, precheck};
 /// calls, and a tenant may deploy any number of them.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
 
-/// What a file contains.
-enum Content {
-    /// A compatible component that the disk cache has.
-    Cached(Arc<LazyComponent>),
-    NotCompiled(Arc<LazyComponent>),
+/// What the disk cache has for a component.
+enum Cached {
+    /// An artifact that is known to be compatible. The first call loads it.
+    Compatible,
+    Artifact(File),
+    Nothing,
 }
 
 /// Loads the component in a file.
@@ -33,14 +35,20 @@ pub(super) async fn from_file(
     path: &Path,
 ) -> Result<Arc<LazyComponent>, ComponentError> {
     let context = handler.clone();
-    let component = match read_in_turn(handler, path, move |path| inspect(&context, path)).await? {
-        Content::Cached(component) => return Ok(component),
-        Content::NotCompiled(component) => component,
+    let (component, cached) =
+        read_in_turn(handler, path, move |path| inspect(&context, path)).await?;
+    let loaded = match cached {
+        Cached::Compatible => return Ok(component),
+        Cached::Artifact(artifact) => component.load_cached(artifact).await?,
+        Cached::Nothing => None,
     };
-
-    let compiling = CompilingGuard::new(&component);
-    let loaded = component.compile().await?;
-    drop(compiling);
+    let loaded = match loaded {
+        Some(loaded) => loaded,
+        None => {
+            let _compiling = CompilingGuard::new(&component);
+            component.compile().await?
+        }
+    };
 
     let record = move || {
         record_compatibility(&component, &loaded);
@@ -74,11 +82,8 @@ pub(super) async fn from_previous(
     compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
     let component = LazyComponent::new(handler, previous.parts(), previous.pool.clone());
-    let link = move || {
-        component.link(loaded.component.clone(), loaded.is_cached)?;
-        Ok(component)
-    };
-    handler.resources.run_blocking(link).await
+    component.inherit(&loaded).await?;
+    Ok(component)
 }
 
 pub(super) async fn file_digest(
@@ -110,7 +115,10 @@ async fn read_in_turn<T: Send + 'static>(
 }
 
 /// Reads a file, and looks for its component in the disk cache. Blocks.
-fn inspect(handler: &Arc<HandlerContext>, path: &Path) -> Result<Content, ComponentError> {
+fn inspect(
+    handler: &Arc<HandlerContext>,
+    path: &Path,
+) -> Result<(Arc<LazyComponent>, Cached), ComponentError> {
     let HandlerContext { resources, spec, .. } = &**handler;
     let bytes = file::read(path, resources.settings.max_component_bytes)?;
     precheck::check_structure(&bytes)?;
@@ -136,17 +144,14 @@ fn inspect(handler: &Arc<HandlerContext>, path: &Path) -> Result<Content, Compon
         && let Some(cache) = &resources.disk_cache
         && cache.is_compatible(&component.key, &settings_digest(&component))
     {
-        return Ok(Content::Cached(component));
+        return Ok((component, Cached::Compatible));
+    }
+    if let Some(artifact) = component.open_cached() {
+        return Ok((component, Cached::Artifact(artifact)));
     }
 
-    if let Some(loaded) = component.load_cached().transpose()? {
-        record_compatibility(&component, &loaded);
-    } else {
-        precheck::check_interfaces(code)?;
-        return Ok(Content::NotCompiled(component));
-    }
-
-    Ok(Content::Cached(component))
+    precheck::check_interfaces(code)?;
+    Ok((component, Cached::Nothing))
 }
 
 fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {

@@ -1,13 +1,9 @@
 //! A handler: the version in use, and the steps to the next one.
 
-mod advice;
 mod call;
 mod canary;
 mod component;
 mod deploy;
-mod error_text;
-mod faults;
-mod start;
 mod version;
 
 use std::num::NonZeroUsize;
@@ -24,7 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::errors::ComponentError;
-use crate::resources::Resources;
+use crate::resources::{Resources, Runner};
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
 use canary::CanarySlot;
@@ -328,6 +324,10 @@ impl LoadedHandler {
     /// silently, because the handler's replacement may need the result.
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
+        // A compromised worker could keep the connections of a grant that is gone.
+        if let Runner::Workers(supervisor) = &self.context.resources.runner {
+            supervisor.tenant(&self.context.owner.tenant).retire();
+        }
     }
 
     /// Whether [`Self::unload`] was called.

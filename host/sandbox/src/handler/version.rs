@@ -9,13 +9,14 @@ use parking_lot::Mutex;
 use pumphouse_contract::ports::{self, BoxFuture, Invocation, Version};
 use pumphouse_contract::{CallReport, Fault, FaultKind};
 
-use super::call::{Call, VersionContext};
+use super::call::{Call, VersionContext, check_start};
 use super::component::{HandlerContext, LazyComponent};
 use crate::errors::ComponentError;
 use crate::guest::Services;
 use crate::pool::WarmPool;
 use crate::settings::HandlerSpec;
-use crate::tenant::Author;
+use crate::supervisor::RemoteVersion;
+use crate::tenant::{Author, VersionLog};
 
 /// A component that passed the checks of one handler, but isn't in use yet.
 #[derive(Clone)]
@@ -55,12 +56,19 @@ impl LoadedVersion {
         let HandlerContext { resources, owner, role, .. } = &*component.handler;
         let digest = component.digest.clone();
         let bundle = component.bundle.clone();
-        let clients = &resources.http_clients;
-        let services =
-            Services::new(spec.clone(), digest, bundle, owner.clone(), role.clone(), clients);
-        let services = Arc::new(services.map_err(ComponentError::Host)?);
-        let instances = WarmPool::new(component.pool.clone(), services.clone());
-        let context = Arc::new(VersionContext { instances, component, services });
+        let http = resources
+            .http_clients
+            .create(&spec.name, &spec.grants.http.clone().unwrap_or_default());
+        let http = http.map_err(ComponentError::Host)?;
+        let keys = role.as_ref().map(|role| role.keys().clone());
+
+        let context = Arc::new(VersionContext {
+            instances: WarmPool::new(component.pool.clone(), owner.clone(), spec.instances),
+            log: Arc::new(VersionLog::new(spec.clone(), digest.clone(), owner.clone())),
+            services: Arc::new(Services::new(spec.clone(), digest, bundle, keys, http)),
+            remote: RemoteVersion::default(),
+            component,
+        });
         Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
     }
 
@@ -70,7 +78,7 @@ impl LoadedVersion {
 
     /// Starts one instance, and drops it.
     pub(super) async fn check_start(&self) -> Result<(), ComponentError> {
-        super::start::check(self.context.clone()).await
+        check_start(self.context.clone()).await
     }
 
     /// Calls the handler on the caller's own task, instead of moving the call to the guests'
@@ -94,7 +102,7 @@ impl Version for LoadedVersion {
     }
 
     fn may_log_fault(&self, kind: FaultKind, text_bytes: usize) -> bool {
-        let owner = &self.context.services.owner;
+        let owner = &self.context.component.handler.owner;
         let is_first = self.logged_faults.lock().insert(kind);
         let allowed = is_first || owner.tenant.may_log(Author::Host, text_bytes);
         if !allowed {

@@ -17,6 +17,17 @@ const MIN_LIMIT_FACTOR: usize = 2;
 /// A limit that would grow beyond this is lifted.
 const MAX_LIMIT: usize = 64;
 
+/// Learns how a tenant's calls wait. In a worker, it reports that to the host's limiter.
+pub(crate) trait CallObserver: Sync {
+    /// A call needs no processor until it leaves the host call.
+    fn enter_host_call(&self);
+
+    fn leave_host_call(&self);
+
+    /// A call had to wait too long for a processor.
+    fn throttle(&self);
+}
+
 /// The adaptive limit of one tenant.
 #[derive(Debug)]
 pub(crate) struct ConcurrencyLimiter {
@@ -67,24 +78,6 @@ impl ConcurrencyLimiter {
         }
     }
 
-    pub(crate) fn enter_host_call(&self) {
-        self.blocked.fetch_add(1, SeqCst);
-        if self.has_limit.load(SeqCst) {
-            self.changed.notify_waiters();
-        }
-    }
-
-    pub(crate) fn leave_host_call(&self) {
-        self.blocked.fetch_sub(1, SeqCst);
-    }
-
-    /// Resets the limit to its minimum, because a call had to wait too long.
-    pub(crate) fn throttle(&self) {
-        self.update(|state| {
-            *state = State { was_throttled: true, ..State::new(state.max_running) }
-        });
-    }
-
     pub(crate) fn is_throttled(&self) -> bool {
         let state = self.state.lock();
         state.was_throttled && state.limit.is_some()
@@ -123,6 +116,26 @@ impl ConcurrencyLimiter {
         let mut state = self.state.lock();
         change(&mut state);
         self.has_limit.store(state.limit.is_some(), SeqCst);
+    }
+}
+
+impl CallObserver for ConcurrencyLimiter {
+    fn enter_host_call(&self) {
+        self.blocked.fetch_add(1, SeqCst);
+        if self.has_limit.load(SeqCst) {
+            self.changed.notify_waiters();
+        }
+    }
+
+    fn leave_host_call(&self) {
+        self.blocked.fetch_sub(1, SeqCst);
+    }
+
+    /// Resets the limit to its minimum.
+    fn throttle(&self) {
+        self.update(|state| {
+            *state = State { was_throttled: true, ..State::new(state.max_running) }
+        });
     }
 }
 

@@ -6,7 +6,8 @@ mod semaphore;
 mod stopwatch;
 mod time_slicer;
 
-pub(crate) use concurrency::ConcurrencyLimiter;
+pub(crate) use concurrency::{CallObserver, ConcurrencyLimiter};
 pub(crate) use queue::LimitedBy;
 pub(crate) use semaphore::{FairSemaphore, Permit};
-pub(crate) use time_slicer::{Meter, Overrun, TimeSlicer, record_yield};
+pub(crate) use stopwatch::Stopwatch;
+pub(crate) use time_slicer::{Meter, Overrun, TimeSlicer, block_for_guest, record_yield};

@@ -14,14 +14,14 @@ thread_local! {
 }
 
 /// Must be read on the thread that started it.
-pub(super) struct Stopwatch {
+pub(crate) struct Stopwatch {
     started: Instant,
     /// The thread's processor time shortly before the start.
     cpu_before: Duration,
 }
 
 impl Stopwatch {
-    pub(super) fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let started = Instant::now();
         let recent = LAST_SAMPLE.get().filter(|&(taken, _)| started - taken < MAX_ERROR);
         let (taken, cpu_before) = recent.unwrap_or_else(|| (started, thread_cpu_time()));
@@ -29,7 +29,13 @@ impl Stopwatch {
         Self { started, cpu_before }
     }
 
-    pub(super) fn elapsed(&self) -> Duration {
+    /// For how long other threads or processes had the processor, if this thread was busy for `busy`.
+    pub(super) fn time_preempted(&self, busy: Duration) -> Duration {
+        let rest = self.started.elapsed().saturating_sub(busy);
+        if rest < MAX_ERROR { Duration::ZERO } else { rest }
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
         let wall_time = self.started.elapsed();
         if wall_time < MAX_ERROR {
             return wall_time;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
-use super::concurrency::ConcurrencyLimiter;
+use super::concurrency::CallObserver;
 use super::queue::LimitedBy;
 use super::semaphore::{FairSemaphore, Permit};
 use super::stopwatch::Stopwatch;
@@ -22,6 +22,7 @@ const LATE_DIVISOR: u32 = 10;
 
 thread_local! {
     static YIELDED: Cell<bool> = const { Cell::new(false) };
+    static BLOCKED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
 /// Records that the guest on this thread yields, but could go on immediately.
@@ -29,12 +30,20 @@ pub(crate) fn record_yield() {
     YIELDED.set(true);
 }
 
+/// Runs a function that blocks this thread on behalf of its guest. That isn't a wait for a processor,
+/// or a guest could make its own timeout look like the host's fault.
+pub(crate) fn block_for_guest<T>(block: impl FnOnce() -> T) -> T {
+    let started = Instant::now();
+    let result = block();
+    BLOCKED.set(BLOCKED.get() + started.elapsed());
+    result
+}
+
 /// How a call ran out of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Overrun {
     CpuLimit,
-    /// The deadline passed while the call waited.
-    Timeout,
+    DeadlineWhileWaiting,
     /// The guest answered, but after its deadline.
     LateAnswer,
 }
@@ -43,9 +52,11 @@ pub(crate) enum Overrun {
 /// in a host call.
 pub(crate) struct TimeSlicer<'a> {
     permit: Permit<&'a FairSemaphore>,
-    concurrency: &'a ConcurrencyLimiter,
+    observer: &'a dyn CallObserver,
     limits: &'a Limits,
     pub(crate) meter: Meter,
+    /// When the deadline started.
+    pub(crate) started: Instant,
     is_in_host_call: bool,
     /// Whether the call waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
@@ -62,34 +73,44 @@ impl<'a> TimeSlicer<'a> {
     /// `waited` is how long the call has already waited.
     pub(crate) fn new(
         permit: Permit<&'a FairSemaphore>,
-        concurrency: &'a ConcurrencyLimiter,
+        observer: &'a dyn CallObserver,
         limits: &'a Limits,
         waited: Duration,
     ) -> Self {
         let meter = Meter { waited, ..Meter::default() };
         Self {
             permit,
-            concurrency,
+            observer,
             limits,
             meter,
+            started: Instant::now(),
             is_in_host_call: false,
             is_late: false,
             last_poll: None,
         }
     }
 
-    /// Waits until the call may compute for the first time.
+    /// Waits until the call may compute for the first time. Its deadline starts then.
     pub(crate) async fn start(&mut self) {
         poll_fn(|cx| self.poll_permit(cx)).await;
         self.stop_waiting();
         self.meter.waited_before_start = self.meter.waited;
+        self.started = Instant::now();
+    }
+
+    /// Like [`Self::start`], but the deadline starts no later than `latest`.
+    pub(crate) async fn start_by(&mut self, latest: Instant) {
+        let _ = timeout_at(latest.into(), self.start()).await;
+        self.stop_waiting();
+        self.meter.waited_before_start = self.meter.waited.saturating_sub(latest.elapsed());
+        self.started = Instant::now().min(latest);
     }
 
     /// Runs the future until it ends or runs out of time. Can be dropped at any time.
     ///
     /// A call that ends keeps its permit until [`Self::finish`]. Explaining a fault or removing
-    /// secrets can take as long as the call, and other tenants must not pay for that. Don't wait in
-    /// between.
+    /// secrets can take as long as the call, and other tenants must not pay for that. So don't
+    /// await anything between the two.
     pub(crate) async fn run<T, E, F: Future<Output = Result<T, E>>>(
         &mut self,
         mut future: Pin<&mut F>,
@@ -99,7 +120,7 @@ impl<'a> TimeSlicer<'a> {
         let result = timeout_at(deadline.into(), slices).await;
         self.stop_waiting();
 
-        match result.map_err(|_| Overrun::Timeout)?? {
+        match result.map_err(|_| Overrun::DeadlineWhileWaiting)?? {
             Ok(_) if self.exceeds_cpu_limit() => Err(Overrun::CpuLimit),
             Ok(_) if Instant::now() >= deadline => Err(Overrun::LateAnswer),
             output => Ok(output),
@@ -138,7 +159,7 @@ impl<'a> TimeSlicer<'a> {
         } else {
             self.permit.release(used);
             self.is_in_host_call = true;
-            self.concurrency.enter_host_call();
+            self.observer.enter_host_call();
         }
         output
     }
@@ -164,13 +185,13 @@ impl<'a> TimeSlicer<'a> {
     fn throttle_if_late(&mut self) {
         if !self.is_late && self.meter.waited > self.limits.deadline / LATE_DIVISOR {
             self.is_late = true;
-            self.concurrency.throttle();
+            self.observer.throttle();
         }
     }
 
     fn leave_host_call(&mut self) {
         if std::mem::take(&mut self.is_in_host_call) {
-            self.concurrency.leave_host_call();
+            self.observer.leave_host_call();
         }
     }
 }
@@ -231,11 +252,12 @@ impl Meter {
     ) -> PollResult<F::Output> {
         self.stop_waiting();
         // Most calls end in their first poll, and the stopwatch saves them system calls. Later polls
-        // are measured exactly, so that its errors don't add up.
+        // are measured exactly, so that the stopwatch's errors don't add up.
         let stopwatch = Stopwatch::start();
         let cpu_before = self.was_polled.then(thread_cpu_time);
         self.was_polled = true;
         YIELDED.set(false);
+        BLOCKED.set(Duration::ZERO);
         let output = future.poll(cx);
         let used = match cpu_before {
             Some(before) => thread_cpu_time().saturating_sub(before),
@@ -243,6 +265,7 @@ impl Meter {
         };
 
         self.cpu += used;
+        self.waited += stopwatch.time_preempted(used + BLOCKED.get());
         let yielded = output.is_pending() && YIELDED.get();
         self.ready_since = yielded.then(Instant::now);
         PollResult { output, used, yielded }
@@ -252,6 +275,7 @@ impl Meter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::ConcurrencyLimiter;
     use crate::settings::TenantLimits;
     use std::pin::pin;
 
@@ -308,7 +332,7 @@ mod tests {
         let mut meter = Meter::default();
         run(&mut meter, tokio::time::sleep(Duration::from_millis(50))).await;
         assert!(meter.cpu < Duration::from_millis(20), "{meter:?}");
-        assert_eq!(meter.waited, Duration::ZERO);
+        assert!(meter.waited < Duration::from_millis(50), "{meter:?}");
     }
 
     #[tokio::test]

@@ -1,5 +1,6 @@
 //! The tenants of a sandbox, with their limits and usage.
 
+mod call_log;
 mod log_buffer;
 mod log_limiter;
 mod usage;
@@ -9,6 +10,7 @@ use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use pumphouse_contract::isolation::WorkerStatus;
 use pumphouse_contract::{HandlerUsage, TenantStatus};
 use tokio::sync::Semaphore;
 
@@ -18,6 +20,8 @@ use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
 use usage::UsageRecorder;
 
+pub(crate) use call_log::{CallLog, LogContext, LogSink, MAX_LINE_BYTES, VersionLog};
+pub use call_log::{LogEntry, LogLevel};
 pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
@@ -43,6 +47,10 @@ pub(crate) struct Tenant {
 }
 
 impl Tenant {
+    pub(crate) fn limits(&self) -> TenantLimits {
+        **self.limits.load()
+    }
+
     /// Whether a line with this much text may be logged now.
     pub(crate) fn may_log(&self, author: Author, text_bytes: usize) -> bool {
         let rate = self.limits.load().log_bytes_per_second;
@@ -143,6 +151,7 @@ impl TenantRegistry {
                 running: cpu.holding,
                 waiting: cpu.waiting + waiting_for_pools.sum::<usize>(),
                 throttled: tenant.concurrency.is_throttled(),
+                workers: WorkerStatus::default(),
             }
         });
         status.collect()

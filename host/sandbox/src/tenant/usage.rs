@@ -16,8 +16,6 @@ pub(crate) struct LogUsage {
     pub(crate) bytes: u64,
     /// Lines dropped by the tenant's rate limit.
     pub(crate) dropped: u64,
-    /// All bytes that the guest logged or printed, including dropped ones.
-    pub(crate) written_bytes: u64,
 }
 
 /// The usage of one tenant or handler.

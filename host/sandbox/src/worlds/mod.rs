@@ -21,7 +21,6 @@ use crate::engine::Profile;
 use crate::errors::ComponentError;
 use crate::guest::bindings::{Handler, HandlerPre};
 use crate::guest::{Guest, check_result_size};
-use crate::settings::HandlerSpec;
 use compat::World;
 use messaging::{Messaging, MessagingPre};
 use spin_sqs::{SpinSqs, SpinSqsPre};
@@ -47,9 +46,9 @@ impl Linkers {
         &self,
         component: &Component,
         profile: Profile,
-        spec: &HandlerSpec,
+        max_memory: u64,
     ) -> Result<LinkedComponent, ComponentError> {
-        let world = compat::check(component, spec.limits.memory)?;
+        let world = compat::check(component, max_memory)?;
         self.get(component.engine(), (profile, world))
             .and_then(|linker| compat::add_other_drafts(linker, component))
             .map_err(|error| ComponentError::Host(format!("{error:#}")))?

@@ -6,10 +6,12 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::Duration;
 
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Fault, Message, Outcome};
 use pumphouse_sandbox::{
     DeployError, Grants, HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSettings,
+    WorkerProgram,
 };
 use tempfile::{NamedTempFile, TempPath};
 
@@ -91,8 +93,16 @@ pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
         cache: Some(Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled")),
         cleanup_interval: Duration::from_millis(50),
+        workers: workers(),
         ..SandboxSettings::default()
     }
+}
+
+/// Tests of other crates share this file, and have no worker program.
+fn workers() -> Option<WorkerProgram> {
+    let path = option_env!("CARGO_BIN_EXE_pumphouse-test-worker")?;
+    let is_on = Isolation::IS_SUPPORTED && std::env::var_os("PUMPHOUSE_TEST_NO_WORKERS").is_none();
+    is_on.then(|| WorkerProgram { path: path.into(), arguments: Vec::new() })
 }
 
 /// The sandbox that most tests share.

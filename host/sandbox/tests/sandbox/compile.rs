@@ -10,7 +10,7 @@ use std::time::Duration;
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{
     CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, HandlerSpec,
-    LoadedHandler, Sandbox, SandboxSettings,
+    LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use rustix::process::{Pid, getpriority_process};
 use tempfile::{TempDir, TempPath};
@@ -20,20 +20,17 @@ use crate::common::{self, call, component, eventually, guest, handler_with};
 const MIB: u64 = 1024 * 1024;
 
 fn worker() -> CompileWorker {
-    CompileWorker {
-        program: env!("CARGO_BIN_EXE_pumphouse-compile-worker").into(),
-        arguments: Vec::new(),
-        ..CompileWorker::this_program("")
-    }
+    program(env!("CARGO_BIN_EXE_pumphouse-test-worker"), &[])
+}
+
+fn program(path: &str, arguments: &[&str]) -> CompileWorker {
+    WorkerProgram { path: path.into(), arguments: arguments.iter().map(Into::into).collect() }
+        .into()
 }
 
 /// Runs a shell command as the worker. `$4` is the component's size.
 fn shell(line: &str) -> CompileWorker {
-    CompileWorker {
-        program: "/bin/sh".into(),
-        arguments: ["-c", line, "worker"].map(Into::into).into(),
-        ..worker()
-    }
+    program("/bin/sh", &["-c", line, "worker"])
 }
 
 /// Creates a sandbox without a cache, so that it compiles every component.
@@ -144,7 +141,7 @@ async fn a_broken_worker_fails_the_deployment() {
         let failure = compiler_failure(&sandbox(shell(line)), &component).await.to_string();
         assert!(failure.contains(part), "{line}: {failure}");
     }
-    let none = CompileWorker { program: "/nowhere/worker".into(), ..worker() };
+    let none = program("/nowhere/worker", &[]);
     let component = ack();
     let error = sandbox(none).load(common::spec("none", &component)).await.unwrap_err();
     assert!(error.to_string().contains("can't start a compile worker"), "{error}");
@@ -173,7 +170,7 @@ async fn a_worker_inherits_nothing() {
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn a_worker_does_not_outlive_its_host() {
-    let program = env!("CARGO_BIN_EXE_pumphouse-compile-worker");
+    let program = env!("CARGO_BIN_EXE_pumphouse-test-worker");
     let orphan = Command::new(program).args(["1", "4294967296", "60", "9", "1"]).output().unwrap();
     assert_eq!(orphan.status.code(), Some(64));
     let stderr = String::from_utf8(orphan.stderr).unwrap();
@@ -223,7 +220,7 @@ struct Paused {
 
 impl Paused {
     fn new() -> Self {
-        let (dir, program) = (tempfile::tempdir().unwrap(), worker().program);
+        let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
         let pause =
             format!("cd {:?}; echo $$ >> pids; while [ -e pause ]; do sleep 0.1; done", dir.path());
         fs::write(dir.path().join("pause"), "").unwrap();
@@ -349,7 +346,7 @@ async fn a_shutdown_kills_the_worker() {
 
 #[tokio::test]
 async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
-    let (log, program) = (common::log(), worker().program);
+    let (log, program) = (common::log(), worker().program.path);
     let sandbox =
         sandbox(shell(&format!(r#"[ $4 -gt 20000 ] && exec sleep 600; exec {program:?} "$@""#)));
     let (slow, quick) = (heavy(3_000), ack());
@@ -363,7 +360,7 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
 
 #[tokio::test]
 async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() {
-    let (dir, program) = (tempfile::tempdir().unwrap(), worker().program);
+    let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
     let [path, input, cache] = ["handler.wasm", "input", "cache"].map(|name| dir.path().join(name));
     let compile_mode = CompileMode::Worker(shell(&format!(
         r#"cat > {input:?}; exec {program:?} "$@" < {input:?}"#

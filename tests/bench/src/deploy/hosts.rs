@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
-use pumphouse_sandbox::CompileWorker;
+use pumphouse_sandbox::WorkerProgram;
 use pumphouse_sqs::SqsTransport;
 use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
@@ -70,7 +70,7 @@ async fn start_host(
 
     let host = Host::builder(config.config)
         .store(pumphouse_postgres::open(move || Ok(database_url.clone())).await?)
-        .compile_worker(CompileWorker::this_program(WORKER))
+        .worker_program(WorkerProgram::this_program(WORKER))
         .customize(move |subscription| {
             let source = TimedSource::new(subscription.source.clone(), timer.clone());
             subscription.source = Arc::new(source);

@@ -153,7 +153,7 @@ fn local_config(
 
 /// Runs `pumphouse build`, which prints its own errors. Unlike a thread, a process can be stopped.
 async fn build_component(arguments: &Dev, output: &Path) -> Result<()> {
-    let mut build = Command::new(host::compile_worker().program);
+    let mut build = Command::new(host::worker_program().path);
     build.arg("build").arg("--output").arg(output);
     build.args(arguments.entry.iter().flat_map(|entry| ["--entry", entry]));
     build.arg("--").arg(&arguments.folder);

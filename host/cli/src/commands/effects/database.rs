@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, Interruption,
-    QueryResult, ReadUrl, SqlError, Statement, Transaction,
+    QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction,
 };
 
 use crate::commands::invoke::HANDLER;
@@ -73,22 +73,12 @@ impl MissingDatabase {
     }
 }
 
-impl Transaction for MissingDatabase {
+impl Queryable for MissingDatabase {
     fn query(&self, _: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
         self.was_used.store(true, Ordering::Relaxed);
         let error = SqlError::new(NO_CONNECTION, "the handler has no database");
         Box::pin(async { Err(Box::new(error)) })
     }
-
-    fn interruption(&self) -> Option<Interruption> {
-        None
-    }
-
-    fn commit(&self, _: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    fn roll_back(&self) {}
 }
 
 /// Dropping it rolls back, even if the sandbox still has its reference.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_config::{Config, HandlerConfig, Host};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_runtime::{Connections, url_reader};
 use pumphouse_sandbox::{
@@ -240,8 +241,9 @@ pub(super) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         max_memory: 1 << 40,
         max_cpu_time: day,
         timeout: day,
-        ..host::compile_worker()
+        ..host::worker_program().into()
     };
+    let isolation = host.map(|host| host.isolation).unwrap_or_default();
 
     SandboxSettings {
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
@@ -251,6 +253,7 @@ pub(super) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         max_heavy_instances: 2,
         // A pool that is too small for the component would hide what the component needs.
         max_memory: max_memory.max(SandboxSettings::default().max_memory),
+        workers: (isolation == Isolation::Process).then(host::worker_program),
         compile_mode: CompileMode::Worker(worker),
         ..SandboxSettings::default()
     }

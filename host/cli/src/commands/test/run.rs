@@ -59,6 +59,8 @@ impl Runner {
         let sandbox = invoke::create_sandbox(SandboxSettings {
             http_mock: Some(responses.clone()),
             sts: Some(Arc::new(ExampleKeys)),
+            // The mock is in this process. Building the project has already run its code.
+            workers: None,
             ..invoke::sandbox_settings(spec.limits.memory, host)
         })?;
         Ok(Self { sandbox, component, spec, responses, effects })

@@ -82,7 +82,9 @@ impl FaultContext<'_> {
     pub(super) fn overrun_fault(self, overrun: Overrun) -> Fault {
         let fault = match overrun {
             Overrun::CpuLimit => self.explain_cpu_limit(),
-            Overrun::Timeout => self.explain_deadline("waiting in a host call or for a processor"),
+            Overrun::DeadlineWhileWaiting => {
+                self.explain_deadline("waiting in a host call or for a processor")
+            }
             Overrun::LateAnswer => self.explain_deadline("about to finish"),
         };
         Fault { last_logs: self.last_logs, ..fault }
@@ -153,8 +155,8 @@ impl FaultContext<'_> {
                 format!("the handler ended with exit status {status} instead of an outcome");
             Fault::new(FaultKind::Exit, detail)
         } else if matches!(error.downcast_ref(), Some(ResourceTableError::Full))
- // The engine has no type for this error.
- || text.contains("store handle limit exceeded")
+            // The engine has no type for this error.
+            || text.contains("store handle limit exceeded")
         {
             let detail = "too many open handles, such as streams and timers; drop unused ones";
             Fault::new(FaultKind::Table, detail)

@@ -1,0 +1,112 @@
+//! The workers: confined processes that run the handlers of one tenant each.
+
+use std::fmt;
+
+use crate::Timestamp;
+
+/// `host.isolation`: where handlers run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Isolation {
+    /// In a worker for each tenant.
+    Process,
+    /// In the host's own process.
+    None,
+}
+
+impl Isolation {
+    /// Whether this system can have workers.
+    pub const IS_SUPPORTED: bool =
+        cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
+
+    /// The value in the configuration.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Process => "process",
+            Self::None => "none",
+        }
+    }
+}
+
+impl Default for Isolation {
+    fn default() -> Self {
+        if Self::IS_SUPPORTED { Self::Process } else { Self::None }
+    }
+}
+
+/// What really separates a host's tenants.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct IsolationStatus {
+    /// Where handlers run.
+    pub isolation: Isolation,
+    /// Each part of a worker's confinement that the system has refused, as `PART: ERROR`.
+    pub missing: Vec<String>,
+}
+
+impl IsolationStatus {
+    /// The status of a host without workers.
+    pub const NONE: Self = Self { isolation: Isolation::None, missing: Vec::new() };
+}
+
+/// Why a worker ended although the host still needed it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WorkerFailure {
+    /// It kept computing after a call's deadline.
+    Deadline,
+    /// It used more processor time than all its calls may.
+    Cpu,
+    /// It used more memory than all its instances may.
+    Memory,
+    /// It sent something that only a compromised worker would send.
+    Protocol,
+    /// It exited, or died of an invalid instruction or address.
+    Crashed,
+    /// It neither answered nor computed.
+    Unresponsive,
+    /// The kernel or another program killed it.
+    Killed,
+}
+
+impl WorkerFailure {
+    /// The name in logs and metrics.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Deadline => "deadline",
+            Self::Cpu => "cpu",
+            Self::Memory => "memory",
+            Self::Protocol => "protocol",
+            Self::Crashed => "crashed",
+            Self::Unresponsive => "unresponsive",
+            Self::Killed => "killed",
+        }
+    }
+}
+
+impl fmt::Display for WorkerFailure {
+    /// Completes the sentence "The worker …".
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Deadline => "kept computing after a deadline",
+            Self::Cpu => "exceeded its limit on processor time",
+            Self::Memory => "exceeded its memory limit",
+            Self::Protocol => "sent invalid data to the host",
+            Self::Crashed => "crashed",
+            Self::Unresponsive => "stopped responding",
+            Self::Killed => "was killed by the kernel or another program",
+        })
+    }
+}
+
+/// The workers of one tenant on one host.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct WorkerStatus {
+    /// The process ids of those that run now. A tenant usually has one worker, or none if it is idle.
+    pub processes: Vec<u32>,
+    /// Their private memory, in bytes.
+    pub memory: u64,
+    /// How many have failed since the host started, for each reason that has occurred.
+    pub failures: Vec<(WorkerFailure, u64)>,
+    /// The most recent failure, with its time.
+    pub last_failure: Option<(WorkerFailure, Timestamp)>,
+}

@@ -1,0 +1,122 @@
+//! Lets the host connect for a worker, which can't open sockets.
+
+use std::fmt;
+use std::net::TcpStream;
+use std::time::Duration;
+
+use pumphouse_contract::ports::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout_at};
+use wasmtime_wasi_http::Error;
+
+use crate::client::HttpClient;
+use crate::errors::{Failure, Refusal};
+use crate::grant::HttpScheme;
+use crate::limit::Permit;
+use crate::target::Target;
+
+/// Passes a worker's requests for sockets to [`HttpClient::dial`] in the host.
+pub trait Dialer: fmt::Debug + Send + Sync {
+    /// Returns a connected socket. Dropping the future withdraws the request.
+    fn dial(&self, request: SocketRequest) -> BoxFuture<'_, Result<Socket, DialError>>;
+}
+
+/// Asks for a connection to a server.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SocketRequest {
+    /// The scheme, which must be the rule's.
+    pub scheme: HttpScheme,
+    /// The server's name or address.
+    pub host: String,
+    /// The server's port.
+    pub port: u16,
+    /// Whether the HTTP request's rule allows private addresses. This can only narrow the grant.
+    pub allows_private: bool,
+    /// How long the lookup and the connection may take together.
+    pub timeout: Duration,
+}
+
+/// A connection that a grant allows.
+#[derive(Debug)]
+pub struct Socket {
+    /// In non-blocking mode.
+    pub stream: TcpStream,
+    /// Whether the server has a private address.
+    pub is_private: bool,
+}
+
+/// Why there is no connection.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct DialError(Cause);
+
+/// The failures that connecting can have. The library's own type can't be serialized.
+#[derive(Debug, Serialize, Deserialize)]
+enum Cause {
+    NotAllowed(Refusal),
+    Dns(Option<String>),
+    DnsTimeout,
+    Timeout,
+    LimitReached,
+    Refused,
+    Unroutable,
+    Proxy(Option<String>),
+    Unavailable,
+}
+
+impl DialError {
+    /// The error if there is no better explanation.
+    pub const UNAVAILABLE: Self = Self(Cause::Unavailable);
+}
+
+impl From<Failure> for DialError {
+    fn from(failure: Failure) -> Self {
+        Self(match failure {
+            Failure::Refused(refusal) => Cause::NotAllowed(refusal),
+            Failure::Failed(Error::DnsError { rcode, .. }) => Cause::Dns(rcode),
+            Failure::Failed(Error::DnsTimeout) => Cause::DnsTimeout,
+            Failure::Failed(Error::ConnectionTimeout) => Cause::Timeout,
+            Failure::Failed(Error::ConnectionRefused) => Cause::Refused,
+            Failure::Failed(Error::DestinationIpUnroutable) => Cause::Unroutable,
+            Failure::Failed(Error::InternalError(text)) => Cause::Proxy(text),
+            Failure::Failed(_) => Cause::Unavailable,
+        })
+    }
+}
+
+impl From<DialError> for Failure {
+    fn from(DialError(cause): DialError) -> Self {
+        Self::Failed(match cause {
+            Cause::NotAllowed(refusal) => return Self::Refused(refusal),
+            Cause::Dns(rcode) => Error::DnsError { rcode, info_code: None },
+            Cause::DnsTimeout => Error::DnsTimeout,
+            Cause::Timeout => Error::ConnectionTimeout,
+            Cause::LimitReached => Error::ConnectionLimitReached,
+            Cause::Refused => Error::ConnectionRefused,
+            Cause::Unroutable => Error::DestinationIpUnroutable,
+            Cause::Proxy(text) => Error::InternalError(text),
+            Cause::Unavailable => Error::DestinationUnavailable,
+        })
+    }
+}
+
+impl HttpClient {
+    /// Connects for a worker. The request is untrusted, so this checks it against the grant again.
+    /// Keep the permit as long as this process has the socket.
+    ///
+    /// # Errors
+    /// No rule allows the server, or it can't be reached.
+    pub async fn dial(&self, request: SocketRequest) -> Result<(Socket, Permit), DialError> {
+        let SocketRequest { scheme, host, port, allows_private, timeout } = request;
+        let target = Target { scheme, host: host.to_ascii_lowercase(), port };
+        let rules = self.grant.rules.iter().filter(|rule| target.matches(rule));
+        let rule = rules.max_by_key(|rule| rule.allows_private());
+        let rule = rule.ok_or(Failure::Refused(Refusal::NoRule))?;
+        let allows_private = allows_private && rule.allows_private();
+
+        let deadline = Instant::now().checked_add(timeout).ok_or(DialError(Cause::Timeout))?;
+        let permit = timeout_at(deadline, self.active_limit.acquire()).await;
+        let permit = permit.ok().flatten().ok_or(DialError(Cause::LimitReached))?;
+
+        Ok((self.connector.dial(&target, allows_private, deadline).await?, permit))
+    }
+}

@@ -1,0 +1,128 @@
+//! The system calls that a confined process may use. All others fail with `ENOSYS`.
+//!
+//! None of them opens a file or a socket, starts a thread or a process, or creates memory that the
+//! host's watchdog doesn't see.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use seccompiler::SeccompCmpOp::{Eq, Lt, MaskedEq};
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule,
+};
+
+use super::emulate;
+
+type Rules = BTreeMap<i64, Vec<SeccompRule>>;
+
+const ALWAYS_ALLOWED: &[i64] = &[
+    // Descriptors that the process has.
+    libc::SYS_read,
+    libc::SYS_readv,
+    libc::SYS_pread64,
+    libc::SYS_recvfrom,
+    libc::SYS_recvmsg,
+    libc::SYS_write,
+    libc::SYS_writev,
+    libc::SYS_fstat,
+    libc::SYS_shutdown,
+    libc::SYS_close,
+    libc::SYS_epoll_ctl,
+    libc::SYS_epoll_pwait,
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_epoll_wait,
+    // Its own memory.
+    libc::SYS_brk,
+    libc::SYS_mprotect,
+    libc::SYS_mremap,
+    libc::SYS_munmap,
+    #[cfg(target_arch = "aarch64")]
+    libc::SYS_membarrier,
+    // The engine catches a guest's traps as signals.
+    libc::SYS_rt_sigaction,
+    libc::SYS_rt_sigprocmask,
+    libc::SYS_rt_sigreturn,
+    libc::SYS_sigaltstack,
+    // Its threads, which may still be starting.
+    libc::SYS_rseq,
+    libc::SYS_set_robust_list,
+    libc::SYS_sched_yield,
+    libc::SYS_nanosleep,
+    libc::SYS_restart_syscall,
+    libc::SYS_getpid,
+    libc::SYS_gettid,
+    libc::SYS_getrandom,
+    libc::SYS_exit,
+    libc::SYS_exit_group,
+];
+
+/// Lets the engine find the pages that a guest has changed.
+const PAGEMAP_SCAN: i32 = 0xC060_6610_u32.cast_signed();
+
+/// Higher ids, as unsigned numbers, are the clocks of other processes.
+const MAX_CLOCKS: i32 = 16;
+
+/// The allowed values of one argument: the system call, the argument's index and the comparison.
+fn conditions(pid: i32) -> Vec<(i64, u8, SeccompCmpOp, Vec<i32>)> {
+    // Shared and huge pages would not count as the process's memory.
+    let special_pages = (libc::MAP_SHARED | libc::MAP_HUGETLB | libc::MAP_LOCKED) as u64;
+    let futex_operation = !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) as u64;
+    let plain_futexes = vec![libc::FUTEX_WAIT, libc::FUTEX_WAIT_BITSET, libc::FUTEX_WAKE];
+    // Other flags include TCP Fast Open, which would connect the socket to a new address.
+    let other_send_flags = !libc::MSG_NOSIGNAL as u64;
+
+    vec![
+        (libc::SYS_mmap, 3, MaskedEq(special_pages), vec![0]),
+        (
+            libc::SYS_madvise,
+            2,
+            Eq,
+            vec![libc::MADV_DONTNEED, libc::MADV_FREE, libc::MADV_NOHUGEPAGE],
+        ),
+        (libc::SYS_futex, 1, MaskedEq(futex_operation), plain_futexes),
+        (libc::SYS_sendto, 3, MaskedEq(other_send_flags), vec![0]),
+        (libc::SYS_fcntl, 1, Eq, vec![libc::F_GETFD, libc::F_GETFL]),
+        (libc::SYS_ioctl, 1, Eq, vec![PAGEMAP_SCAN]),
+        (libc::SYS_prctl, 0, Eq, vec![libc::PR_SET_NAME]),
+        (libc::SYS_clock_gettime, 0, Lt, vec![MAX_CLOCKS]),
+        (libc::SYS_clock_getres, 0, Lt, vec![MAX_CLOCKS]),
+        (libc::SYS_clock_nanosleep, 0, Lt, vec![MAX_CLOCKS]),
+        // For `abort`.
+        (libc::SYS_tgkill, 0, Eq, vec![pid]),
+    ]
+}
+
+pub(super) fn apply() -> io::Result<()> {
+    emulate::install_handler()?;
+    apply_filters().map_err(io::Error::other)
+}
+
+fn apply_filters() -> seccompiler::Result<()> {
+    let mut allowed = without_conditions(ALWAYS_ALLOWED);
+    for (call, argument, comparison, values) in conditions(std::process::id().cast_signed()) {
+        for value in values {
+            let (size, value) = (SeccompCmpArgLen::Dword, value.cast_unsigned().into());
+            let condition = SeccompCondition::new(argument, size, comparison.clone(), value)?;
+            allowed.entry(call).or_default().push(SeccompRule::new(vec![condition])?);
+        }
+    }
+
+    // If filters disagree, a trap wins over an error. The second filter forbids further ones.
+    add_filter(without_conditions(emulate::CALLS), SeccompAction::Trap, SeccompAction::Allow)?;
+    add_filter(allowed, SeccompAction::Allow, SeccompAction::Errno(libc::ENOSYS.cast_unsigned()))
+}
+
+fn without_conditions(calls: &[i64]) -> Rules {
+    calls.iter().map(|call| (*call, Vec::new())).collect()
+}
+
+fn add_filter(
+    rules: Rules,
+    on_match: SeccompAction,
+    otherwise: SeccompAction,
+) -> seccompiler::Result<()> {
+    let filter =
+        SeccompFilter::new(rules, otherwise, on_match, std::env::consts::ARCH.try_into()?)?;
+    seccompiler::apply_filter_all_threads(&BpfProgram::try_from(filter)?)
+}

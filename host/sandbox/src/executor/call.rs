@@ -1,0 +1,116 @@
+//! Runs a guest within its limits, and reports its answer or its fault.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome};
+use serde::{Deserialize, Serialize};
+
+use super::advice::{add_advice, add_refusal};
+use super::faults::FaultContext;
+use super::{Code, Instance};
+use crate::guest::{Guest, Services, run_with_requests};
+use crate::schedule::{Meter, Overrun, TimeSlicer};
+use crate::tenant::LogSink;
+
+/// What a call does with its instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    /// Passes it a message, and drops it.
+    HandleOnce,
+    /// Passes it a message, and keeps it for the next one if it is healthy.
+    HandleAndKeep,
+    /// Only starts it. The answer `ack` means that it has started.
+    CheckStart,
+}
+
+/// The input of one call.
+pub(crate) struct GuestCall<'a> {
+    pub(crate) purpose: Purpose,
+    pub(crate) services: &'a Arc<Services>,
+    pub(crate) invocation: &'a Invocation,
+    pub(crate) log: Arc<dyn LogSink>,
+}
+
+/// The result of one call.
+pub(crate) struct FinishedCall {
+    pub(crate) report: CallReport,
+    /// How long the call waited for its component, an instance and processors.
+    pub(crate) waited: Duration,
+    /// Whether it waited so long that its tenant was throttled.
+    pub(crate) is_late: bool,
+}
+
+impl Code {
+    /// Runs a call whose slicer has started. Returns its instance if that can be reused.
+    pub(crate) async fn run(
+        &self,
+        call: GuestCall<'_>,
+        reused: Option<Instance>,
+        mut slicer: TimeSlicer<'_>,
+    ) -> (FinishedCall, Option<Instance>) {
+        let deadline = slicer.started + call.services.spec.limits.deadline;
+        let mut instance = Instance::prepare(reused, self, &call, deadline);
+        let mut instantiation_time = None;
+        let result = {
+            let guest = instance.guest();
+            let (requests, memory) = (guest.requests.clone(), guest.limiter.memory.clone());
+            // Pinned here because the future is large: passing it on by value would copy it.
+            let guest = pin!(async {
+                if call.purpose == Purpose::CheckStart {
+                    return instance.start(&self.linked).await.map(|()| Outcome::Ack);
+                }
+                instance.call(&self.linked, call.invocation, &mut instantiation_time).await
+            });
+            let guest = pin!(run_with_requests(guest, requests, memory));
+            slicer.run(pin!(self.executor.ticker.run(guest)), deadline).await
+        };
+
+        let mut report = report(result, instance.guest(), &slicer.meter, instantiation_time);
+        let has_returned =
+            matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
+        instance.end_call();
+        let is_kept = call.purpose == Purpose::HandleAndKeep
+            && has_returned
+            && !instance.should_be_replaced();
+        // Dropped before the slicer finishes, so that the tenant pays for that.
+        let instance = is_kept.then_some(instance);
+
+        slicer.finish();
+        report.usage.cpu = slicer.meter.cpu;
+        (FinishedCall { report, waited: slicer.meter.waited, is_late: slicer.is_late }, instance)
+    }
+}
+
+fn report(
+    result: Result<wasmtime::Result<Outcome>, Overrun>,
+    guest: &Guest,
+    meter: &Meter,
+    instantiation_time: Option<Duration>,
+) -> CallReport {
+    let Services { spec, redactor, .. } = guest.services();
+    let context = || FaultContext {
+        is_instantiated: instantiation_time.is_some(),
+        limits: &spec.limits,
+        denied: guest.limiter.denied(),
+        meter,
+        redactor,
+        last_logs: guest.log.last_lines(),
+    };
+
+    let mut result = match result {
+        Ok(answer) => answer.map_err(|error| {
+            let fault = add_advice(context().guest_fault(&error), spec);
+            add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
+        }),
+        Err(overrun) => Err(context().overrun_fault(overrun)),
+    };
+    redactor.redact_result(&mut result);
+
+    guest.log.finish();
+    let usage =
+        CallUsage { instantiation: instantiation_time.unwrap_or_default(), ..guest.usage() };
+    CallReport { result, usage, output: guest.log.take_output(), hold: guest.hold }
+}

@@ -1,0 +1,194 @@
+//! What the host sends to a worker.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{AwsKeys, Effects, Invocation, QueryResult, SqlError};
+use pumphouse_contract::{Count, Headers, Message, Timestamp, TraceContext};
+use pumphouse_http::{DialError, HttpGrant};
+use serde::{Deserialize, Serialize};
+
+use super::{Id, Purpose};
+use crate::engine::{PoolSizes, Profile};
+use crate::files::BundleIndex;
+use crate::settings::{Grants, HandlerSpec, Limits, SecretText};
+
+/// The first frame. The worker confines itself and answers with `Event::Ready`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Setup {
+    pub host_pid: u32,
+    /// The number of threads that run guests.
+    pub threads: usize,
+    /// The tenant's `limits.max_running`.
+    pub max_running: usize,
+    pub pools: PoolSizes,
+    /// Only for explaining refused requests. The host itself refuses the connections.
+    pub admin_addresses: Vec<SocketAddr>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Command {
+    /// The worker answers with `Event::Created`.
+    Create(Id, Object),
+    /// Drops a component, a version or an instance. Calls that use it go on.
+    Release(Id),
+    /// Replaces the keys of a version's AWS role. The current ones come first.
+    SetKeys(Id, Vec<AwsKeys>),
+    /// The worker answers with `Event::Finished`, also if the call is cancelled.
+    Call(Id, Box<CallData>),
+    Cancel(Id),
+    /// Answers an `Event::Request`.
+    Reply(Id, Reply),
+}
+
+/// Something that many calls use.
+#[derive(Serialize, Deserialize)]
+pub enum Object {
+    /// Comes with the file of its artifact.
+    Component { profile: Profile, max_memory: u64 },
+    /// Comes with the file of its archive, if it has a bundle.
+    Version(Box<VersionData>),
+}
+
+/// A version's limits and grants, including its secrets.
+#[derive(Serialize, Deserialize)]
+pub struct VersionData {
+    pub(crate) spec: SpecData,
+    pub(crate) digest: String,
+    pub(crate) bundle: Option<BundleIndex>,
+    /// The trusted certificate authorities. Empty if no rule allows HTTPS.
+    pub(crate) roots: Vec<Bytes>,
+    /// The token with which the guest asks for its AWS keys, and the recent keys.
+    pub(crate) role: Option<(String, Vec<AwsKeys>)>,
+}
+
+/// The part of a [`HandlerSpec`] that calls use. That type can't be serialized, so that nothing else
+/// writes its secrets by mistake.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SpecData {
+    name: String,
+    has_file: bool,
+    limits: Limits,
+    logging: bool,
+    config: Option<BTreeMap<String, String>>,
+    config_references: BTreeSet<String>,
+    secrets: BTreeMap<String, String>,
+    http: Option<HttpGrant>,
+}
+
+impl From<HandlerSpec> for SpecData {
+    fn from(HandlerSpec { name, component, limits, grants, .. }: HandlerSpec) -> Self {
+        let Grants { logging, config, config_references, secrets, http, .. } = grants;
+        let secrets = secrets.into_iter().map(|(name, it)| (name, it.expose().into())).collect();
+        let has_file = component.is_some();
+        Self { name, has_file, limits, logging, config, config_references, secrets, http }
+    }
+}
+
+impl From<SpecData> for HandlerSpec {
+    fn from(data: SpecData) -> Self {
+        let SpecData { name, has_file, limits, logging, config, config_references, secrets, http } =
+            data;
+        let secrets = secrets.into_iter().map(|(name, it)| (name, SecretText::new(it))).collect();
+        let grants =
+            Grants { logging, config, config_references, secrets, http, ..Grants::default() };
+        Self { name, component: has_file.then(PathBuf::new), limits, grants, instances: None }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct CallData {
+    pub component: Id,
+    pub version: Id,
+    /// The instance to reuse or to keep. The worker creates it if it has none with this id.
+    pub instance: Option<Id>,
+    pub purpose: Purpose,
+    pub invocation: InvocationData,
+    pub logs_requests: bool,
+    /// On the monotonic clock.
+    pub sent_at: Duration,
+    /// How long the call had waited by then.
+    pub waited: Duration,
+}
+
+/// An [`Invocation`] whose effects stay in the host.
+#[derive(Serialize, Deserialize)]
+pub struct InvocationData {
+    pub id: String,
+    pub headers: Headers,
+    pub content_type: Option<String>,
+    pub ordering_key: Option<String>,
+    pub published_at: Option<u64>,
+    pub body: Bytes,
+    pub source: String,
+    pub subscription: String,
+    pub count: Count,
+    pub queue_arn: Option<String>,
+    pub has_outbox: bool,
+    pub has_transaction: bool,
+    /// The context of the delivery's span, if traces are on.
+    pub span: Option<TraceContext>,
+}
+
+impl From<&Invocation> for InvocationData {
+    fn from(invocation: &Invocation) -> Self {
+        let Invocation { message, source, subscription, count, queue_arn, effects } = invocation;
+        let Message { id, headers, content_type, ordering_key, published_at, body } =
+            Message::clone(message);
+        Self {
+            id,
+            headers,
+            content_type,
+            ordering_key,
+            published_at: published_at.map(|time| time.0),
+            body,
+            source: source.to_string(),
+            subscription: subscription.to_string(),
+            count: *count,
+            queue_arn: queue_arn.as_deref().map(str::to_owned),
+            has_outbox: effects.outbox.is_some(),
+            has_transaction: effects.transaction.is_some(),
+            span: effects.span.as_ref().map(|span| span.context()),
+        }
+    }
+}
+
+impl InvocationData {
+    pub(crate) fn with_effects(self, effects: Effects) -> Invocation {
+        let Self { id, headers, content_type, ordering_key, body, .. } = self;
+        let published_at = self.published_at.map(Timestamp);
+        Invocation {
+            message: Arc::new(Message {
+                id,
+                headers,
+                content_type,
+                ordering_key,
+                published_at,
+                body,
+            }),
+            source: self.source.into(),
+            subscription: self.subscription.into(),
+            count: self.count,
+            queue_arn: self.queue_arn.map(Into::into),
+            effects,
+        }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Reply {
+    Published(Result<(), String>),
+    Rows(Result<QueryResult, Box<SqlError>>),
+    Span(TraceContext),
+    /// Comes with the socket.
+    Connected {
+        is_private: bool,
+    },
+    NotConnected(DialError),
+    /// The request's call or version has ended, or may not do this.
+    Refused,
+}

@@ -1,0 +1,107 @@
+//! The host's side of its workers. See docs/adr/0062.
+//!
+//! A call starts in `remote`. It gets a `worker` from its `tenant`, which starts a `process` if there
+//! is none. `connection` carries the frames, and `events` checks what the worker sends. One thread
+//! measures all workers: the `watchdog` decides which to kill, and `sharing` which to pause.
+
+mod connection;
+mod events;
+mod process;
+mod remote;
+mod sharing;
+mod tenant;
+mod watchdog;
+mod worker;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use pumphouse_contract::TenantStatus;
+use pumphouse_contract::isolation::{Isolation, IsolationStatus};
+use pumphouse_http::HttpClients;
+use tokio::runtime::Handle;
+
+use crate::errors::SandboxError;
+use crate::settings::{SandboxSettings, WorkerProgram};
+use crate::tenant::Tenant;
+use crate::util::spawn_thread;
+use process::Launcher;
+use sharing::Sharing;
+use tenant::TenantWorkers;
+
+pub(crate) use process::TENANT_ARGUMENT;
+pub(crate) use remote::{RemoteCode, RemoteInstance, RemoteVersion};
+
+/// How often workers are measured.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// The same while several tenants are busy.
+const BUSY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The workers of all tenants. They end when the sandbox's runtime stops.
+pub(crate) struct Supervisor {
+    launcher: Arc<Launcher>,
+    tenants: Mutex<BTreeMap<Arc<str>, Arc<TenantWorkers>>>,
+}
+
+impl Supervisor {
+    /// Starts no worker yet.
+    pub(crate) fn start(
+        program: &WorkerProgram,
+        settings: &SandboxSettings,
+        runtime: Handle,
+        http_clients: Arc<HttpClients>,
+    ) -> Result<Arc<Self>, SandboxError> {
+        let launcher = Arc::new(Launcher::new(program.clone(), settings, runtime, http_clients));
+        let sharing = Sharing::new(launcher.cores);
+        let supervisor = Arc::new(Self { launcher, tenants: Mutex::default() });
+
+        let weak = Arc::downgrade(&supervisor);
+        spawn_thread("pumphouse-watch", move || watch(&weak, sharing))?;
+        Ok(supervisor)
+    }
+
+    pub(crate) fn tenant(&self, tenant: &Arc<Tenant>) -> Arc<TenantWorkers> {
+        let new = || TenantWorkers::new(tenant.clone(), self.launcher.clone());
+        self.tenants.lock().entry(tenant.name.clone()).or_insert_with(new).clone()
+    }
+
+    /// Starts and ends a worker without a tenant.
+    pub(crate) async fn try_worker(&self) -> Result<(), String> {
+        let launcher = self.launcher.clone();
+        let task = self.launcher.runtime.spawn(async move {
+            launcher.launch("", 1).await?.process.end().await;
+            Ok(())
+        });
+        task.await.map_err(|error| error.to_string())?
+    }
+
+    pub(crate) fn isolation(&self) -> IsolationStatus {
+        IsolationStatus { isolation: Isolation::Process, missing: self.launcher.missing() }
+    }
+
+    pub(crate) fn add_status(&self, status: &mut TenantStatus) {
+        let workers = self.tenants.lock().get(status.name.as_str()).cloned();
+        workers.inspect(|workers| workers.add_status(status));
+    }
+}
+
+fn watch(supervisor: &Weak<Supervisor>, mut sharing: Sharing) {
+    let (mut interval, mut last_round) = (INTERVAL, Instant::now());
+    loop {
+        thread::sleep(interval);
+        let Some(supervisor) = supervisor.upgrade() else { return };
+        let elapsed = std::mem::replace(&mut last_round, Instant::now()).elapsed();
+
+        let tenants = supervisor.tenants.lock();
+        let active: Vec<_> = tenants.values().filter(|it| it.has_workers()).cloned().collect();
+        drop(tenants);
+
+        let samples: Vec<_> =
+            active.iter().map(|tenant| (&**tenant, tenant.check(elapsed))).collect();
+        let is_busy = sharing.update(&samples, elapsed);
+        interval = if is_busy { BUSY_INTERVAL } else { INTERVAL };
+    }
+}

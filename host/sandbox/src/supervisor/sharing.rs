@@ -1,0 +1,158 @@
+//! Shares the processors among the tenants' workers, by weight.
+//!
+//! The kernel gives every thread the same share. So the host pauses a tenant that has used more than
+//! others, as long as those can keep all processors busy. A worker can't ignore that.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+/// A tenant is busy if it uses more than a twentieth of a processor. Others are never paused.
+const BUSY_DIVISOR: u32 = 20;
+
+/// Usage is scaled so that a tenant with this weight counts its real time.
+const DEFAULT_WEIGHT: u32 = 100;
+/// How far a tenant's usage can fall behind. Unused time can't be saved up.
+const MAX_CREDIT: Duration = Duration::from_millis(20);
+/// How far it can be ahead without being paused. Tenants that use about the same run together.
+const MAX_LEAD: Duration = Duration::from_millis(30);
+
+/// A tenant that has workers.
+pub(super) trait Contender {
+    fn id(&self) -> usize;
+
+    fn weight(&self) -> u32;
+
+    /// How many processors it could use now. Costs some system calls.
+    fn demand(&self) -> usize;
+
+    fn set_paused(&self, is_paused: bool);
+}
+
+pub(super) struct Sharing {
+    cores: usize,
+    /// The highest usage of any tenant that was needed to keep the processors busy.
+    fair_usage: Duration,
+    tenants: HashMap<usize, Share>,
+}
+
+#[derive(Default)]
+struct Share {
+    /// Processor time, divided by the weight.
+    usage: Duration,
+    /// If the tenant is paused, its demand before that.
+    paused_demand: Option<usize>,
+}
+
+impl Sharing {
+    pub(super) fn new(cores: usize) -> Self {
+        Self { cores, fair_usage: Duration::ZERO, tenants: HashMap::new() }
+    }
+
+    /// Takes each tenant's processor time during `elapsed`, and pauses or resumes it. Returns whether
+    /// several are busy.
+    pub(super) fn update(
+        &mut self,
+        samples: &[(&impl Contender, Duration)],
+        elapsed: Duration,
+    ) -> bool {
+        let mut busy = Vec::new();
+        for &(tenant, used) in samples {
+            let share = self.tenants.entry(tenant.id()).or_default();
+            share.usage = share.usage.max(self.fair_usage.saturating_sub(MAX_CREDIT));
+            share.usage += used * DEFAULT_WEIGHT / tenant.weight().max(1);
+            if share.paused_demand.is_some() || used > elapsed / BUSY_DIVISOR {
+                busy.push((share.usage, tenant));
+            }
+        }
+        busy.sort_by_key(|(usage, _)| *usage);
+
+        let is_shared = busy.len() > 1;
+        let mut free_cores = self.cores;
+        for (usage, tenant) in busy {
+            let share = self.tenants.entry(tenant.id()).or_default();
+            let paused_demand = share.paused_demand.take();
+            let demand = || paused_demand.unwrap_or_else(|| tenant.demand());
+
+            if free_cores > 0 {
+                self.fair_usage = self.fair_usage.max(usage);
+                free_cores = free_cores.saturating_sub(if is_shared { demand() } else { 0 });
+            } else if usage > self.fair_usage + MAX_LEAD {
+                share.paused_demand = Some(demand());
+            }
+            tenant.set_paused(share.paused_demand.is_some());
+        }
+        is_shared
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    const CORES: u32 = 4;
+    const STEP: Duration = Duration::from_millis(20);
+    const STEPS: u32 = 2_000;
+
+    struct BusyTenant {
+        id: usize,
+        weight: u32,
+        threads: u32,
+        is_paused: Cell<bool>,
+    }
+
+    impl Contender for BusyTenant {
+        fn id(&self) -> usize {
+            self.id
+        }
+
+        fn weight(&self) -> u32 {
+            self.weight
+        }
+
+        fn demand(&self) -> usize {
+            if self.is_paused.get() { 0 } else { self.threads as usize }
+        }
+
+        fn set_paused(&self, is_paused: bool) {
+            self.is_paused.set(is_paused);
+        }
+    }
+
+    /// Takes each tenant's weight and threads. Returns its percentage of the machine, with a kernel
+    /// that treats all threads alike.
+    fn shares(tenants: &[(u32, u32)]) -> Vec<u32> {
+        let new =
+            |(id, &(weight, threads))| BusyTenant { id, weight, threads, is_paused: false.into() };
+        let tenants: Vec<_> = tenants.iter().enumerate().map(new).collect();
+        let mut sharing = Sharing::new(CORES as usize);
+        let mut totals = vec![Duration::ZERO; tenants.len()];
+
+        for _ in 0..STEPS {
+            let threads = tenants.iter().map(|it| it.demand() as u32).sum::<u32>().max(CORES);
+            let used = |it: &BusyTenant| STEP * CORES * it.demand() as u32 / threads;
+            let samples: Vec<_> = tenants.iter().map(|it| (it, used(it))).collect();
+            samples.iter().for_each(|(tenant, used)| totals[tenant.id] += *used);
+            sharing.update(&samples, STEP);
+        }
+
+        let percent = STEP * CORES * STEPS / 100;
+        totals.iter().map(|total| total.div_duration_f64(percent).round() as u32).collect()
+    }
+
+    #[test]
+    fn busy_tenants_share_by_weight() {
+        assert_eq!(shares(&[(100, 4), (300, 4)]), [25, 75]);
+        assert_eq!(shares(&[(100, 4), (100, 4), (800, 4)]), [10, 10, 80]);
+    }
+
+    #[test]
+    fn more_threads_do_not_give_a_larger_share() {
+        assert_eq!(shares(&[(100, 4), (100, 2), (100, 2)]), [33, 33, 33]);
+    }
+
+    #[test]
+    fn no_processor_is_left_idle() {
+        assert_eq!(shares(&[(1, 3), (1_000, 1)]), [75, 25]);
+    }
+}

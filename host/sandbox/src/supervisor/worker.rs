@@ -1,0 +1,333 @@
+//! What the host knows about one worker: its objects, its calls, and whether it should go on.
+
+use std::collections::HashMap;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use pumphouse_contract::isolation::WorkerFailure;
+use pumphouse_http::HttpClient;
+use rustix::process::Signal;
+use tokio::sync::SetOnce;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::connection::{Frame, write_frames};
+use super::events::{self, OpenCall};
+use super::process::{Exit, Launched, ProcessId};
+use super::watchdog::{Budget, Watchdog};
+use crate::executor::LoadError;
+use crate::protocol::{Command, Id};
+use crate::schedule::CallObserver as _;
+use crate::tenant::Tenant;
+
+/// How long a worker without instances waits for another message.
+const MAX_IDLE: Duration = Duration::from_secs(30);
+/// The same if it has only checked deployments, is retired, or has no components left.
+const MIN_IDLE: Duration = Duration::from_secs(1);
+
+/// How often a worker's memory is read.
+const MEMORY_INTERVAL: Duration = Duration::from_millis(80);
+
+/// Loading a large component takes about a second.
+const CREATION: Budget =
+    Budget { time: Duration::from_secs(30), cpu: Duration::from_secs(30), memory: 0 };
+
+/// The result of creating an object, once the worker has sent it.
+pub(super) type Creation = Arc<SetOnce<Result<(), LoadError>>>;
+
+pub(super) struct Worker {
+    pub(super) tenant: Arc<Tenant>,
+    pub(super) pid: ProcessId,
+    /// Its threads are fixed, so a new `limits.max_running` needs a new worker.
+    pub(super) max_running: usize,
+    commands: UnboundedSender<Frame>,
+    pub(super) state: Mutex<State>,
+    stop: CancellationToken,
+}
+
+pub(super) struct State {
+    pub(super) objects: HashMap<Id, ObjectEntry>,
+    /// The calls whose callers still wait.
+    pub(super) calls: HashMap<Id, OpenCall>,
+    pub(super) watchdog: Watchdog,
+    pub(super) last_used: Instant,
+    /// Whether it has had a message.
+    pub(super) was_called: bool,
+    /// A retired worker gets no new work.
+    is_retired: bool,
+    is_paused: bool,
+    /// Once this is set, the process's id may belong to another one.
+    end: Option<End>,
+    /// The number of its calls that need no processor now.
+    pub(super) in_host_call: usize,
+    /// The host's own processor time for its events, since the last check.
+    pub(super) host_cpu: Duration,
+    cpu: Duration,
+    pub(super) memory: u64,
+    /// When `memory` was read, and the processor time until then.
+    memory_read_at: (Instant, Duration),
+}
+
+/// How a worker ended.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct End {
+    /// `None` if the host no longer needed it.
+    pub(super) failure: Option<WorkerFailure>,
+    /// The number of tasks that it was working on.
+    pub(super) tasks: usize,
+}
+
+/// A component, a version or an instance in a worker.
+#[derive(Default)]
+pub(super) struct ObjectEntry {
+    /// How much memory it may need, in bytes.
+    pub(super) memory: u64,
+    /// `None` for an instance, which its first call creates.
+    pub(super) creation: Option<Creation>,
+    /// Connects for a version.
+    pub(super) http: Option<Arc<HttpClient>>,
+    /// Sends a version's new AWS keys.
+    pub(super) _key_updates: Option<AbortOnDropHandle<()>>,
+}
+
+impl Worker {
+    pub(super) fn new(
+        tenant: Arc<Tenant>,
+        pid: ProcessId,
+        max_running: usize,
+    ) -> (Arc<Self>, UnboundedReceiver<Frame>) {
+        let (commands, frames) = unbounded_channel();
+        let state = Mutex::new(State {
+            objects: HashMap::new(),
+            calls: HashMap::new(),
+            watchdog: Watchdog::default(),
+            last_used: Instant::now(),
+            was_called: false,
+            is_retired: false,
+            is_paused: false,
+            end: None,
+            in_host_call: 0,
+            host_cpu: Duration::ZERO,
+            cpu: Duration::ZERO,
+            memory: 0,
+            memory_read_at: (Instant::now(), Duration::ZERO),
+        });
+        let stop = CancellationToken::new();
+        (Arc::new(Self { tenant, pid, max_running, commands, state, stop }), frames)
+    }
+
+    /// Exchanges frames until the worker ends. Returns its processor time since the last check.
+    pub(super) async fn serve(
+        self: &Arc<Self>,
+        launched: Launched,
+        frames: UnboundedReceiver<Frame>,
+    ) -> (Exit, Duration) {
+        let Launched { process, mut socket } = launched;
+        let (input, output) = socket.split();
+        let result = tokio::select! {
+            () = self.stop.cancelled() => Ok(()),
+            result = events::read(self, input) => result,
+            result = write_frames(output, frames) => result,
+        };
+
+        let is_invalid = result.is_err_and(|error| error.kind() == io::ErrorKind::InvalidData);
+        self.end(Some(if is_invalid { WorkerFailure::Protocol } else { WorkerFailure::Killed }));
+        let used = self.state.lock().take_cpu(self.pid);
+
+        let exit = process.end().await;
+        // A closed socket doesn't say why the process has ended.
+        if let Some(End { failure: Some(failure @ WorkerFailure::Killed), .. }) =
+            &mut self.state.lock().end
+            && exit.status.is_some_and(|status| status.signal() != Some(Signal::KILL.as_raw()))
+        {
+            *failure = WorkerFailure::Crashed;
+        }
+        (exit, used)
+    }
+
+    /// Kills the process, unless it has ended already.
+    pub(super) fn end(&self, failure: Option<WorkerFailure>) {
+        self.end_locked(&mut self.state.lock(), failure);
+    }
+
+    fn end_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
+        state.end.get_or_insert(End { failure, tasks: state.watchdog.tasks() });
+        self.stop.cancel();
+    }
+
+    pub(super) fn how_it_ended(&self) -> Option<End> {
+        self.state.lock().end
+    }
+
+    /// Wakes everything that waits for an ended worker.
+    pub(super) fn abandon_tasks(&self) {
+        let mut state = self.state.lock();
+        state.calls.clear();
+        let error = LoadError::Host(state.end.unwrap_or_default().to_string());
+        for creation in state.objects.drain().filter_map(|(_, object)| object.creation) {
+            drop(creation.set(Err(error.clone())));
+        }
+        self.set_in_host_call(&mut state, 0);
+    }
+
+    pub(super) fn retire(&self) {
+        self.state.lock().is_retired = true;
+    }
+
+    /// Returns whether the worker takes new work. If so, it won't end as idle in the next moment.
+    pub(super) fn keep_alive(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_usable = state.end.is_none() && !state.is_retired;
+        if is_usable {
+            state.last_used = Instant::now();
+        }
+        is_usable
+    }
+
+    /// Does nothing if the worker has ended.
+    pub(super) fn send(&self, frame: Frame) {
+        drop(self.commands.send(frame));
+    }
+
+    /// Waits until the worker has a component or a version. Only the first caller describes it.
+    pub(super) async fn create(
+        &self,
+        id: Id,
+        describe: impl FnOnce() -> io::Result<(Frame, ObjectEntry)>,
+    ) -> Result<(), LoadError> {
+        self.start_creation(id, describe)?.wait().await.clone()
+    }
+
+    fn start_creation(
+        &self,
+        id: Id,
+        describe: impl FnOnce() -> io::Result<(Frame, ObjectEntry)>,
+    ) -> Result<Creation, LoadError> {
+        let mut state = self.state.lock();
+        if let Some(end) = state.end {
+            return Err(LoadError::Host(end.to_string()));
+        }
+        if let Some(creation) = state.objects.get(&id).and_then(|object| object.creation.clone()) {
+            return Ok(creation);
+        }
+
+        let (frame, object) = describe().map_err(|error| LoadError::Host(error.to_string()))?;
+        let creation = Creation::default();
+        state.add_object(id, ObjectEntry { creation: Some(creation.clone()), ..object });
+        state.watchdog.start_task(id, CREATION);
+        self.send(frame);
+        Ok(creation)
+    }
+
+    /// Drops an object, if this worker has it.
+    pub(super) fn release(&self, id: Id) {
+        let mut state = self.state.lock();
+        let Some(object) = state.objects.remove(&id) else { return };
+        state.watchdog.release_memory(object.memory);
+        self.send(Frame::new(&Command::Release(id)));
+    }
+
+    /// Returns false if the worker has ended.
+    pub(super) fn start_call(&self, id: Id, call: OpenCall, budget: Budget, frame: Frame) -> bool {
+        let mut state = self.state.lock();
+        if state.end.is_none() {
+            state.calls.insert(id, call);
+            state.watchdog.start_task(id, budget);
+            self.send(frame);
+        }
+        state.end.is_none()
+    }
+
+    /// Does nothing if the call has finished.
+    pub(super) fn cancel_call(&self, id: Id) {
+        let mut state = self.state.lock();
+        if state.calls.remove(&id).is_some() {
+            state.watchdog.cancel_task(id);
+            self.send(Frame::new(&Command::Cancel(id)));
+        }
+    }
+
+    pub(super) fn set_in_host_call(&self, state: &mut State, calls: usize) {
+        let before = std::mem::replace(&mut state.in_host_call, calls);
+        (before..calls).for_each(|_| self.tenant.concurrency.enter_host_call());
+        (calls..before).for_each(|_| self.tenant.concurrency.leave_host_call());
+    }
+
+    /// A worker with a late task keeps running, because it must be able to answer.
+    pub(super) fn set_paused(&self, is_paused: bool) {
+        let mut state = self.state.lock();
+        let is_paused = is_paused && !state.watchdog.has_late_task();
+        if state.end.is_none() && state.is_paused != is_paused {
+            state.is_paused = is_paused;
+            self.pid.signal(if is_paused { Signal::STOP } else { Signal::CONT });
+        }
+    }
+
+    /// Ends the worker if it is idle or ignores its limits. Returns the processor time that it has
+    /// cost since the last check.
+    pub(super) fn check(&self, elapsed: Duration, idle_timeout: Duration) -> Duration {
+        let mut state = self.state.lock();
+        if state.end.is_some() {
+            return Duration::ZERO;
+        }
+
+        let used = state.take_cpu(self.pid);
+        let memory = state.read_memory(self.pid);
+        match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
+            Err(failure) => self.end_locked(&mut state, Some(failure)),
+            Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
+            Ok(()) => {}
+        }
+        used + std::mem::take(&mut state.host_cpu)
+    }
+}
+
+impl State {
+    pub(super) fn add_object(&mut self, id: Id, object: ObjectEntry) {
+        self.watchdog.reserve_memory(object.memory);
+        self.objects.insert(id, object);
+    }
+
+    fn take_cpu(&mut self, pid: ProcessId) -> Duration {
+        let before = self.cpu;
+        self.cpu = pid.cpu_time().unwrap_or(before);
+        self.cpu.saturating_sub(before)
+    }
+
+    fn read_memory(&mut self, pid: ProcessId) -> Result<u64, WorkerFailure> {
+        let (time, cpu) = self.memory_read_at;
+        if cpu != self.cpu && time.elapsed() >= MEMORY_INTERVAL {
+            self.memory_read_at = (Instant::now(), self.cpu);
+            match pid.memory() {
+                Some(memory) => self.memory = memory,
+                None if pid.is_zombie() => return Err(WorkerFailure::Killed),
+                None => {}
+            }
+        }
+        Ok(self.memory)
+    }
+
+    fn is_idle(&self, idle_timeout: Duration) -> bool {
+        let idle = self.last_used.elapsed();
+        if idle < MIN_IDLE || self.watchdog.tasks() > 0 {
+            return false;
+        }
+
+        let expects_messages = self.was_called && !self.is_retired && !self.objects.is_empty();
+        let has_instances = || self.objects.values().any(|object| object.creation.is_none());
+        !expects_messages || (idle >= idle_timeout.min(MAX_IDLE) && !has_instances())
+    }
+}
+
+impl std::fmt::Display for End {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.failure {
+            Some(failure) => write!(f, "the tenant's worker {failure}"),
+            None => f.write_str("the sandbox has shut down the tenant's worker"),
+        }
+    }
+}

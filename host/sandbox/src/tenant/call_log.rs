@@ -1,0 +1,274 @@
+//! Writes what a call logs: to the operator's log, within the tenant's rate limit, and to the
+//! tenant's buffer, for `pumphouse logs`.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::{Count, Fault, Message, TraceContext};
+use pumphouse_http::LoggedRequest;
+use serde::{Deserialize, Serialize};
+use tracing::Level;
+
+use super::{Author, LogLine, LogUsage, Owner};
+use crate::settings::HandlerSpec;
+use crate::util::escape;
+
+const TARGET: &str = "pumphouse::guest";
+const HTTP_TARGET: &str = "pumphouse_http";
+
+pub(crate) const MAX_LINE_BYTES: usize = 4 * 1024;
+/// For the other fields of a line in the operator's log.
+const MAX_FIELD_BYTES: usize = 1024;
+const MAX_KEPT_ID_BYTES: usize = 256;
+
+// Limits for the warnings about one version's missing grants. The guest chooses the names in them.
+const MAX_WARNINGS: usize = 16;
+const MAX_WARNING_BYTES: usize = 600;
+
+/// Takes the log of one call. In a worker, it forwards the entries to the host's [`CallLog`].
+pub(crate) trait LogSink: Send + Sync {
+    fn write(&self, entry: LogEntry);
+
+    /// Whether the operator's log includes HTTP requests.
+    fn logs_requests(&self) -> bool;
+}
+
+/// Something that a call logs. The texts are redacted.
+#[derive(Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub enum LogEntry {
+    /// The guest has logged or printed a line.
+    Line { level: LogLevel, context: String, text: String },
+    /// The guest has tried something that needs a grant.
+    MissingGrant(String),
+    /// The guest has sent an HTTP request.
+    Request(LoggedRequest),
+}
+
+/// The levels of `wasi:logging`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)]
+pub enum LogLevel {
+    Trace,
+    Debug,
+    Info,
+    Warn,
+    Error,
+    Critical,
+}
+
+/// The message that log lines belong to.
+#[derive(Clone)]
+pub(crate) struct LogContext {
+    subscription: Arc<str>,
+    pub(crate) message: Arc<Message>,
+    pub(crate) source: Arc<str>,
+    pub(crate) count: Count,
+    pub(crate) queue_arn: Option<Arc<str>>,
+    /// The context of the delivery's span, if traces are on.
+    trace: Option<TraceContext>,
+}
+
+impl LogContext {
+    pub(crate) fn new(invocation: &Invocation) -> Self {
+        let Invocation { subscription, source, message, count, queue_arn, effects } =
+            invocation.clone();
+        let trace = effects.span.map(|span| span.context());
+        Self { subscription, message, source, count, queue_arn, trace }
+    }
+
+    /// Creates the span for everything logged about the message.
+    fn span(&self) -> tracing::Span {
+        let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
+        tracing::error_span!(
+            target: TARGET,
+            "process",
+            subscription = &*self.subscription,
+            message_id = escape(&self.message.id, MAX_FIELD_BYTES),
+            attempt = self.count.deliveries(),
+            trace_id = trace.map(|trace| display(trace.trace())),
+            parent_id = trace.map(|trace| display(trace.parent())),
+        )
+    }
+}
+
+/// What the logs of one version's calls share.
+pub(crate) struct VersionLog {
+    spec: Arc<HandlerSpec>,
+    digest: Arc<str>,
+    owner: Arc<Owner>,
+    warnings: Mutex<Vec<String>>,
+}
+
+impl VersionLog {
+    pub(crate) fn new(spec: Arc<HandlerSpec>, digest: Arc<str>, owner: Arc<Owner>) -> Self {
+        Self { spec, digest, owner, warnings: Mutex::default() }
+    }
+}
+
+/// The log of one call. Entries may come from a worker, so it limits and escapes every text.
+pub(crate) struct CallLog {
+    version: Arc<VersionLog>,
+    call: LogContext,
+    usage: Mutex<LogUsage>,
+}
+
+impl LogSink for CallLog {
+    fn write(&self, entry: LogEntry) {
+        match entry {
+            LogEntry::Line { level, context, text } => {
+                self.write_line(
+                    level,
+                    escape(&context, MAX_FIELD_BYTES),
+                    escape(&text, MAX_LINE_BYTES),
+                );
+            }
+            LogEntry::MissingGrant(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
+            LogEntry::Request(request) => self.write_request(request),
+        }
+    }
+
+    fn logs_requests(&self) -> bool {
+        tracing::enabled!(target: HTTP_TARGET, Level::DEBUG)
+    }
+}
+
+impl CallLog {
+    pub(crate) fn new(version: Arc<VersionLog>, invocation: &Invocation) -> Self {
+        Self { version, call: LogContext::new(invocation), usage: Mutex::default() }
+    }
+
+    pub(crate) fn usage(&self) -> LogUsage {
+        *self.usage.lock()
+    }
+
+    /// Adds a redacted fault to the tenant's lines. The pump writes it to the operator's log.
+    pub(crate) fn keep_fault(&self, fault: &Fault) {
+        let line = self.to_line(LogLevel::Error, escape(&fault.detail, MAX_LINE_BYTES));
+        let backtrace = fault.backtrace.clone();
+        self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
+    }
+
+    fn write_line(&self, level: LogLevel, context: String, text: String) {
+        if !self.admit(level, context.len() + text.len()) {
+            return;
+        }
+
+        if level.is_enabled() {
+            self.emit(level, &context, &text);
+        }
+        // The operator's level can add debug lines, but can't hide the others from the tenant.
+        if level >= LogLevel::Info || level.is_enabled() {
+            self.keep(LogLine { context, ..self.to_line(level, text) });
+        }
+    }
+
+    fn warn_once(&self, problem: String) {
+        let mut warnings = self.version.warnings.lock();
+        if warnings.len() < MAX_WARNINGS && !warnings.contains(&problem) {
+            let _span = self.call.span().entered();
+            tracing::warn!(handler = self.version.spec.name, problem, "grant missing");
+            warnings.push(problem);
+        }
+    }
+
+    fn write_request(&self, LoggedRequest { method, host, outcome }: LoggedRequest) {
+        let VersionLog { spec, owner, .. } = &*self.version;
+        let texts = [method, host, outcome].map(|text| escape(&text, MAX_FIELD_BYTES));
+        if owner.tenant.may_log(Author::Host, texts.iter().map(String::len).sum()) {
+            let [method, host, outcome] = texts;
+            let _span = self.call.span().entered();
+            tracing::debug!(target: HTTP_TARGET, handler = spec.name, method, host, outcome, "outgoing request");
+        }
+    }
+
+    /// Counts a line, and returns whether it may be logged. Lines below the log's level don't use
+    /// up the rate limit.
+    fn admit(&self, level: LogLevel, bytes: usize) -> bool {
+        let VersionLog { spec, owner, .. } = &*self.version;
+        if !spec.grants.logging {
+            return false;
+        }
+
+        let mut usage = self.usage.lock();
+        if level.is_enabled() && !owner.tenant.may_log(Author::Handler, bytes) {
+            owner.tenant.log_buffer.count_dropped(&spec.name);
+            usage.dropped += 1;
+            return false;
+        }
+
+        usage.lines += 1;
+        usage.bytes += bytes as u64;
+        true
+    }
+
+    fn to_line(&self, level: LogLevel, text: String) -> LogLine {
+        LogLine {
+            at: SystemTime::now(),
+            level: level.label(),
+            version: self.version.digest.clone(),
+            message_id: escape(&self.call.message.id, MAX_KEPT_ID_BYTES),
+            context: String::new(),
+            text,
+            fault: None,
+            backtrace: Vec::new(),
+        }
+    }
+
+    fn keep(&self, line: LogLine) {
+        self.version.owner.tenant.log_buffer.push(&self.version.spec.name, line);
+    }
+
+    fn emit(&self, level: LogLevel, context: &str, text: &str) {
+        let handler = &*self.version.spec.name;
+        let version = &*self.version.digest;
+        let message_id = escape(&self.call.message.id, MAX_FIELD_BYTES);
+        // The log has no level above `ERROR`.
+        let critical = (level == LogLevel::Critical).then_some(true);
+        let _span = self.call.span().entered();
+        macro_rules! line {
+            ($severity:ident) => {
+                tracing::event!(
+                    target: TARGET,
+                    Level::$severity,
+                    handler, version, message_id, critical, context, text,
+                    "guest log"
+                )
+            };
+        }
+
+        match level {
+            LogLevel::Trace => line!(TRACE),
+            LogLevel::Debug => line!(DEBUG),
+            LogLevel::Info => line!(INFO),
+            LogLevel::Warn => line!(WARN),
+            LogLevel::Error | LogLevel::Critical => line!(ERROR),
+        }
+    }
+}
+
+impl LogLevel {
+    /// Whether the operator's log includes this level.
+    fn is_enabled(self) -> bool {
+        match self {
+            Self::Trace => tracing::enabled!(target: TARGET, Level::TRACE),
+            Self::Debug => tracing::enabled!(target: TARGET, Level::DEBUG),
+            Self::Info => tracing::enabled!(target: TARGET, Level::INFO),
+            Self::Warn => tracing::enabled!(target: TARGET, Level::WARN),
+            Self::Error | Self::Critical => tracing::enabled!(target: TARGET, Level::ERROR),
+        }
+    }
+
+    fn label(self) -> &'static str {
+        match self {
+            Self::Trace => "trace",
+            Self::Debug => "debug",
+            Self::Info => "info",
+            Self::Warn => "warn",
+            Self::Error => "error",
+            Self::Critical => "critical",
+        }
+    }
+}
