@@ -32,7 +32,7 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 
 use self::database::PostgresDatabase;
-use self::pool::Pool;
+use self::pool::{Pool, RunawayStatements};
 use self::roles::Roles;
 
 /// Terminating a backend takes just over a second. A supervisor kills the host ten seconds after
@@ -48,6 +48,7 @@ pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
     Arc::new(PostgresDatabases {
         roles: Arc::new(Roles::new(store_url)),
         in_use: TaskTracker::new(),
+        runaway_statements: Arc::default(),
     })
 }
 
@@ -55,11 +56,17 @@ struct PostgresDatabases {
     roles: Arc<Roles>,
     /// Counts the connections that aren't idle, also those of pools that a reload has replaced.
     in_use: TaskTracker,
+    runaway_statements: Arc<RunawayStatements>,
 }
 
 impl Databases for PostgresDatabases {
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database> {
-        let pool = Pool::new(grant, self.roles.clone(), self.in_use.clone());
+        let pool = Pool::new(
+            grant,
+            self.roles.clone(),
+            self.in_use.clone(),
+            self.runaway_statements.clone(),
+        );
         Arc::new(PostgresDatabase(Arc::new(pool)))
     }
 

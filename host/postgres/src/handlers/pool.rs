@@ -23,6 +23,10 @@ use super::login_backoff::LoginBackoff;
 use super::roles::{RoleGuard, Roles};
 use crate::connect::MAX_CONNECTION_AGE;
 
+/// The runaway statements of a host, each with its handler's name. All pools share the list,
+/// because a reload can replace a handler's pool.
+pub(super) type RunawayStatements = Mutex<Vec<(String, RunawayStatement)>>;
+
 pub(super) struct Pool {
     pub(super) grant: DatabaseGrant,
     /// Increases when prepared statements may no longer fit the schema.
@@ -45,13 +49,18 @@ pub(super) struct Pool {
     pub(super) extra_connection: tokio::sync::Mutex<()>,
     pub(super) lock_waits: LockWaits,
     login_backoff: Arc<LoginBackoff>,
-    runaway_statements: Mutex<Vec<RunawayStatement>>,
+    runaway_statements: Arc<RunawayStatements>,
     /// Whether a connection has found or created the table of marks.
     pub(super) has_used_marks: AtomicBool,
 }
 
 impl Pool {
-    pub(super) fn new(grant: DatabaseGrant, roles: Arc<Roles>, in_use: TaskTracker) -> Self {
+    pub(super) fn new(
+        grant: DatabaseGrant,
+        roles: Arc<Roles>,
+        in_use: TaskTracker,
+        runaway_statements: Arc<RunawayStatements>,
+    ) -> Self {
         Self {
             permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
             grant,
@@ -66,7 +75,7 @@ impl Pool {
             extra_connection: tokio::sync::Mutex::default(),
             lock_waits: LockWaits::default(),
             login_backoff: Arc::default(),
-            runaway_statements: Mutex::default(),
+            runaway_statements,
             has_used_marks: AtomicBool::new(false),
         }
     }
@@ -105,7 +114,9 @@ impl Pool {
     }
 
     pub(super) fn runaway_statement(&self) -> Option<RunawayStatement> {
-        self.runaway_statements.lock().first().copied()
+        let statements = self.runaway_statements.lock();
+        let own = statements.iter().find(|(handler, _)| *handler == self.grant.handler);
+        own.map(|(_, statement)| *statement)
     }
 
     /// Returns when the backend is gone. If the host can't end it, the handler gets no connections
@@ -118,11 +129,12 @@ impl Pool {
         let statement = RunawayStatement { process: backend.process };
         let (handler, problem) = (&self.grant.handler, statement.to_string());
         tracing::error!(handler, problem, "runaway statement");
-        self.runaway_statements.lock().push(statement);
+        let entry = (handler.clone(), statement);
+        self.runaway_statements.lock().push(entry.clone());
         self.report_outage(DatabaseUnavailable::Other(problem));
 
         backend.wait_until_stopped(&self.extra_connection).await;
-        self.runaway_statements.lock().retain(|other| *other != statement);
+        self.runaway_statements.lock().retain(|other| *other != entry);
         tracing::info!(handler, process = statement.process, "runaway statement ended");
     }
 

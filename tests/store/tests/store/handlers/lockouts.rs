@@ -13,7 +13,8 @@ use crate::common::eventually;
 #[tokio::test]
 async fn a_statement_that_the_host_cannot_end_is_reported_until_it_ends() {
     let role = Role::new().await;
-    let pool = role.pool(1);
+    let host = databases(None);
+    let pool = host.open(grant("acme/ledger", &role.url));
     let call = Call::begin(&pool).await;
     call.run("ALTER ROLE CURRENT_USER PASSWORD 'other'").await;
     call.commit().await.unwrap();
@@ -32,6 +33,13 @@ async fn a_statement_that_the_host_cannot_end_is_reported_until_it_ends() {
         assert!(error.to_string().contains(&advice), "{error}");
     }
     assert_eq!(pool.runaway_statement(), Some(RunawayStatement { process }));
+
+    // A reload replaces the pool.
+    drop((call, pool));
+    let pool = host.open(grant("acme/ledger", &role.url));
+    assert_eq!(pool.runaway_statement(), Some(RunawayStatement { process }));
+    assert!(pool.check(false).await.unwrap_err().to_string().contains(&advice));
+    assert_eq!(host.open(grant("acme/other", "")).runaway_statement(), None);
 
     role.admin(&format!("ALTER ROLE @role PASSWORD '{PASSWORD}'; {advice}")).await;
     eventually("the database works", async || pool.check(false).await.ok()).await;
