@@ -84,7 +84,11 @@ impl PostgresDatabase {
                     drop(pooled);
                     sleep(RETRY_DELAY).await;
                 }
-                WireError::Unresponsive => {
+                // A frozen host can lock the mark for longer than the deadline.
+                WireError::MarksTimeout(_) if has_time && self.lock_wait().is_some() => {
+                    pooled.discard();
+                }
+                WireError::Unresponsive | WireError::MarksTimeout(_) => {
                     self.0.expire_connections();
                     return Err(self.0.report_outage(DatabaseUnavailable::Other(text)));
                 }
@@ -110,6 +114,15 @@ async fn begin(
         return pooled.run(MAX_REPLY_BYTES).await.map(|_| None);
     };
 
+    let deadline = pooled.pool.grant.deadline;
+    marks::with_timeout(deadline, begin_with_mark(pooled, mark, cache_generation)).await
+}
+
+async fn begin_with_mark(
+    pooled: &mut PooledConnection,
+    mark: &MarkRow,
+    cache_generation: u64,
+) -> Result<Option<StoredMark>, WireError> {
     let statements = marks::prepare(pooled).await?;
     pooled.begin(cache_generation);
     let found = statements.insert(pooled, mark).await?;

@@ -14,8 +14,9 @@ use bytes::Bytes;
 use pumphouse_contract::ports::{Mark, StoredMark};
 use pumphouse_contract::store::IdHash;
 use sha2::{Digest, Sha256};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
+use super::address::ANSWER_TIMEOUT;
 use super::connection::{Connection, HostStatement};
 use super::marks_table::{self, MarksTable};
 use super::pool::{Pool, PooledConnection};
@@ -209,6 +210,16 @@ fn to_stored(reply: &Reply) -> StoredMark {
     StoredMark { id, messages: Bytes::copy_from_slice(reply.value(1)) }
 }
 
+/// Limits a request that uses the table outside a call. A handler that owns the table can make the
+/// request run any code, for example with a trigger. Dropping the connection ends that code.
+pub(super) async fn with_timeout<T>(
+    deadline: Duration,
+    request: impl Future<Output = Result<T, WireError>>,
+) -> Result<T, WireError> {
+    let limit = deadline.max(ANSWER_TIMEOUT);
+    timeout(limit, request).await.unwrap_or(Err(WireError::MarksTimeout(limit)))
+}
+
 /// Finds or creates the table and prepares its statements, once for each connection.
 pub(super) async fn prepare(
     connection: &mut PooledConnection,
@@ -260,7 +271,8 @@ pub(super) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
 /// call.
 async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
     while let Some(mut pooled) = acquire(pool).await {
-        let deleted = delete(&mut pooled, scope, &min_age).await;
+        let deadline = pooled.pool.grant.deadline;
+        let deleted = with_timeout(deadline, delete(&mut pooled, scope, &min_age)).await;
         if log_failure(&pooled.pool, deleted) != Some(MAX_PURGED_ROWS) {
             return;
         }
@@ -270,7 +282,8 @@ async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
 /// Returns a scope of the same tenant that has abandoned marks.
 async fn find_abandoned(pool: &Weak<Pool>, scope: &str) -> Option<String> {
     let mut pooled = acquire(pool).await?;
-    let found = select_abandoned(&mut pooled, scope).await;
+    let found =
+        with_timeout(pooled.pool.grant.deadline, select_abandoned(&mut pooled, scope)).await;
     let reply = log_failure(&pooled.pool, found)?;
     (!reply.rows.is_empty()).then(|| reply.text(0))
 }

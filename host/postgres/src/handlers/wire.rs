@@ -38,6 +38,11 @@ pub(super) enum WireError {
     #[error("the server doesn't answer")]
     Unresponsive,
     #[error(
+        "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
+         and the table's locks and triggers"
+    )]
+    MarksTimeout(Duration),
+    #[error(
         "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
     )]
     TooLarge,

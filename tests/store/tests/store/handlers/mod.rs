@@ -5,6 +5,7 @@ mod marks;
 mod outages;
 mod roles;
 mod sessions;
+mod slow_marks;
 mod statements;
 
 use std::sync::Arc;
