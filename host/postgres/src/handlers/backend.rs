@@ -59,12 +59,12 @@ impl Backend {
         Ok(Self { wire, server, identity, is_read_only, id, process, cancel_token })
     }
 
-    /// Tries for a few seconds to end the process. Returns whether it is gone, or the server is
-    /// unreachable.
+    /// Tries for a few seconds to end the process. Returns `false` if it is still running. If the
+    /// server is unreachable, the process counts as ended.
     ///
     /// A statement can catch a cancellation, so it may take a second connection to end it. The lock
     /// `extra_connection` allows only one such connection at a time.
-    pub(super) async fn stop(&mut self, extra_connection: &Mutex<()>) -> bool {
+    pub(super) async fn try_stop(&mut self, extra_connection: &Mutex<()>) -> bool {
         self.wire.request_close().await;
         let is_unreachable = self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await;
         if is_unreachable || self.wire.is_closed().await {
@@ -79,8 +79,8 @@ impl Backend {
         false
     }
 
-    /// Keeps trying after [`stop`](Self::stop) has failed, but rarely.
-    pub(super) async fn wait_until_stopped(&mut self, extra_connection: &Mutex<()>) {
+    /// Keeps trying after [`try_stop`](Self::try_stop) has failed, with long delays.
+    pub(super) async fn retry_until_stopped(&mut self, extra_connection: &Mutex<()>) {
         while !self.terminate_and_wait(extra_connection, RUNAWAY_DELAY).await {}
     }
 

@@ -14,7 +14,7 @@ const MIN_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(30);
 const FORGET_AFTER: Duration = Duration::from_mins(5);
 
-/// If any part changes, the host tries again immediately.
+/// Identifies a login. A refusal doesn't delay logins with another address, role or password.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Login {
     address: Address,
@@ -53,7 +53,7 @@ impl LoginBackoff {
         if now < refusal.retry_at {
             return Err(refusal.error.clone());
         }
-        // This doubles the delay with each attempt.
+        // The next delay is as long as all earlier ones together, so the delays double.
         refusal.retry_at = now + refusal.first_at.elapsed().min(MAX_DELAY);
         Ok(())
     }

@@ -119,10 +119,10 @@ impl Pool {
         own.map(|(_, statement)| *statement)
     }
 
-    /// Returns when the backend is gone. If the host can't end it, the handler gets no connections
-    /// until then, so it can't start more such statements.
+    /// Ends the backend, however long that takes. If the first attempts fail, the handler gets no
+    /// connections in the meantime, so it can't start more runaway statements.
     async fn stop(&self, mut backend: Backend) {
-        if backend.stop(&self.extra_connection).await {
+        if backend.try_stop(&self.extra_connection).await {
             return;
         }
 
@@ -133,7 +133,7 @@ impl Pool {
         self.runaway_statements.lock().push(entry.clone());
         self.report_outage(DatabaseUnavailable::Other(problem));
 
-        backend.wait_until_stopped(&self.extra_connection).await;
+        backend.retry_until_stopped(&self.extra_connection).await;
         self.runaway_statements.lock().retain(|other| *other != entry);
         tracing::info!(handler, process = statement.process, "runaway statement ended");
     }

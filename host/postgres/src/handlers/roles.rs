@@ -21,10 +21,10 @@ const FIND_NAMES: &str = "
 /// A silent store delays a new connection, so it isn't asked for each one.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-const HAS_STORE: &str = "refused the server, because it also has `host.store`, and a handler can \
+const IS_STORE_SERVER: &str = "refused the server, because it also has `host.store`, and a handler can \
     stop its server; use another server, or set `grants.database.allow_store_server = true` if \
     you trust the handler";
-const MAY_HAVE_STORE: &str = "refused the server until `host.store` answers, because the store may \
+const MAY_BE_STORE_SERVER: &str = "refused the server until `host.store` answers, because the store may \
     be on it";
 
 /// What all pools of a host know about roles.
@@ -45,7 +45,7 @@ struct KnownStore {
 struct StoreOnServer {
     role: String,
     database: String,
-    /// False if the server only has a role or a database with the same name.
+    /// False if the server only has a role or a database that the store's URL names.
     is_certain: bool,
 }
 
@@ -88,7 +88,7 @@ impl Roles {
         }
 
         if let Some(store) = store.filter(|_| !grant.allow_store_server) {
-            let text = if store.is_certain { HAS_STORE } else { MAY_HAVE_STORE };
+            let text = if store.is_certain { IS_STORE_SERVER } else { MAY_BE_STORE_SERVER };
             return Err(DatabaseUnavailable::Other(text.to_owned()));
         }
         self.reserve(&grant.handler, &backend.identity).map_err(refuse_role)
@@ -104,7 +104,7 @@ impl Roles {
             Some(guard) if guard.handler == handler => Ok(guard.clone()),
             Some(_) => Err("is used by another handler".to_owned()),
             None => {
-                warn_if_tenants_share(handler, &on_server);
+                warn_if_server_is_shared(handler, &on_server);
                 let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };
                 let guard = Arc::new(guard);
                 in_use.push(Arc::downgrade(&guard));
@@ -151,7 +151,7 @@ impl Roles {
 }
 
 /// Warns if the handler is the first of its tenant on a server that another tenant uses.
-fn warn_if_tenants_share(handler: &str, on_server: &[Arc<RoleGuard>]) {
+fn warn_if_server_is_shared(handler: &str, on_server: &[Arc<RoleGuard>]) {
     if let Some(other) = on_server.first()
         && on_server.iter().all(|guard| tenant_of(&guard.handler) != tenant_of(handler))
     {

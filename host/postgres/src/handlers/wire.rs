@@ -245,7 +245,7 @@ impl Wire {
         self.closes_within(CLOSE_TIMEOUT).await
     }
 
-    /// Returns `false` early if the server keeps sending.
+    /// Whether the server closes the connection in time. Gives up early if the server keeps sending.
     pub(super) async fn closes_within(&mut self, limit: Duration) -> bool {
         let mut rest = (&mut self.stream).take(MAX_DISCARDED_BYTES);
         match timeout(limit, copy(&mut rest, &mut sink())).await {
