@@ -38,6 +38,11 @@ pub(super) enum WireError {
     #[error("the server doesn't answer")]
     Unresponsive,
     #[error(
+        "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
+         and the table's locks and triggers"
+    )]
+    MarksTimeout(Duration),
+    #[error(
         "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
     )]
     TooLarge,
@@ -240,7 +245,7 @@ impl Wire {
         self.closes_within(CLOSE_TIMEOUT).await
     }
 
-    /// Returns `false` early if the server keeps sending.
+    /// Whether the server closes the connection in time. Gives up early if the server keeps sending.
     pub(super) async fn closes_within(&mut self, limit: Duration) -> bool {
         let mut rest = (&mut self.stream).take(MAX_DISCARDED_BYTES);
         match timeout(limit, copy(&mut rest, &mut sink())).await {
