@@ -145,8 +145,10 @@ pub(crate) fn work_after_recursion() -> Result<Vec<Component>> {
     let throws = function("(throw $up)", &format!("{catch} {work} (throw $up)"));
 
     let run = "(call $down (i32.const 5000)) unreachable";
+    // A deeper one reaches the limit even without the added checks.
+    let shallow = "(call $down (i32.const 1000)) unreachable";
     let at_start = format!("{returns} (func $start {run}) (start $start)");
-    [(returns, run), (throws, run), (at_start, "")]
+    [(returns, run), (throws, shallow), (at_start, "")]
         .iter()
         .map(|(fields, code)| handler_with("", fields, code))
         .collect()

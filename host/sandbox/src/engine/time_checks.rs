@@ -90,8 +90,8 @@ fn add_to_function(
 
     while !operators.eof() {
         let position = match operators.read_with_offset()? {
-            // Calls of later functions need no check: they alone can't form a recursion, and imports
-            // come first. This saves most of the cost.
+            // Every recursion includes a call to the same or an earlier function, and imports count as
+            // earlier. Skipping the other calls saves most of the cost.
             (Operator::Call { function_index }, _) if u64::from(function_index) > index => continue,
             (Operator::Call { .. } | Operator::CallIndirect { .. }, _) => {
                 operators.original_position()
