@@ -52,6 +52,7 @@ mod totals;
 mod ui;
 mod values;
 mod versions;
+mod workers;
 
 pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_SERIES};
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions};
+use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Tenants};
 use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::versions::short_digest;
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::bindings::BindingCounts;
 use crate::last_error::{self, LastError};
 use crate::versions::CanaryStatus;
+use crate::workers::WorkerReport;
 
 /// A handler chooses the text of its errors, so it could make the report very large.
 const MAX_TEXT_BYTES: usize = 500;
@@ -37,6 +38,8 @@ pub struct HostReport {
     pub(crate) tenants: Option<BTreeSet<String>>,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
     pub(crate) handlers: BTreeMap<String, HandlerReport>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) workers: WorkerReport,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -135,6 +138,7 @@ impl HostReport {
             tenants: None,
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
+            workers: WorkerReport::default(),
         }
     }
 
@@ -148,6 +152,12 @@ impl HostReport {
     #[must_use]
     pub fn with_tenants(self, tenants: BTreeSet<String>) -> Self {
         Self { tenants: Some(tenants), ..self }
+    }
+
+    /// Adds the failed workers, and what is missing from their confinement.
+    #[must_use]
+    pub fn with_workers(self, tenants: &dyn Tenants) -> Self {
+        Self { workers: WorkerReport::new(tenants), ..self }
     }
 
     /// Adds which subscriptions are paused on this host.
@@ -204,6 +214,7 @@ impl HostReport {
     /// Removes what concerns other tenants, or only the operator.
     pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
         self.tenants = None;
+        self.workers.retain_tenant(tenant);
         self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
         self.handlers.retain(|name, _| tenant_of(name) == tenant);
         Self { configuration_digest: String::new(), is_configuration_rejected: false, ..self }

@@ -21,6 +21,7 @@ use crate::pauses::{UnconfirmedPause, wait_for_hosts};
 use crate::report::HostReport;
 use crate::totals;
 use crate::versions::CanaryStatus;
+use crate::workers::WorkerReport;
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -62,6 +63,7 @@ struct Status {
     configuration_problem: Option<String>,
     subscriptions: Vec<Subscription>,
     handlers: Vec<Handler>,
+    workers: WorkerReport,
     unread_queues: Vec<Value>,
     /// The hosts that share the store. Missing for a single host.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -217,6 +219,7 @@ pub(crate) async fn status(
         version: ports.version,
         configuration_problem: ports.subscriptions.rejected_configuration(),
         handlers: handlers.collect(),
+        workers: WorkerReport::new(&*ports.tenants),
         subscriptions: subscriptions
             .into_iter()
             .map(|status| Subscription::new(status, &rates, &depths, &concurrency))
@@ -233,6 +236,7 @@ pub(crate) async fn status(
         status.subscriptions = totals::subscriptions(&living, &depths, &concurrency);
         status.handlers.iter_mut().for_each(|handler| totals::complete_handler(handler, &living));
         status.handlers.iter_mut().for_each(|handler| handler.add_canary(&living));
+        status.workers = WorkerReport::total(&living);
         status.hosts = Some(reports.hosts());
         status.store_problem = reports.store_problem;
     } else {

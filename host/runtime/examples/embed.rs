@@ -2,10 +2,11 @@
 //! `cargo run -p pumphouse-runtime --example embed`.
 
 use std::path::Path;
+use std::process::ExitCode;
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{EmbeddedTransport, Host, Transports, WorkerProgram, run_worker};
 
 const CONFIG: &str = r#"
     host = { state = "../../target/embed", admin.listen = "off" }
@@ -14,15 +15,31 @@ const CONFIG: &str = r#"
     subscriptions.names = { source.embedded.queue = "names", handler = "acme/greeter" }
 "#;
 
+fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
+    // The host starts this program again for each worker. A worker must not have threads yet.
+    let mut arguments = std::env::args_os().skip(1);
+    if arguments.next().is_some_and(|first| first == "worker") {
+        return Ok(run_worker(arguments));
+    }
+
+    run_host(Some(WorkerProgram::this_program("worker")))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Without a worker program, handlers run in this process.
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn run_host(worker: Option<WorkerProgram>) -> Result<(), Box<dyn std::error::Error>> {
     tracing_subscriber::fmt().with_env_filter("info").init();
 
     // Relative paths start at the directory of this path. `load` would read a file instead.
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("pumphouse.toml");
     let transports = Transports::new().with(EmbeddedTransport::default());
     let config = pumphouse_config::parse(CONFIG, &path, &transports)?.config;
-    let host = Host::builder(config).start().await?;
+    let mut builder = Host::builder(config);
+    if let Some(program) = worker {
+        builder = builder.worker_program(program);
+    }
+    let host = builder.start().await?;
 
     host.queues().publish("names", Outgoing { body: "Ada".into(), ..Outgoing::default() }).await?;
     tokio::time::timeout(Duration::from_mins(1), wait_until_handled(&host)).await?;
@@ -39,5 +56,6 @@ async fn wait_until_handled(host: &Host) {
 
 #[test]
 fn the_message_is_handled() -> Result<(), Box<dyn std::error::Error>> {
-    main()
+    // The test harness replaces `main`, so this program can't be a worker.
+    run_host(None)
 }

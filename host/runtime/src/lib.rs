@@ -15,7 +15,7 @@
 //! # }
 //! ```
 //!
-//! `examples/embed.rs` also publishes a message.
+//! `examples/embed.rs` also publishes a message, and runs its handler in a worker.
 //!
 //! Signals, the format of logs and the limits of the process are left to the program. It should
 //! call [`make_private`] if other users share the machine, and set
@@ -70,6 +70,7 @@ pub use private::make_private;
 pub use pumphouse_broker::EmbeddedTransport;
 pub use pumphouse_contract::store::Store;
 pub use pumphouse_pump::Stopped;
+pub use pumphouse_sandbox::{WorkerProgram, run_worker};
 pub use pumphouse_transport::Transports;
 pub use reload::log_warnings;
 pub use watch::FileWatcher;

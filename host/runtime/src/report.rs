@@ -21,6 +21,7 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
         &depths::of_embedded_sources(&registry.active()),
     )
     .with_tenants(registry.active().config.tenants.keys().cloned().collect())
+    .with_workers(&services.sandbox)
     .with_pauses(|name| registry.is_paused(name))
     .with_rates(&services.timeline.rates())
     .with_failed_changes(&services.followers.failed_changes())

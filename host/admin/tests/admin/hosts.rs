@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{ActivityPort, HostReport, Hosts};
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
 use serde_json::{Value, json};
@@ -194,6 +196,36 @@ async fn a_handlers_last_error_comes_from_any_host() {
     let status = status_with([failing("b", "2026-12-25"), failing("c", "2026-12-24")]).await;
     let expected = json!({ "fault": "trap", "detail": "boom", "times": 4, "at": "2026-12-25" });
     assert_eq!(status["handlers"][0]["last_error"], expected);
+}
+
+#[tokio::test]
+async fn failed_workers_and_missing_confinement_are_shown_with_their_host() {
+    let heartbeat = |name: &str, isolation, workers| {
+        let host = FakeHost { isolation: Some(isolation), workers, ..fake_host(None) };
+        let report = HostReport::new(name, "1.2.3", "old", &host, &host, &BTreeMap::new());
+        Heartbeat { report: report.with_workers(&host).encode(), age: Duration::ZERO }
+    };
+    let missing = vec!["Landlock: refused".to_owned()];
+    let failed = WorkerStatus {
+        processes: vec![4321],
+        memory: 1 << 20,
+        failures: vec![(WorkerFailure::Cpu, 1), (WorkerFailure::Memory, 2)],
+        last_failure: Some((WorkerFailure::Memory, Timestamp(1_000))),
+    };
+    let b = heartbeat("b", IsolationStatus { isolation: Isolation::Process, missing }, failed);
+    let c = heartbeat("c", IsolationStatus::NONE, WorkerStatus::default());
+
+    let expected = json!({
+        "warnings": [
+            "on b, workers are not fully confined (Landlock: refused)",
+            "on c, isolation is off: handlers run in the host's process",
+        ],
+        "failures": [{
+            "tenant": "t0000", "host": "b", "times": 2, "at": Timestamp(1_000).rfc3339(),
+            "reason": "memory", "detail": "it exceeded its memory limit",
+        }],
+    });
+    assert_eq!(status_with([b, c]).await["workers"], expected);
 }
 
 #[tokio::test]

@@ -22,6 +22,7 @@ use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
 };
+use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerStatus};
 use pumphouse_contract::logs::{Logs, StoredLine};
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
@@ -47,6 +48,10 @@ struct FakeHost {
     /// The number of tenants. They are named `t0000`, `t0001` and so on, and have three handlers
     /// each.
     tenants: usize,
+    /// Of each tenant.
+    workers: WorkerStatus,
+    /// `None` if the confinement is complete.
+    isolation: Option<IsolationStatus>,
     subscriptions: Mutex<Vec<SubscriptionStatus>>,
     rejected: Mutex<Option<String>>,
     not_ready: Mutex<Option<Readiness>>,
@@ -186,8 +191,14 @@ impl Tenants for FakeHost {
                 running: 1,
                 waiting: 2,
                 throttled: true,
+                workers: self.workers.clone(),
             })
             .collect()
+    }
+
+    fn isolation(&self) -> IsolationStatus {
+        let complete = IsolationStatus { isolation: Isolation::Process, missing: Vec::new() };
+        self.isolation.clone().unwrap_or(complete)
     }
 }
 

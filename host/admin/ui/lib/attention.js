@@ -15,7 +15,7 @@ const GROWTH_MINUTES = 3;
 /** Rejections must be the majority in this many minutes in a row. Idle minutes don't count. */
 const REJECTING_MINUTES = 3;
 
-/** Older rejections don't count. */
+/** Older rejections and failed workers don't count. */
 const RECENT_MINUTES = 15;
 
 /** The limit of `GET /v1/activity`. */
@@ -38,6 +38,7 @@ export function findAttention(status, summary, activity) {
     ...installationItems(status),
     ...each(status.hosts, (host) => hostItems(host, status)),
     ...each(status.handlers, handlerItems),
+    ...each(status.workers?.failures, workerItems),
     ...(summary ? groupItems(summary) : []),
     ...each(summary?.destinations, unknownItems),
     ...each(status.subscriptions, (it) => subscriptionItems(it, handlers)),
@@ -141,6 +142,14 @@ function* handlerItems({ name, problem, canary_error }) {
     const text = "had a canary that was rolled back";
     yield item("warning", "canary", name, text, { detail: canary_error, link });
   }
+}
+
+function* workerItems({ tenant, host, detail, at }) {
+  if (Date.now() - Date.parse(at) > RECENT_MINUTES * 60_000) return;
+
+  const subject = host ? `${tenant} on ${host}` : tenant;
+  const action = { command: command("status") };
+  yield item("warning", "worker", subject, "had a worker that failed", { detail, ...action });
 }
 
 /** One item for each handler. The summary has only the largest groups, and those come first. */

@@ -2,7 +2,7 @@
 
 import { useMemo, useState } from "preact/hooks";
 import { findAttention, subscriptionsToWatch, uncountedDestinations } from "../lib/attention.js";
-import { count, duration, number, rate, sum } from "../lib/format.js";
+import { capitalize, count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { isFresh, useClock } from "../lib/poll.js";
 import { links } from "../lib/router.js";
@@ -37,7 +37,7 @@ const HOST_COLUMNS = [
 ];
 
 export function Overview({ status, summary }) {
-  const { subscriptions, hosts = [] } = status.data;
+  const { subscriptions, workers, hosts = [] } = status.data;
   const activity = useActivity(subscriptionsToWatch(subscriptions));
   const uncounted = uncountedDestinations(summary.data);
   const items = useMemo(
@@ -57,6 +57,7 @@ export function Overview({ status, summary }) {
       isCertain=${uncounted.length === 0}
     />
     ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
+    ${workers?.warnings.map((text) => html`<${IsolationWarning} text=${text} />`)}
     ${
       !status.error &&
       html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`
@@ -99,6 +100,11 @@ function Uncounted({ names }) {
     <${Text} value=${names.join(", ")} max=${140} /> didn't report a number of dead letters.
     ${" "}<a href=${links.groups()}>A scan finds any that the host doesn't know.</a>
   </p>`;
+}
+
+/** Doesn't count as needing attention, because it may be intended and never goes away. */
+function IsolationWarning({ text }) {
+  return html`<p><${Text} value=${capitalize(text)} max=${300} />.</p>`;
 }
 
 function Attention({ items }) {

@@ -3,6 +3,7 @@
 
 use anyhow::{Result, anyhow};
 use pumphouse_contract::routing::is_all_handlers;
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 use serde_json::{Map, Value, json};
@@ -53,6 +54,12 @@ const ERRORS: &[(Column, &str)] = &[
     (Left("FAILED AT"), "last_error/at"),
     (Right("TIMES"), "last_error/times"),
     (Left("LAST ERROR"), "last_error/detail"),
+];
+const FAILED_WORKERS: &[(Column, &str)] = &[
+    (Left("TENANT"), "tenant"),
+    (Left("WORKER FAILED AT"), "at"),
+    (Right("TIMES"), "times"),
+    (Left("REASON"), "detail"),
 ];
 const QUEUES: &[(Column, &str)] = &[
     (Left("UNREAD QUEUE"), "name"),
@@ -113,6 +120,11 @@ fn show(status: &Value) {
         ));
     }
 
+    let workers = status.get("workers").unwrap_or(&Value::Null);
+    for warning in list(workers, "warnings").iter().filter_map(Value::as_str) {
+        print(format!("{}\n", Escaped(warning)));
+    }
+
     print(subscriptions(list(status, "subscriptions"), with_problems));
     let handlers = list(status, "handlers");
     let handlers_with = |field: &str| -> Vec<Value> {
@@ -124,6 +136,7 @@ fn show(status: &Value) {
         (CANARIES, &handlers_with("canary")),
         (ROLLED_BACK, &handlers_with("canary_error")),
         (ERRORS, &handlers_with("last_error")),
+        (FAILED_WORKERS, list(workers, "failures")),
         (QUEUES, list(status, "unread_queues")),
     ] {
         if !entries.is_empty() {
@@ -162,6 +175,14 @@ fn only_subscription(status: &Value, name: &str) -> Result<Value> {
     part.insert("handlers".into(), json!(Vec::from_iter(handlers)));
     if let Some(problem) = status.get("store_problem") {
         part.insert("store_problem".into(), problem.clone());
+    }
+
+    if let Some(mut workers) = status.get("workers").cloned() {
+        let handler = text(subscription, "handler");
+        if let Some(failures) = workers.get_mut("failures").and_then(Value::as_array_mut) {
+            failures.retain(|failure| text(failure, "tenant") == tenant_of(&handler));
+        }
+        part.insert("workers".into(), workers);
     }
 
     let mut hosts = list(status, "hosts").to_vec();
@@ -288,6 +309,9 @@ fn cell(entry: &Value, path: &str) -> String {
         ("canary/percent", percent) => format!("{percent}%"),
         ("messages_per_second", rate) => rate.parse().map(format_rate).unwrap_or_default(),
         ("waiting", "") if entry.get(path).is_some() => "-".to_owned(),
+        ("tenant", tenant) if entry.get("host").is_some() => {
+            format!("{tenant} on {}", text(entry, "host"))
+        }
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),
         (_, text) => text.to_owned(),

@@ -246,6 +246,24 @@ impl Sampler {
             "1 if the tenant receives fewer messages because its calls wait too long, else 0",
             tenants.map(|load| load.throttled as f64),
         );
+
+        scrape.gauge(
+            "pumphouse_workers",
+            "Processes that run the tenant's handlers",
+            tenants.map(|load| load.workers as f64),
+        );
+
+        scrape.gauge(
+            "pumphouse_worker_memory_bytes",
+            "Private memory of the tenant's workers",
+            tenants.map(|load| load.worker_memory as f64),
+        );
+
+        scrape.counter(
+            "pumphouse_worker_failures_total",
+            "Workers of the tenant that crashed or were killed, by reason",
+            tenants.split_by("reason", |load| load.worker_failures.clone()),
+        );
     }
 }
 

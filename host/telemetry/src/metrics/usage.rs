@@ -44,6 +44,10 @@ pub(super) struct Load {
     pub(super) running: usize,
     pub(super) waiting: usize,
     pub(super) throttled: usize,
+    pub(super) workers: usize,
+    pub(super) worker_memory: u64,
+    /// By reason, since the host started.
+    pub(super) worker_failures: BTreeMap<&'static str, u64>,
 }
 
 impl UsageSeries {
@@ -58,7 +62,7 @@ impl UsageSeries {
         for tenant in tenants {
             if let Some(series) = self.tenants.get_mut(&tenant.name) {
                 series.update(tenant);
-            } else if was_called(&tenant.usage) {
+            } else if was_active(tenant) {
                 other_usage = other_usage.plus(&tenant.usage);
                 self.other_load.get_or_insert_default().add(tenant);
             }
@@ -70,8 +74,7 @@ impl UsageSeries {
     /// Gives the remaining labels to tenants and handlers that were called. If there aren't enough,
     /// those with the most calls get them.
     fn assign_labels(&mut self, tenants: &[TenantStatus]) {
-        let mut tenants: Vec<_> =
-            tenants.iter().filter(|tenant| was_called(&tenant.usage)).collect();
+        let mut tenants: Vec<_> = tenants.iter().filter(|tenant| was_active(tenant)).collect();
         tenants.sort_by_key(|tenant| Reverse(tenant.usage.calls));
         let mut candidates = Vec::new();
         for tenant in tenants {
@@ -160,7 +163,21 @@ impl Load {
         self.running += tenant.running;
         self.waiting += tenant.waiting;
         self.throttled += usize::from(tenant.throttled);
+        self.workers += tenant.workers.processes.len();
+        self.worker_memory += tenant.workers.memory;
+        for (reason, count) in &tenant.workers.failures {
+            *self.worker_failures.entry(reason.label()).or_default() += count;
+        }
     }
+}
+
+/// Ignores the tenant's processor time, because a worker uses some to check a deployment. Idle
+/// tenants would otherwise take all labels.
+fn was_active(tenant: &TenantStatus) -> bool {
+    tenant.usage.calls > 0
+        || tenant.usage.dropped > 0
+        || !tenant.workers.failures.is_empty()
+        || tenant.handlers.iter().any(|handler| was_called(&handler.usage))
 }
 
 fn was_called(usage: &Usage) -> bool {

@@ -1,6 +1,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::HandlerUsage;
+use pumphouse_contract::isolation::WorkerStatus;
 
 use super::*;
 
@@ -43,6 +44,7 @@ impl Host {
                 running: 0,
                 waiting: 0,
                 throttled: false,
+                workers: WorkerStatus::default(),
             })
             .collect()
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pumphouse_contract::isolation::{WorkerFailure, WorkerStatus};
 use pumphouse_contract::ports::{
     Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus, UnreadQueue,
 };
@@ -111,6 +112,12 @@ pub(crate) fn tenant() -> TenantStatus {
         running: 1,
         waiting: 2,
         throttled: true,
+        workers: WorkerStatus {
+            processes: vec![4321],
+            memory: 4096,
+            failures: vec![(WorkerFailure::Memory, 3)],
+            last_failure: None,
+        },
     }
 }
 

@@ -401,6 +401,18 @@ fn usage_is_shown_by_tenant_and_handler() {
     assert_eq!(scrape.value("pumphouse_tenant_throttled", r#"tenant="acme""#), Some(1.0));
 }
 
+#[test]
+fn workers_are_shown_by_tenant_and_their_failures_by_reason() {
+    let scrape = Scrape::parse(&encode_all_metrics());
+    for (name, labels, value) in [
+        ("pumphouse_workers", r#"tenant="acme""#, 1.0),
+        ("pumphouse_worker_memory_bytes", r#"tenant="acme""#, 4096.0),
+        ("pumphouse_worker_failures_total", r#"tenant="acme",reason="memory""#, 3.0),
+    ] {
+        assert_eq!(scrape.value(name, labels), Some(value), "{name}");
+    }
+}
+
 /// With ten thousand handlers, the number of series is limited and the rest is summed.
 #[test]
 fn the_number_of_handler_series_is_limited() {

@@ -32,7 +32,7 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
 fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
-        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", secrets_key.env = "KEY", admin = { listen = "off", metrics_listen = "0.0.0.0:9181", tls = { cert_file = "cert.pem", key_file = "key.pem" } }, shutdown_timeout = "1m30s", max_instances = 7, http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
+        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", secrets_key.env = "KEY", admin = { listen = "off", metrics_listen = "0.0.0.0:9181", tls = { cert_file = "cert.pem", key_file = "key.pem" } }, shutdown_timeout = "1m30s", max_instances = 7, isolation = "none", http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
         embedded.store = "memory"
         "#,
     );
@@ -47,6 +47,7 @@ fn every_key_of_host_and_embedded_is_read() {
         [Path::new("conf/cert.pem"), Path::new("conf/key.pem")]
     );
     assert_eq!(config.host.max_instances, 7);
+    assert_eq!(config.host.isolation.label(), "none");
     assert_eq!(config.host.http_ca_file.as_deref(), Some(Path::new("conf/ca.pem")));
     assert_eq!((config.host.log.format, config.host.log.level), (LogFormat::Json, "debug"));
     assert!(config.is_volatile());

@@ -1,11 +1,12 @@
-//! Kills the host and checks that no message is lost. Each one must be handled, dead-lettered or
-//! still in its queue.
+//! Kills the host or a worker, and checks that no message is lost. Each one must be handled,
+//! dead-lettered or still in its queue.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pumphouse_e2e::script::{done, done_after, hang_once, sequence};
-use pumphouse_e2e::{TIMEOUT, TestEnv};
+use pumphouse_e2e::{Signal, TIMEOUT, TestEnv, wait_until};
+use rustix::process::kill_process;
 use serde_json::json;
 
 use crate::common::{originals, set, work};
@@ -14,6 +15,7 @@ pumphouse_e2e::tests! {
     counts_delays_and_order_survive_a_kill,
     kills_during_rejection_and_deduplication_lose_nothing,
     a_second_host_on_the_same_state_directory_waits_for_the_first,
+    a_killed_worker_is_replaced_and_a_killed_host_leaves_none,
 }
 
 /// Much longer than a lease, which is 12 s.
@@ -150,4 +152,38 @@ fn a_second_host_on_the_same_state_directory_waits_for_the_first() {
     assert_eq!(host.stop(), 0);
     second.wait_ready();
     assert_eq!(second.stop(), 0);
+}
+
+fn a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
+    // The deadline must not end the call first.
+    let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
+    let host = env.start();
+    let ids = env.publish_all("work", &[], &[hang_once()]);
+    host.wait_for_calls(&ids);
+    let find_worker = || {
+        host.wait_for(TIMEOUT, "one worker", || match host.workers_of("acme").as_slice() {
+            [worker] => Some(*worker),
+            _ => None,
+        })
+    };
+
+    kill_process(find_worker(), Signal::KILL).unwrap();
+    host.wait_until_done(TIMEOUT, &ids);
+
+    let line = host.wait_for_line("worker failed");
+    assert_eq!([line.field("tenant"), line.field("reason")], ["acme", "killed"]);
+    let labels = [("tenant", "acme"), ("reason", "killed")];
+    host.wait_for_metric("pumphouse_worker_failures_total", &labels, 1);
+    let status = env.command("status", &[]).ok().stdout;
+    let names_both = |line: &str| line.starts_with("acme ") && line.contains("it was killed");
+    assert!(status.lines().any(names_both), "{status}");
+
+    // A stopped worker can't notice that its socket has closed.
+    let worker = find_worker();
+    kill_process(worker, Signal::STOP).unwrap();
+    host.signal(Signal::KILL);
+    let command_line = format!("/proc/{}/cmdline", worker.as_raw_nonzero());
+    wait_until(TIMEOUT, "the end of the worker", || {
+        std::fs::read(&command_line).unwrap_or_default().is_empty()
+    });
 }

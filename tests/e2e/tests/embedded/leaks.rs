@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pumphouse_e2e::{Host, TestEnv, get, resident_bytes};
+use pumphouse_e2e::{Host, TestEnv, get};
 use serde_json::{Value, json};
 
 use crate::common::work;
@@ -57,5 +57,5 @@ fn handle(env: &TestEnv, host: &Host, round: usize) -> (u64, usize) {
         get(&url).unwrap().json()["messages"] == json!([])
     });
     let files = std::fs::read_dir(format!("/proc/{}/fd", host.id())).unwrap().count();
-    (resident_bytes(host.id()), files)
+    (host.memory_with_workers(), files)
 }

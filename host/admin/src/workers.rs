@@ -1,0 +1,94 @@
+//! What the status says about workers: which have failed, and which protection is missing.
+
+use pumphouse_contract::isolation::{Isolation, IsolationStatus};
+use pumphouse_contract::ports::{TenantStatus, Tenants};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::report::HostReport;
+
+/// The problems of the processes that run handlers.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub(crate) struct WorkerReport {
+    /// Says if isolation is off, and names each missing part of the confinement.
+    warnings: Vec<String>,
+    /// The last failure of each tenant on each host, since that host started.
+    failures: Vec<FailedWorker>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+struct FailedWorker {
+    tenant: String,
+    /// Missing for a single host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    host: Option<String>,
+    /// `deadline`, `cpu`, `memory`, `protocol`, `crashed`, `unresponsive` or `killed`.
+    reason: String,
+    /// The reason as a sentence.
+    detail: String,
+    /// How many of the tenant's workers failed for this reason.
+    times: u64,
+    /// In UTC.
+    at: String,
+}
+
+impl WorkerReport {
+    /// Describes this host.
+    pub(crate) fn new(tenants: &dyn Tenants) -> Self {
+        let failures = tenants.list().into_iter().filter_map(FailedWorker::last).collect();
+        Self { warnings: warnings(&tenants.isolation()), failures }
+    }
+
+    /// Combines the reports of several hosts, and adds their names.
+    pub(crate) fn total(hosts: &[&HostReport]) -> Self {
+        let mut total = Self::default();
+        for HostReport { name, workers, .. } in hosts {
+            total.warnings.extend(workers.warnings.iter().map(|text| format!("on {name}, {text}")));
+            for failure in &workers.failures {
+                total.failures.push(FailedWorker { host: Some(name.clone()), ..failure.clone() });
+            }
+        }
+        total
+    }
+
+    pub(crate) fn retain_tenant(&mut self, tenant: &str) {
+        self.failures.retain(|failure| failure.tenant == tenant);
+    }
+}
+
+impl FailedWorker {
+    fn last(tenant: TenantStatus) -> Option<Self> {
+        let (reason, at) = tenant.workers.last_failure?;
+        let (_, times) = tenant.workers.failures.into_iter().find(|(it, _)| *it == reason)?;
+        Some(Self {
+            tenant: tenant.name,
+            host: None,
+            reason: reason.label().to_owned(),
+            detail: format!("it {reason}"),
+            times,
+            at: at.rfc3339(),
+        })
+    }
+}
+
+fn warnings(status: &IsolationStatus) -> Vec<String> {
+    if status.isolation == Isolation::None {
+        return vec!["isolation is off: handlers run in the host's process".to_owned()];
+    }
+    status.missing.iter().map(|part| format!("workers are not fully confined ({part})")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_sees_only_its_own_failures_in_a_hosts_report() {
+        let failure = |name: &str| FailedWorker { tenant: name.into(), ..FailedWorker::default() };
+        let workers = WorkerReport { warnings: vec![], failures: vec![failure("a"), failure("b")] };
+        let report = HostReport { workers, ..HostReport::default() };
+        assert_eq!(report.for_tenant("b").workers.failures, [failure("b")]);
+    }
+}
