@@ -34,3 +34,14 @@ test("rejections without dead letters and uncounted destinations are reported", 
   ];
   expect(uncountedDestinations({ destinations })).toEqual(["silent"]);
 });
+
+test("a failed worker needs attention for a while", () => {
+  const failure = (tenant, minutes) => ({
+    tenant,
+    detail: "it crashed",
+    at: new Date(Date.now() - minutes * 60_000).toISOString(),
+  });
+  const workers = { failures: [failure("acme", 1), failure("globex", 20)] };
+  const found = findAttention({ handlers: [], subscriptions: [], workers });
+  expect(found).toMatchObject([{ subject: "acme", detail: "it crashed" }]);
+});

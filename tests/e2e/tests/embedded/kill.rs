@@ -178,7 +178,7 @@ fn a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
     let names_both = |line: &str| line.starts_with("acme ") && line.contains("it was killed");
     assert!(status.lines().any(names_both), "{status}");
 
-    // A stopped worker can't notice that its socket has closed.
+    // The host may die while it has paused a worker.
     let worker = find_worker();
     kill_process(worker, Signal::STOP).unwrap();
     host.signal(Signal::KILL);

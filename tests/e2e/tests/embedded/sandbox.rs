@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_e2e::script::{done, done_after};
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get, resident_bytes};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get};
 use serde_json::json;
 
 use crate::common::{header, originals, set};
@@ -93,16 +93,16 @@ fn the_memory_limit_bounds_the_process() {
             + &tenant("modest", "conformance", limits, "")),
     );
     let host = env.start();
-    let before = resident_bytes(host.id());
+    let before = host.memory_with_workers();
     env.publish_all("greedy", &[], &vec![json!("memory"); 40]);
     let modest = env.publish_all("modest", &[], &vec![done(); 20]);
     let mut peak = 0;
     host.wait_until(TIMEOUT, "every greedy call ended", || {
-        peak = peak.max(resident_bytes(host.id()));
+        peak = peak.max(host.memory_with_workers());
         originals(&env, "dead").len() == 40
     });
     host.wait_until_done(TIMEOUT, &modest);
-    // Eight instances with 16 MiB each, and a margin for the process.
+    // Eight instances with 16 MiB each, and a margin for the processes.
     assert!(peak < before + (8 * 16 + 96) * (1 << 20), "{before} bytes became {peak}");
     let line = &host.log.with_message("handler failed")[0];
     assert_eq!((line.field("subscription"), line.field("fault")), ("greedy", "memory"));
