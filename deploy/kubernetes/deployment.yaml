@@ -33,6 +33,7 @@ spec:
         runAsGroup: 65532
         # Lets the host read the secrets.
         fsGroup: 65532
+        # A custom profile must let workers use seccomp and Landlock.
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
@@ -65,7 +66,8 @@ spec:
             preStop:
               sleep:
                 seconds: 5
-          # Two compilers may use 2 GiB each, in addition to the handlers.
+          # Two compilers may use 2 GiB each, in addition to the tenants' workers.
+          # At the limit, Kubernetes kills the host too; see docs/containers.md.
           resources:
             requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 6Gi }
