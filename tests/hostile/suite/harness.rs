@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_sandbox::{
     CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
@@ -93,6 +94,7 @@ pub(crate) fn settings() -> SandboxSettings {
 /// The host can assume roles, and has a proxy with one exception.
 fn environment() -> SandboxSettings {
     SandboxSettings {
+        workers: Isolation::IS_SUPPORTED.then(|| WorkerProgram::this_program(WORKER)),
         sts: Some(Arc::new(credentials::TestSts)),
         read_variable: |name| match name {
             "HTTP_PROXY" => Some(server::ADDRESS.clone()),

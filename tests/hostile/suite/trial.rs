@@ -25,6 +25,13 @@ const MAX_STARVED_CALLS: usize = 30;
 
 pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
     neighbour::check_during(&harness.neighbour, check_guest(harness, row)).await?;
+    // The limits inside the engine must stop these guests. Killing their worker would hide a gap.
+    let name = crate::harness::spec(row, Path::new("")).name;
+    let tenant =
+        harness.sandbox.tenants().into_iter().find(|it| name.starts_with(&format!("{}/", it.name)));
+    let failure = tenant.and_then(|tenant| tenant.workers.last_failure);
+    ensure!(failure.is_none(), "the tenant's worker failed: {failure:?}");
+
     match row.expected {
         Expected::Fault(_) | Expected::Harmless(..) => {
             neighbour::check_under_attack(harness, row).await

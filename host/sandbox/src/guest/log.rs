@@ -65,7 +65,7 @@ impl GuestLog {
         let text = escape(&redactor.redact(text), MAX_LINE_BYTES);
         let separator = if context.is_empty() { "" } else { " " };
         state.remember_line(&format!("{level:?}{separator}{context}: {text}"));
-        self.write_line(&state, level, context, text);
+        self.write_line(&state, LogEntry::Line { level, context, text });
     }
 
     /// Tells the operator that the guest needs a grant.
@@ -143,13 +143,12 @@ impl GuestLog {
 
         let text = escape(&text, MAX_TAIL_LINE_BYTES);
         state.remember_line(&text);
-        let context = if stream == Stream::Out { "stdout" } else { "stderr" };
-        self.write_line(state, LogLevel::Info, context.to_owned(), text);
+        self.write_line(state, LogEntry::Printed { is_stderr: stream == Stream::Err, text });
     }
 
-    fn write_line(&self, state: &State, level: LogLevel, context: String, text: String) {
+    fn write_line(&self, state: &State, line: LogEntry) {
         if self.services.spec.grants.logging {
-            state.sink.write(LogEntry::Line { level, context, text });
+            state.sink.write(line);
         }
     }
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// A tenant is busy if it uses more than a twentieth of a processor. Others are never paused.
 const BUSY_DIVISOR: u32 = 20;
+/// It stays busy for this long. On a crowded machine, it may get no processor for several rounds.
+const BUSY_TIME: Duration = Duration::from_millis(300);
 
 /// Usage is scaled so that a tenant with this weight counts its real time.
 const DEFAULT_WEIGHT: u32 = 100;
@@ -41,6 +43,8 @@ struct Share {
     usage: Duration,
     /// If the tenant is paused, its demand before that.
     paused_demand: Option<usize>,
+    /// How much longer the tenant counts as busy.
+    busy_for: Duration,
 }
 
 impl Sharing {
@@ -60,13 +64,22 @@ impl Sharing {
             let share = self.tenants.entry(tenant.id()).or_default();
             share.usage = share.usage.max(self.fair_usage.saturating_sub(MAX_CREDIT));
             share.usage += used * DEFAULT_WEIGHT / tenant.weight().max(1);
-            if share.paused_demand.is_some() || used > elapsed / BUSY_DIVISOR {
+            let is_busy = share.paused_demand.is_some() || used > elapsed / BUSY_DIVISOR;
+            share.busy_for =
+                if is_busy { BUSY_TIME } else { share.busy_for.saturating_sub(elapsed) };
+            if !share.busy_for.is_zero() {
                 busy.push((share.usage, tenant));
             }
         }
         busy.sort_by_key(|(usage, _)| *usage);
 
         let is_shared = busy.len() > 1;
+        // Reading demands is expensive, and needless if nobody is far enough ahead to be paused.
+        let limit = self.fair_usage + MAX_LEAD;
+        if busy.iter().all(|(usage, _)| *usage <= limit) {
+            return is_shared;
+        }
+
         let mut free_cores = self.cores;
         for (usage, tenant) in busy {
             let share = self.tenants.entry(tenant.id()).or_default();

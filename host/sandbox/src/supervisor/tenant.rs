@@ -174,7 +174,7 @@ impl TenantWorkers {
     fn record_end(&self, worker: &Worker, exit: &Exit, used: Duration) {
         self.state.lock().add_cpu(used);
         let (tenant, pid) = (&*self.tenant.name, worker.pid.0);
-        let Some(End { failure: Some(failure), tasks: calls }) = worker.how_it_ended() else {
+        let Some(End { failure: Some(failure), tasks }) = worker.how_it_ended() else {
             return tracing::debug!(tenant, pid, "worker stopped");
         };
 
@@ -182,7 +182,14 @@ impl TenantWorkers {
             WorkerFailure::Crashed => format!("it {failure} ({exit})"),
             _ => format!("it {failure}"),
         };
-        tracing::error!(tenant, pid, reason = failure.label(), problem, calls, "worker failed");
+        tracing::error!(
+            tenant,
+            pid,
+            reason = failure.label(),
+            problem,
+            interrupted = tasks,
+            "worker failed"
+        );
         // Fewer calls are then interrupted if it happens again.
         self.tenant.concurrency.throttle();
 
@@ -246,7 +253,7 @@ impl TenantWorkers {
 
     pub(super) fn add_status(&self, status: &mut TenantStatus) {
         let state = self.state.lock();
-        // The calls' own sum is higher only until the next check.
+        // The kernel's figure includes the calls, but may be one check old.
         status.usage.cpu = status.usage.cpu.max(state.cpu);
         status.workers = WorkerStatus {
             failures: state.failures.clone().into_iter().collect(),

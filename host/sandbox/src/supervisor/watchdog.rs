@@ -12,8 +12,8 @@ use crate::protocol::Id;
 
 pub(super) const MIB: u64 = 1024 * 1024;
 
-/// How long a worker may take to answer after a deadline or a cancellation. This includes the delay
-/// before a deadline starts.
+/// How long a worker may take to answer after a deadline or a cancellation. In the worker, a deadline
+/// can end up to `MAX_START_DELAY` later than here.
 const GRACE: Duration = Duration::from_millis(1_500);
 /// If two checks are further apart, the host was frozen or overloaded. Answers may be waiting unread,
 /// so the rest of that time doesn't count.
@@ -83,8 +83,14 @@ impl Watchdog {
         self.tasks.contains_key(&id)
     }
 
-    pub(super) fn has_late_task(&self) -> bool {
-        self.late_cpu.is_some()
+    /// Whether the worker has used up half of its time to answer.
+    pub(super) fn must_answer_soon(&self) -> bool {
+        self.longest_delay().is_some_and(|delay| delay > GRACE / 2)
+    }
+
+    /// `None` if no task is late.
+    fn longest_delay(&self) -> Option<Duration> {
+        self.now.checked_sub(self.tasks.values().map(|(_, deadline)| *deadline).min()?)
     }
 
     pub(super) fn reserve_memory(&mut self, bytes: u64) {
@@ -112,8 +118,7 @@ impl Watchdog {
     }
 
     fn check_deadlines(&mut self, cpu: Duration) -> Result<(), WorkerFailure> {
-        let first_deadline = self.tasks.values().map(|(_, deadline)| *deadline).min();
-        let Some(delay) = first_deadline.and_then(|deadline| self.now.checked_sub(deadline)) else {
+        let Some(delay) = self.longest_delay() else {
             self.late_cpu = None;
             return Ok(());
         };

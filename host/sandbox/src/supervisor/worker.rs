@@ -260,7 +260,7 @@ impl Worker {
     /// A worker with a late task keeps running, because it must be able to answer.
     pub(super) fn set_paused(&self, is_paused: bool) {
         let mut state = self.state.lock();
-        let is_paused = is_paused && !state.watchdog.has_late_task();
+        let is_paused = is_paused && !state.watchdog.must_answer_soon();
         if state.end.is_none() && state.is_paused != is_paused {
             state.is_paused = is_paused;
             self.pid.signal(if is_paused { Signal::STOP } else { Signal::CONT });

@@ -9,7 +9,7 @@ use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{Count, Fault, Message, TraceContext};
 use pumphouse_http::LoggedRequest;
 use serde::{Deserialize, Serialize};
-use tracing::Level;
+use tracing::{Level, Span};
 
 use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
@@ -39,8 +39,10 @@ pub(crate) trait LogSink: Send + Sync {
 #[derive(Debug, Serialize, Deserialize)]
 #[doc(hidden)]
 pub enum LogEntry {
-    /// The guest has logged or printed a line.
+    /// The guest has logged a line.
     Line { level: LogLevel, context: String, text: String },
+    /// The guest has printed a line.
+    Printed { is_stderr: bool, text: String },
     /// The guest has tried something that needs a grant.
     MissingGrant(String),
     /// The guest has sent an HTTP request.
@@ -80,10 +82,11 @@ impl LogContext {
     }
 
     /// Creates the span for everything logged about the message.
-    fn span(&self) -> tracing::Span {
+    fn span(&self, parent: &Span) -> Span {
         let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
         tracing::error_span!(
             target: TARGET,
+            parent: parent,
             "process",
             subscription = &*self.subscription,
             message_id = escape(&self.message.id, MAX_FIELD_BYTES),
@@ -112,6 +115,8 @@ impl VersionLog {
 pub(crate) struct CallLog {
     version: Arc<VersionLog>,
     call: LogContext,
+    /// A worker's entries arrive on another task than the caller's.
+    caller: Span,
     usage: Mutex<LogUsage>,
 }
 
@@ -119,11 +124,18 @@ impl LogSink for CallLog {
     fn write(&self, entry: LogEntry) {
         match entry {
             LogEntry::Line { level, context, text } => {
-                self.write_line(
-                    level,
-                    escape(&context, MAX_FIELD_BYTES),
-                    escape(&text, MAX_LINE_BYTES),
-                );
+                let (context, text) =
+                    (escape(&context, MAX_FIELD_BYTES), escape(&text, MAX_LINE_BYTES));
+                if self.admit(level, context.len() + text.len()) {
+                    self.write_line(level, context, text);
+                }
+            }
+            LogEntry::Printed { is_stderr, text } => {
+                let (context, text) =
+                    (if is_stderr { "stderr" } else { "stdout" }, escape(&text, MAX_LINE_BYTES));
+                if self.admit(LogLevel::Info, text.len()) {
+                    self.write_line(LogLevel::Info, context.to_owned(), text);
+                }
             }
             LogEntry::MissingGrant(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
             LogEntry::Request(request) => self.write_request(request),
@@ -137,7 +149,12 @@ impl LogSink for CallLog {
 
 impl CallLog {
     pub(crate) fn new(version: Arc<VersionLog>, invocation: &Invocation) -> Self {
-        Self { version, call: LogContext::new(invocation), usage: Mutex::default() }
+        Self {
+            version,
+            call: LogContext::new(invocation),
+            caller: Span::current(),
+            usage: Mutex::default(),
+        }
     }
 
     pub(crate) fn usage(&self) -> LogUsage {
@@ -152,10 +169,6 @@ impl CallLog {
     }
 
     fn write_line(&self, level: LogLevel, context: String, text: String) {
-        if !self.admit(level, context.len() + text.len()) {
-            return;
-        }
-
         if level.is_enabled() {
             self.emit(level, &context, &text);
         }
@@ -168,7 +181,7 @@ impl CallLog {
     fn warn_once(&self, problem: String) {
         let mut warnings = self.version.warnings.lock();
         if warnings.len() < MAX_WARNINGS && !warnings.contains(&problem) {
-            let _span = self.call.span().entered();
+            let _span = self.call.span(&self.caller).entered();
             tracing::warn!(handler = self.version.spec.name, problem, "grant missing");
             warnings.push(problem);
         }
@@ -179,7 +192,7 @@ impl CallLog {
         let texts = [method, host, outcome].map(|text| escape(&text, MAX_FIELD_BYTES));
         if owner.tenant.may_log(Author::Host, texts.iter().map(String::len).sum()) {
             let [method, host, outcome] = texts;
-            let _span = self.call.span().entered();
+            let _span = self.call.span(&self.caller).entered();
             tracing::debug!(target: HTTP_TARGET, handler = spec.name, method, host, outcome, "outgoing request");
         }
     }
@@ -227,7 +240,7 @@ impl CallLog {
         let message_id = escape(&self.call.message.id, MAX_FIELD_BYTES);
         // The log has no level above `ERROR`.
         let critical = (level == LogLevel::Critical).then_some(true);
-        let _span = self.call.span().entered();
+        let _span = self.call.span(&self.caller).entered();
         macro_rules! line {
             ($severity:ident) => {
                 tracing::event!(

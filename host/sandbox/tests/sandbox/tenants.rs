@@ -161,11 +161,11 @@ async fn a_tenants_usage_is_the_sum_of_its_handlers() {
     assert!(any.bytes_in >= 60 && any.bytes_out > any.log_bytes, "{any:?}");
     assert_eq!((all.instances, any.instances, ack.instances), (0, 0, 0));
     assert!(ack.instances_peak >= 1 && all.instances_peak >= 1);
-    let sums: [(&str, fn(&Usage) -> u64); 9] = [
+    assert!(all.cpu >= any.cpu + ack.cpu, "the tenant also pays for its worker");
+    let sums: [(&str, fn(&Usage) -> u64); 8] = [
         ("calls", |a| a.calls),
         ("acks", |a| a.acks),
         ("faults", |a| a.faults.iter().sum()),
-        ("cpu", |a| a.cpu.as_nanos() as u64),
         ("waited", |a| a.waited.as_nanos() as u64),
         ("host calls", |a| a.host_calls),
         ("bytes in", |a| a.bytes_in),

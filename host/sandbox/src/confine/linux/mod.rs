@@ -30,8 +30,8 @@ fn close_inherited_files() -> io::Result<()> {
     let files: Vec<RawFd> =
         entries.filter_map(|it| it.file_name().to_str()?.parse().ok()).collect();
     for file in files.into_iter().filter(|file| *file > libc::STDERR_FILENO) {
-        // SAFETY: the process has one thread and uses none of them. That of the folder is closed
-        // already, which is harmless.
+        // SAFETY: the process has one thread and uses none of them. The list includes the folder's own
+        // descriptor, and closing that a second time is harmless.
         unsafe { libc::close(file) };
     }
     Ok(())
