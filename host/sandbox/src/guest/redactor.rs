@@ -284,6 +284,6 @@ mod tests {
         let redactor = Redactor::from_grants(&grants, None);
         let text = redactor.redact("postgres://secret in production");
         assert_eq!(text, "[secret url] in production");
-        assert!(Redactor::from_grants(&Grants::default()).replacements.is_empty());
+        assert!(Redactor::from_grants(&Grants::default(), None).searcher.is_none());
     }
 }
