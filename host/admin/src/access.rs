@@ -82,8 +82,12 @@ impl Access {
                 "the token can't be checked, because the store is unavailable; try again later";
             ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into())
         })?;
-        // The store keeps the token until the last host has lost its tenant.
-        Ok(token.filter(|token| self.ports.limits.tenant(tenant_of(&token.name)).is_some()))
+        Ok(token.filter(|token| self.is_active(tenant_of(&token.name))))
+    }
+
+    fn is_active(&self, tenant: &str) -> bool {
+        self.ports.limits.tenant(tenant).is_some()
+            && !self.ports.removed_tenants.is_suspended(tenant)
     }
 
     fn acquire_request(&self, tenant: &str) -> ApiResult<OwnedSemaphorePermit> {

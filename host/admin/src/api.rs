@@ -22,8 +22,8 @@ use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
 use crate::activity::ActivityPort;
-use crate::erase::Eraser;
 use crate::hosts::Hosts;
+use crate::removal::RemovedTenants;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
 
@@ -72,8 +72,8 @@ pub struct AdminPorts {
     pub deployments: Arc<dyn Deployments>,
     /// The tenants and their usage.
     pub tenants: Arc<dyn Tenants>,
-    /// Erases the data of removed tenants.
-    pub eraser: Arc<dyn Eraser>,
+    /// Restores and erases removed tenants.
+    pub removed_tenants: Arc<dyn RemovedTenants>,
     /// The current limits and grants of tenants and handlers.
     pub limits: Arc<dyn EffectiveLimits>,
     /// The settings and secrets that tenants have set.

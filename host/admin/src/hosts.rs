@@ -98,7 +98,8 @@ impl Reports {
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
     }
 
-    /// The name of a living host that has this tenant in its configuration, or doesn't say.
+    /// The name of a living host that has this tenant in its configuration. An older host doesn't
+    /// report its tenants, so it may have any.
     #[must_use]
     pub fn host_with_tenant(&self, tenant: &str) -> Option<&str> {
         let has_tenant =
@@ -106,7 +107,7 @@ impl Reports {
         self.living().into_iter().find(has_tenant).map(|report| report.name.as_str())
     }
 
-    /// Whether every host that can reach the store counts as living.
+    /// Whether no living host can be missing from these reports.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.is_readable() && !self.had_outage

@@ -28,7 +28,6 @@ mod body;
 mod caller;
 mod dead_letters;
 mod deliveries;
-mod erase;
 mod hosts;
 mod jobs;
 mod last_error;
@@ -37,6 +36,7 @@ mod message;
 mod openapi;
 mod pauses;
 mod queues;
+mod removal;
 mod report;
 mod routes;
 mod server;
@@ -57,12 +57,12 @@ pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_S
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
-pub use erase::{EraseError, Eraser};
 pub use hosts::{Hosts, Reports};
 pub use jobs::{JobList, RunningJob};
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use pauses::UnconfirmedPause;
+pub use removal::{RemovalError, RemovalResult, RemovedTenants, TenantSuspended};
 pub use report::HostReport;
 pub use server::{
     CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,

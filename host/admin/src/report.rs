@@ -32,7 +32,7 @@ pub struct HostReport {
     /// Whether this is the host's first report, which doesn't list its subscriptions yet.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_joining: bool,
-    /// The tenants in its configuration. `None` if the host doesn't say.
+    /// The tenants in its configuration. `None` in the report of an older host.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) tenants: Option<BTreeSet<String>>,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,

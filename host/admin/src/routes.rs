@@ -17,8 +17,8 @@ use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
 use crate::sign_in::{self, Codes};
 use crate::{
-    access, activity, caller, dead_letters, deliveries, erase, jobs, logs, queues, status, tenants,
-    tokens, ui, values, versions,
+    access, activity, caller, dead_letters, deliveries, jobs, logs, queues, removal, status,
+    tenants, tokens, ui, values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -33,7 +33,8 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(activity::read_activity))
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant))
-        .routes(routes!(erase::erase_tenant))
+        .routes(routes!(removal::erase_tenant))
+        .routes(routes!(removal::restore_tenant))
         .routes(routes!(tenants::list_handlers))
         .routes(routes!(tenants::get_handler))
         .routes(routes!(versions::get_history, versions::deploy))

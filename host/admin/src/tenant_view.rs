@@ -46,7 +46,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         // Only for `Caller::operator_ports`.
         metrics: Arc::new(String::new),
         queues: None,
-        eraser: all.eraser.clone(),
+        removed_tenants: all.removed_tenants.clone(),
         token: all.token.clone(),
         tokens: all.tokens.clone(),
         sign_in_codes: None,

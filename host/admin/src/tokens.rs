@@ -13,6 +13,7 @@ use utoipa::ToSchema;
 use crate::api::{ApiError, ApiResult, Problem, json_response, whole_number};
 use crate::body::JsonBody;
 use crate::caller::Caller;
+use crate::removal::TenantSuspended;
 
 /// Lets people and secret scanners recognize a token.
 pub(crate) const PREFIX: &str = "ph_";
@@ -82,6 +83,9 @@ pub(crate) async fn create_token(
     if ports.limits.tenant(&tenant).is_none() {
         let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+    if ports.removed_tenants.is_suspended(&tenant) {
+        return Err(ApiError(StatusCode::CONFLICT, TenantSuspended(&tenant).to_string()));
     }
     if !is_name(&name) {
         let error = format!(

@@ -35,7 +35,7 @@ impl From<Exit> for ExitCode {
 static PRINT_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Prints to standard output. Ignores a closed pipe, but remembers other errors, such as a full
-/// disk. JSON is safe to print, whoever wrote its texts.
+/// disk. Escapes invisible characters, so JSON with untrusted texts is safe to print.
 pub(crate) fn print(text: impl std::fmt::Display) {
     try_print(text);
 }

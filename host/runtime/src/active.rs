@@ -19,6 +19,7 @@ use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::databases::DatabasePools;
 use crate::handlers::LoadedHandlers;
+use crate::removal::KnownTenants;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
@@ -37,6 +38,7 @@ pub(crate) struct Services {
     pub(crate) values: Arc<TenantValues>,
     pub(crate) membership: Arc<Membership>,
     pub(crate) followers: Arc<Followers>,
+    pub(crate) known_tenants: Arc<tokio::sync::Mutex<KnownTenants>>,
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,

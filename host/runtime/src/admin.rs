@@ -96,13 +96,12 @@ impl AdminListener {
         readiness: ReadinessCheck,
         stop: &CancellationToken,
     ) {
-        let removal = Arc::new(TenantRemoval::new(services, &registry));
         let ports = AdminPorts {
             dead_letters,
             readiness,
             token: self.token.subscribe(),
-            tokens: removal.clone(),
-            eraser: removal,
+            tokens: services.store.tokens.clone(),
+            removed_tenants: Arc::new(TenantRemoval::new(services, &registry)),
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             activity: Arc::new(ActivityApi {

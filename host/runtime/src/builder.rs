@@ -26,7 +26,7 @@ use crate::lock::StateLock;
 use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
-use crate::removal::TenantRemoval;
+use crate::removal::{KnownTenants, TenantRemoval};
 use crate::report;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
@@ -181,6 +181,7 @@ impl Builder {
         });
         let followers =
             Arc::new(Followers::new(store.versions.clone(), values.clone(), &config.host.state));
+        let known_tenants = Arc::new(KnownTenants::load(&config.host.state).into());
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
@@ -196,6 +197,7 @@ impl Builder {
             values,
             membership,
             followers,
+            known_tenants,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             tracer: self.tracer,

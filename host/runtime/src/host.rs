@@ -131,7 +131,7 @@ impl Host {
         }
         self.registry.set_reload_error(problem);
 
-        if !old_tenants.is_subset(&self.tenant_names()) {
+        if old_tenants != self.tenant_names() {
             let removal = TenantRemoval::new(&self.services, &self.registry);
             self.registry.closing.run_until_cancelled(removal.apply_reload()).await;
         }

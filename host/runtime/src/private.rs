@@ -15,7 +15,7 @@ const OTHERS: u32 = 0o077;
 const OTHERS_READ: u32 = 0o055;
 
 /// The entries of the state directory that may have private data, except the cache.
-const ENTRIES: [&str; 21] = [
+const ENTRIES: [&str; 22] = [
     TOKEN_FILE,
     ADDRESS_FILE,
     "broker",
@@ -27,6 +27,7 @@ const ENTRIES: [&str; 21] = [
     "host.lock",
     "last-known-hosts",
     "last-known-pauses",
+    "last-known-tenants",
     "last-known-values",
     "moved-to-store",
     "paused",

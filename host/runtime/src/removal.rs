@@ -1,24 +1,54 @@
-//! Removes tenants. A tenant is removed when no living host has it in its configuration. The hosts
-//! then revoke its tokens. Its data stays until the operator erases it. See ADR 61.
+//! Keeps a removed tenant's tokens and data from a later tenant with the same name. A tenant that no
+//! living host has is suspended, until the operator restores or erases it. See ADR 61.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{EraseError, Eraser, Reports};
-use pumphouse_contract::ports::BoxFuture;
-use pumphouse_contract::store::{StateError, StoreResult};
-use pumphouse_contract::tokens::{Token, Tokens, tenant_of};
+use pumphouse_admin::{RemovalError, RemovalResult, RemovedTenants, Reports};
+use pumphouse_contract::store::StateError;
+use pumphouse_contract::tokens::{Token, tenant_of};
 use tokio::time::{sleep, timeout};
 
 use crate::active::Services;
 use crate::registry::Registry;
+use crate::values::Suspension;
 use crate::{cluster, report};
 
-/// How often a host looks for the tokens of removed tenants.
+/// How often a host looks for tenants that no host has.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The [`KnownTenants`], one on each line.
+const CACHE_FILE: &str = "last-known-tenants";
+
+type Names = BTreeSet<String>;
+
+/// The tenants that this host has run, also before a restart. A tenant stays until the host has
+/// handled its removal.
+pub(crate) struct KnownTenants {
+    names: Names,
+    file: PathBuf,
+}
+
+impl KnownTenants {
+    pub(crate) fn load(state: &Path) -> Self {
+        let file = state.join(CACHE_FILE);
+        let text = fs::read_to_string(&file).unwrap_or_default();
+        Self { names: text.lines().map(str::to_owned).collect(), file }
+    }
+
+    fn set(&mut self, names: Names) {
+        if self.names != names {
+            let text: String = names.iter().flat_map(|name| [name.as_str(), "\n"]).collect();
+            // Without the file, a suspension waits for the operator.
+            let _ = fs::write(&self.file, text);
+            self.names = names;
+        }
+    }
+}
 
 pub(crate) struct TenantRemoval {
     services: Services,
@@ -35,17 +65,17 @@ impl TenantRemoval {
         let rounds = async {
             loop {
                 sleep(INTERVAL).await;
-                if let Err(error) = self.revoke_tokens().await {
-                    tracing::debug!(%error, "tokens of removed tenants not checked");
+                if let Err(error) = self.reconcile().await {
+                    tracing::debug!(%error, "removed tenants not checked");
                 }
             }
         };
         self.registry.closing.run_until_cancelled(rounds).await;
     }
 
-    /// Call it after a reload that has dropped a tenant, before the next one can add it again.
+    /// Call it after a reload that has added or removed a tenant, before the next one can undo that.
     pub(crate) async fn apply_reload(&self) {
-        // Of two hosts that reload concurrently, at least one then sees that both have.
+        // If two hosts reload concurrently, at least one then sees both new configurations.
         let _ = timeout(STORE_TIMEOUT, cluster::report_now(&self.services, &self.registry)).await;
         self.apply_configuration().await;
     }
@@ -53,54 +83,106 @@ impl TenantRemoval {
     /// Call it at the start, because a tenant may have been removed while no host ran.
     pub(crate) async fn apply_configuration(&self) {
         self.services.followers.forget_other_tenants(&self.registry.active()).await;
-        if self.services.membership.store_error().is_some() {
-            return;
+        if self.services.membership.store_error().is_none() {
+            // After a failure, `run` tries again.
+            let _ = timeout(STORE_TIMEOUT, self.reconcile()).await;
         }
-
-        let requests = async {
-            self.revoke_tokens().await?;
-            self.warn_about_data().await
-        };
-        // After a failure, `run` revokes the tokens.
-        let _ = timeout(STORE_TIMEOUT, requests).await;
     }
 
-    /// Reads the tokens before the reports, because `add` writes them in the opposite order.
-    async fn revoke_tokens(&self) -> Result<(), StateError> {
-        let store = &self.services.store.tokens;
-        let mut tokens = store.list().await?;
-        tokens.retain(|token| !self.is_configured(tenant_of(&token.name)));
-        if tokens.is_empty() {
-            return Ok(());
+    async fn reconcile(&self) -> Result<(), StateError> {
+        let mut known = self.services.known_tenants.lock().await;
+        let configured: Names = self.registry.active().config.tenants.keys().cloned().collect();
+        if known.names != configured {
+            self.services.values.refresh().await?;
         }
 
-        let Some(reports) = self.all_reports().await else { return Ok(()) };
-        for Token { name, .. } in tokens {
-            if reports.host_with_tenant(tenant_of(&name)).is_none() && store.remove(&name).await? {
-                tracing::info!(target: "pumphouse::audit", token = name, "token of removed tenant revoked");
+        self.resume_tenants(&known.names & &configured).await?;
+        let running = configured.iter().filter(|tenant| !self.is_suspended(tenant));
+        let names = running.chain(&known.names).cloned().collect();
+        known.set(names);
+
+        if self.suspend_tenants_without_host(&configured, &known.names).await? {
+            let names = &known.names & &configured;
+            known.set(names);
+        }
+        Ok(())
+    }
+
+    /// Ends the suspensions that began only because this host was away.
+    async fn resume_tenants(&self, tenants: Names) -> Result<(), StateError> {
+        let (values, old) = (&self.services.values, Some(Suspension::NoHost));
+        for tenant in tenants {
+            if values.suspension(&tenant) == old
+                && values.replace_suspension(&tenant, old, None).await?
+            {
+                tracing::info!(target: "pumphouse::audit", tenant, "tenant restored");
             }
         }
         Ok(())
     }
 
-    async fn warn_about_data(&self) -> Result<(), StateError> {
-        let mut handlers = self.services.values.handlers_with_values();
-        let histories = self.services.store.versions.list().await?.value.into_iter();
-        handlers.extend(histories.filter(|(_, it)| !it.is_erased()).map(|(name, _)| name));
+    /// Returns false if it must be repeated.
+    async fn suspend_tenants_without_host(
+        &self,
+        configured: &Names,
+        known: &Names,
+    ) -> Result<bool, StateError> {
+        let Services { store, values, .. } = &self.services;
+        let with_tokens = tenants_of(store.tokens.list().await?.into_iter().map(|it| it.name));
+        let with_data = self.tenants_with_data().await?;
 
-        let tenants: BTreeSet<_> = handlers.iter().map(|name| tenant_of(name)).collect();
-        for tenant in tenants.into_iter().filter(|tenant| !self.is_configured(tenant)) {
-            tracing::warn!(
-                tenant,
-                problem = "a later tenant with this name gets its versions and secrets, unless you run `pumphouse tenants erase`",
-                "data of removed tenant kept"
-            );
+        let mut others = &with_tokens | &with_data;
+        others.extend(values.suspended_tenants());
+        others.retain(|tenant| !configured.contains(tenant));
+        if others.is_empty() {
+            return Ok(true);
         }
-        Ok(())
+
+        let Some(reports) = self.all_reports().await else { return Ok(false) };
+        others.retain(|tenant| reports.host_with_tenant(tenant).is_none());
+        for tenant in &others {
+            let old = values.suspension(tenant);
+            let new = if known.contains(tenant) {
+                self.revoke_tokens(tenant).await?;
+                with_data.contains(tenant).then_some(Suspension::Removed)
+            } else if with_data.contains(tenant) || with_tokens.contains(tenant) {
+                old.or(Some(Suspension::NoHost))
+            } else {
+                None
+            };
+
+            if new == old {
+                continue;
+            }
+            if !values.replace_suspension(tenant, old, new).await? {
+                return Ok(false);
+            }
+            if let Some(reason) = new.map(Suspension::label) {
+                tracing::warn!(target: "pumphouse::audit", tenant, reason, "tenant suspended");
+            }
+        }
+        Ok(true)
     }
 
-    fn is_configured(&self, tenant: &str) -> bool {
-        self.registry.active().config.tenants.contains_key(tenant)
+    /// The tenants that have versions, settings or secrets.
+    async fn tenants_with_data(&self) -> Result<Names, StateError> {
+        let mut histories = self.services.store.versions.list().await?.value;
+        histories.retain(|_, desired| !desired.is_erased());
+        Ok(tenants_of(histories.into_keys().chain(self.services.values.handlers_with_values())))
+    }
+
+    /// Returns whether there were any.
+    async fn revoke_tokens(&self, tenant: &str) -> Result<bool, StateError> {
+        let store = &self.services.store.tokens;
+        let mut tokens = store.list().await?;
+        tokens.retain(|token| tenant_of(&token.name) == tenant);
+
+        for Token { name, .. } in &tokens {
+            if store.remove(name).await? {
+                tracing::info!(target: "pumphouse::audit", token = name, "token of removed tenant revoked");
+            }
+        }
+        Ok(!tokens.is_empty())
     }
 
     /// `None` if a living host may be missing.
@@ -113,57 +195,63 @@ impl TenantRemoval {
         reports.is_complete().then_some(reports)
     }
 
-    /// Returns whether there was any data.
+    /// Returns whether there was any data. Tokens, versions and values come last, because they keep
+    /// the tenant suspended if the request ends halfway.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StateError> {
-        let Services { store, values, .. } = &self.services;
-        self.revoke_tokens().await?;
-
-        let found = [
-            values.erase_tenant(tenant).await?,
-            store.versions.erase_tenant(tenant).await?,
-            store.logs.erase_tenant(tenant.to_owned()).await?,
-            store.dead_letters.erase_tenant(tenant.to_owned()).await?,
-        ];
+        let Services { store, values, known_tenants, .. } = &self.services;
+        let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
+        let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
         store.dead_letters.erase_deleted().await?;
-        Ok(found.contains(&true))
+
+        // A concurrent `reconcile` could suspend the tenant again.
+        let _known = known_tenants.lock().await;
+        let had_tokens = self.revoke_tokens(tenant).await?;
+        let had_versions = store.versions.erase_tenant(tenant).await?;
+        let had_values = values.erase_tenant(tenant).await?;
+        self.end_suspension(tenant).await?;
+        Ok(had_lines || had_letters || had_tokens || had_versions || had_values)
+    }
+
+    async fn end_suspension(&self, tenant: &str) -> Result<(), StateError> {
+        let values = &self.services.values;
+        while let Some(old) = values.suspension(tenant) {
+            values.replace_suspension(tenant, Some(old), None).await?;
+        }
+        Ok(())
     }
 }
 
-impl Eraser for TenantRemoval {
-    fn erase<'a>(
-        &'a self,
-        tenant: &'a str,
-        caller: &'a str,
-    ) -> BoxFuture<'a, Result<(), EraseError>> {
+impl RemovedTenants for TenantRemoval {
+    fn is_suspended(&self, tenant: &str) -> bool {
+        self.services.values.suspension(tenant).is_some()
+    }
+
+    fn restore<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a> {
         Box::pin(async move {
-            let reports = self.all_reports().await.ok_or(EraseError::HostsUnknown)?;
+            self.services.values.refresh().await?;
+            if self.is_suspended(tenant) {
+                tracing::info!(target: "pumphouse::audit", caller, tenant, "tenant restored");
+                self.end_suspension(tenant).await?;
+            }
+            Ok(self.reconcile().await?)
+        })
+    }
+
+    fn erase<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a> {
+        Box::pin(async move {
+            let reports = self.all_reports().await.ok_or(RemovalError::HostsUnknown)?;
             if let Some(host) = reports.host_with_tenant(tenant) {
-                return Err(EraseError::StillConfigured(host.to_owned()));
+                return Err(RemovalError::StillConfigured(host.to_owned()));
             }
 
             // Comes first, because the request may end halfway.
             tracing::info!(target: "pumphouse::audit", caller, tenant, "erasure of tenant started");
-            if self.erase_data(tenant).await? { Ok(()) } else { Err(EraseError::NoData) }
+            if self.erase_data(tenant).await? { Ok(()) } else { Err(RemovalError::NoData) }
         })
     }
 }
 
-/// The tokens for the admin API.
-impl Tokens for TenantRemoval {
-    fn list(&self) -> StoreResult<'_, Vec<Token>> {
-        self.services.store.tokens.list()
-    }
-
-    /// The tenant may be newer than this host's last heartbeat. A host that doesn't have it yet
-    /// would then revoke the token.
-    fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool> {
-        Box::pin(async {
-            cluster::report_now(&self.services, &self.registry).await?;
-            self.services.store.tokens.add(token).await
-        })
-    }
-
-    fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool> {
-        self.services.store.tokens.remove(name)
-    }
+/// The tenants of these handlers or tokens.
+fn tenants_of(names: impl Iterator<Item = String>) -> Names {
+    names.map(|name| tenant_of(&name).to_owned()).collect()
 }

@@ -14,8 +14,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, EraseError, Eraser,
-    HostReport, Hosts, LastHour, Metrics, Readiness, Upload, ValueInfo, ValueKey, ValueKind,
+    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
+    Metrics, Readiness, RemovalResult, RemovedTenants, Upload, ValueInfo, ValueKey, ValueKind,
     ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
@@ -260,8 +260,16 @@ impl Logs for FakeHost {
 }
 
 /// The end-to-end tests erase real data.
-impl Eraser for FakeHost {
-    fn erase<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<(), EraseError>> {
+impl RemovedTenants for FakeHost {
+    fn is_suspended(&self, _: &str) -> bool {
+        false
+    }
+
+    fn restore<'a>(&'a self, _: &'a str, _: &'a str) -> RemovalResult<'a> {
+        Box::pin(pending())
+    }
+
+    fn erase<'a>(&'a self, _: &'a str, _: &'a str) -> RemovalResult<'a> {
         Box::pin(pending())
     }
 }
@@ -328,7 +336,7 @@ impl Admin {
             deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),
-            eraser: host.clone(),
+            removed_tenants: host.clone(),
             limits: host.clone(),
             values: host.clone(),
             logs: host.clone(),

@@ -50,7 +50,7 @@ pub(crate) enum Command {
     Pause(Pause),
     /// Receive the messages of a paused subscription again
     Resume(Pause),
-    /// Show what the tenants use on one host, or erase a removed tenant's data
+    /// Show what the tenants use on one host, or restore or erase a removed tenant
     Tenants(Tenants),
     /// Create, list and revoke the tokens with which tenants use a host
     Tokens(tokens::Tokens),
@@ -237,6 +237,13 @@ pub(crate) struct Tenants {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TenantCommand {
+    /// Give a suspended tenant the versions, settings and secrets that it had before its removal
+    ///
+    /// First add the tenant to the configuration again. If another team gets the name, use erase.
+    Restore {
+        /// The tenant's name
+        tenant: String,
+    },
     /// Permanently erase a removed tenant's versions, settings, secrets, logs and indexed dead letters
     ///
     /// First remove the tenant from the configuration of every host. Messages in queues stay.

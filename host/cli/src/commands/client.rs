@@ -22,8 +22,8 @@ use crate::commands::target::{TOKEN_VARIABLE, Target};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
-/// The host refuses a request without reading its body. Sending a larger one might then fail, which
-/// would hide the answer.
+/// A larger body waits for `100 Continue`. If the host refused it unread, sending would fail and
+/// hide the host's answer.
 const MAX_UNANNOUNCED_BYTES: usize = 8 << 10;
 const UNREADABLE: &str = "can't read the host's response";
 const NO_RESULT: &str =

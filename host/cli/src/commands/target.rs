@@ -132,7 +132,7 @@ fn local_address(listen: SocketAddr) -> SocketAddr {
     }
 }
 
-/// The system reaches each of its own addresses from that same address. This sends no packet.
+/// An address is local if the system chooses it as the source for reaching it. Sends no packet.
 fn is_this_machine(address: SocketAddr) -> bool {
     let source = || {
         let socket = UdpSocket::bind(if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;

@@ -1,5 +1,5 @@
 //! `pumphouse tenants`: shows the usage of a running host's tenants, or of one tenant's handlers.
-//! Also erases the data of a removed tenant.
+//! Also restores or erases a removed tenant.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -16,12 +16,23 @@ const PAGE: usize = 1_000;
 
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = Client::find(&arguments.host)?;
-    if let Some(TenantCommand::Erase { tenant }) = &arguments.command {
-        client.send(Method::DELETE, &format!("/v1/tenants/{}/data", encode(tenant)))?;
-        print(format!("the data of {tenant} is erased; messages in its queues stay"));
-        return Ok(Exit::Done);
+    match &arguments.command {
+        None => return show_usage(&client, arguments),
+        Some(TenantCommand::Restore { tenant }) => {
+            client.send(Method::POST, &format!("/v1/tenants/{}/restore", encode(tenant)))?;
+            print(format!(
+                "{tenant} is restored; `pumphouse tokens list` shows whether it needs new tokens"
+            ));
+        }
+        Some(TenantCommand::Erase { tenant }) => {
+            client.send(Method::DELETE, &format!("/v1/tenants/{}/data", encode(tenant)))?;
+            print(format!("the data of {tenant} is erased; messages in its queues stay"));
+        }
     }
+    Ok(Exit::Done)
+}
 
+fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
     let (list, path) = match &arguments.handlers {
         Some(tenant) => {
             ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant)))
@@ -29,7 +40,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         None => ("tenants", format!("/v1/tenants?limit={PAGE}")),
     };
 
-    let all = pages(&client, &path, list)?;
+    let all = pages(client, &path, list)?;
     if arguments.json {
         print(json!({ list: all }));
         return Ok(Exit::Done);
@@ -47,7 +58,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     ];
     print(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
 
-    if is_shared(&client)? {
+    if is_shared(client)? {
         print(format!("\nThis is the usage on this host only.\n{LIMITS_NOTE}"));
     }
     Ok(Exit::Done)

@@ -42,8 +42,8 @@ impl TenantValues {
         Err(ValueError::Conflict("too many concurrent changes of this handler; try again".into()))
     }
 
-    /// Returns whether the tenant had values. Leaves empty documents, because other hosts would take
-    /// missing ones for lost, and restore them.
+    /// Returns whether the tenant had values. Leaves empty documents, because other hosts would
+    /// restore missing ones.
     pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StateError> {
         let empty = serde_json::json!(Document::new()).to_string();
         let mut had_values = false;

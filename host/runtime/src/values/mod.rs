@@ -7,6 +7,7 @@ mod document;
 mod edit;
 mod key;
 mod limits;
+mod suspension;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,6 +18,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_config::Config;
 use pumphouse_contract::store::StateError;
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::values::{StoredValues, Values};
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -26,6 +28,7 @@ pub(crate) use self::api::ValuesApi;
 use self::document::DAMAGED;
 pub(crate) use self::document::HandlerValues;
 use self::key::SecretsKey;
+pub(crate) use self::suspension::Suspension;
 use crate::error::Result;
 
 /// How often the host asks the store for changes. One request covers all handlers.
@@ -89,12 +92,15 @@ impl TenantValues {
 
     /// `None` if the handler has had no values since this host started.
     pub(crate) fn of(&self, handler: &str) -> Option<Arc<HandlerValues>> {
+        if let Some(placeholder) = self.placeholder_if_suspended(tenant_of(handler)) {
+            return Some(placeholder);
+        }
+
         let known = self.known.lock();
         known.handlers.get(handler).map(|it| &it.values).or(known.others.as_ref()).cloned()
     }
 
-    /// Includes the handlers whose values are lost or damaged.
-    pub(crate) fn handlers_with_values(&self) -> Vec<String> {
+    fn nonempty_documents(&self) -> Vec<String> {
         let known = self.known.lock();
         let handlers = known.handlers.iter().filter(|(_, it)| !it.values.is_empty());
         handlers.map(|(name, _)| name.clone()).collect()
@@ -228,10 +234,13 @@ impl TenantValues {
 }
 
 impl Known {
+    fn revision_of(&self, name: &str) -> Option<i64> {
+        Some(self.handlers.get(name)?.stored.as_ref()?.revision)
+    }
+
     /// The handlers whose documents must be read.
     fn outdated(&self, revisions: &BTreeMap<String, i64>) -> Vec<String> {
-        let known_revision = |name: &str| Some(self.handlers.get(name)?.stored.as_ref()?.revision);
-        let outdated = revisions.iter().filter(|(name, new)| known_revision(name) != Some(**new));
+        let outdated = revisions.iter().filter(|(name, new)| self.revision_of(name) != Some(**new));
         outdated.map(|(name, _)| name.clone()).collect()
     }
 

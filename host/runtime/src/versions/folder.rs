@@ -60,7 +60,13 @@ impl Folder {
         fs::read_to_string(self.path.join(LAST_RUN_FILE)).ok()?.try_into().ok()
     }
 
-    /// Also removes that version's file, unless somebody keeps it.
+    /// False if the store can't be read.
+    pub(super) async fn is_in_history(&self, digest: &Digest) -> bool {
+        let history = self.store.history(&self.handler).await;
+        history.is_ok_and(|history| history.value.digests().contains(digest))
+    }
+
+    /// Also removes that version's file, unless it is in use.
     pub(super) fn forget_last_run(&self) {
         let record = self.path.join(LAST_RUN_FILE);
         let _ = fs::remove_file(&record);

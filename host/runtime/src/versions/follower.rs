@@ -138,11 +138,13 @@ impl Follower {
         self.handler.start_canary(version, canary.plan.percent, wanted.recorder.clone())
     }
 
-    /// After a restart, runs the version that this host would have kept without the restart.
+    /// After a restart, runs the version that this host would have kept without the restart. If the
+    /// history no longer has that version, it may belong to a tenant that was erased meanwhile.
     async fn fall_back_from(&mut self, failed: &Digest) {
         if self.handler.current().is_none()
             && let Some(last_run) = self.folder.last_run()
             && last_run != *failed
+            && self.folder.is_in_history(&last_run).await
             && let Err(error) = self.load(&last_run).await
         {
             tracing::debug!(handler = self.handler.name(), %error, "earlier handler version not usable");

@@ -17,7 +17,8 @@ pumphouse_e2e::tests! {
     commands_name_the_hosts_on_postgres_that_do_not_follow_them,
     a_client_that_disconnects_leaves_no_unused_component_in_postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
-    a_tenant_is_removed_when_the_last_host_on_postgres_has_lost_it,
+    a_tenant_is_suspended_while_no_host_on_postgres_has_it,
+    a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version,
 }
 
 /// After this long without a heartbeat, a host counts as dead.
@@ -235,33 +236,69 @@ fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command(
     assert_eq!(history.matches("automatic").count(), 2, "{history}");
 }
 
-fn a_tenant_is_removed_when_the_last_host_on_postgres_has_lost_it() {
+fn command(env: &TestEnv, arguments: &[&str]) -> Output {
+    run(&mut env.pumphouse(arguments), "")
+}
+
+fn token_status(env: &TestEnv, token: &str) -> u16 {
+    get_with_token(&(env.admin() + "/status"), token.trim()).unwrap().status
+}
+
+fn a_tenant_is_suspended_while_no_host_on_postgres_has_it() {
     let postgres = block_on(Postgres::start()).unwrap();
     let url = block_on(postgres.create_database()).unwrap();
-    let (old, new) = (machine(&url, ""), machine(&url, ""));
-    new.configure(&config("").replace("acme", "beta"));
-    let command = |env: &TestEnv, arguments: &[&str]| run(&mut env.pumphouse(arguments), "");
+    let [own, other, new] = [(); 3].map(|()| machine(&url, ""));
+    other.configure(&config("").replace("acme", "beta"));
 
-    let old_host = start(&old);
-    let token = command(&old, &["tokens", "create", "acme/ci", "--role", "read"]).ok().stdout;
-    let status =
-        |env: &TestEnv| get_with_token(&(env.admin() + "/status"), token.trim()).unwrap().status;
-    let _ = old.for_handler(ORDERS, &["settings", "set", "REGION", "eu"]).ok();
-    let _ = deploy(&old, ONE, &[]).ok();
+    let (own_host, other_host) = (start(&own), start(&other));
+    let token = command(&own, &["tokens", "create", "acme/ci", "--role", "read"]).ok().stdout;
+    let _ = deploy(&own, ONE, &[]).ok();
+    assert_eq!([&own, &other].map(|env| token_status(env, &token)), [200, 401]);
+    assert!(command(&other, &["tenants", "erase", "acme"]).stderr.contains("still has the tenant"));
 
+    assert_eq!(own_host.stop(), 0);
+    other_host.wait_for_line("tenant suspended");
+
+    // A new host can't know whether its tenant is the same one.
     let new_host = start(&new);
-    assert_eq!([&old, &new].map(status), [200, 401]);
-    assert!(command(&new, &["tenants", "erase", "acme"]).stderr.contains("still has the tenant"));
+    assert_eq!(token_status(&new, &token), 401);
+    assert!(!runs(&new_host, ONE));
 
-    assert_eq!(old_host.stop(), 0);
-    new_host.wait_for_line("token of removed tenant revoked");
-    let _ = command(&new, &["tenants", "erase", "acme"]).ok();
+    for host in &[start(&own), new_host] {
+        host.wait_until(TIMEOUT, "the version", || runs(host, ONE));
+        assert_eq!(token_status(&own, &token), 200);
+    }
+}
 
-    // This host has missed the removal, and its disk still has the old tenant's component.
-    let old_host = start(&old);
-    let files = || fs::read_dir(old.path("state/components").join(ORDERS)).unwrap().count();
-    old_host.wait_until(TIMEOUT, "the component's removal", || files() == 0);
-    assert_eq!(status(&old), 401);
-    assert!(!runs(&old_host, ONE) && old_host.status_of("handlers", ORDERS)["problem"].is_null());
-    assert!(!old.for_handler(ORDERS, &["settings", "list"]).ok().stdout.contains("REGION"));
+fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let [early, late, other] = [(); 3].map(|()| machine(&url, ""));
+    other.configure(&config("").replace("acme", "beta"));
+
+    let hosts = [&early, &late].map(start);
+    let token = command(&early, &["tokens", "create", "acme/ci", "--role", "read"]).ok().stdout;
+    let _ = early.for_handler(ORDERS, &["settings", "set", "REGION", "eu"]).ok();
+    let _ = deploy(&early, ONE, &[]).ok();
+    assert_eq!(hosts.map(Host::stop), [0, 0]);
+    let other_host = start(&other);
+    let _ = command(&other, &["tenants", "erase", "acme"]).ok();
+    assert_eq!(other_host.stop(), 0);
+
+    let early_host = start(&early);
+    let files = || fs::read_dir(early.path("state/components").join(ORDERS)).unwrap().count();
+    early_host.wait_until(TIMEOUT, "the component's removal", || files() == 0);
+    assert_eq!(token_status(&early, &token), 401);
+    assert!(
+        !runs(&early_host, ONE) && early_host.status_of("handlers", ORDERS)["problem"].is_null()
+    );
+    assert!(!early.for_handler(ORDERS, &["settings", "list"]).ok().stdout.contains("REGION"));
+
+    // The second host returns after the next tenant's deployment, and can't write that file.
+    let _ = deploy(&early, TWO, &[]).ok();
+    let file = format!("state/components/{ORDERS}/{}.wasm", digest(&guest(TWO)));
+    fs::create_dir(late.path(&file)).unwrap();
+    let late_host = start(&late);
+    late_host.wait_for_line("disk failed");
+    assert!(!runs(&late_host, ONE));
 }

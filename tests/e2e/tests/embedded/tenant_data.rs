@@ -1,6 +1,6 @@
 //! How much a tenant may store, and what remains when it is removed.
 
-use pumphouse_e2e::script::reject;
+use pumphouse_e2e::script::{done, reject};
 use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, get, get_with_token, guest, run};
 
 use crate::tokens::create_token;
@@ -8,6 +8,7 @@ use crate::tokens::create_token;
 pumphouse_e2e::tests! {
     the_tokens_of_a_removed_tenant_never_work_again,
     a_later_tenant_gets_nothing_of_an_erased_one,
+    a_tenant_that_returns_waits_until_it_is_restored,
     an_upload_beyond_the_quota_is_refused,
 }
 
@@ -90,9 +91,10 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
 
     // A removal by mistake loses no data.
     reload(&env, &host, &without);
-    host.wait_for_line("data of removed tenant kept");
+    host.wait_for_line("tenant suspended");
     assert!(!env.path("state/components/acme").exists());
     reload(&env, &host, &with);
+    let _ = run(&mut env.pumphouse(&["tenants", "restore", "acme"]), "").ok();
     assert_eq!(has_data(), [true; 4]);
     host.wait_until(TIMEOUT, "the version", || {
         env.path("state/components/acme/work/last-run").exists()
@@ -105,6 +107,27 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
     assert_eq!(has_data(), [false; 4]);
     let _ = deploy(&env, "version_one").ok();
     assert!(env.for_handler(HANDLER, &["rollback"]).stderr.contains("no earlier version"));
+}
+
+fn a_tenant_that_returns_waits_until_it_is_restored() {
+    let env = TestEnv::new(&config(&["acme"]));
+    let host = start(&env);
+    let command = |arguments: &[&str]| run(&mut env.pumphouse(arguments), "");
+    let _ = deploy(&env, "conformance").ok();
+    reload(&env, &host, &config(&["beta"]));
+    reload(&env, &host, &config(&["acme"]));
+    env.publish("acme", &done());
+    host.kill();
+
+    let host = start(&env);
+    let advice = "pumphouse tenants restore acme";
+    assert!(command(&["status"]).stdout.contains(advice));
+    assert!(command(&["tokens", "create", "acme/ci", "--role", "read"]).stderr.contains(advice));
+    assert!(deploy(&env, "version_one").stderr.contains(advice));
+    assert_eq!(env.peek("acme").len(), 1);
+
+    let _ = command(&["tenants", "restore", "acme"]).ok();
+    host.wait_until(TIMEOUT, "the call", || env.done_ids().len() == 1);
 }
 
 fn an_upload_beyond_the_quota_is_refused() {

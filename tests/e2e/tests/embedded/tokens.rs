@@ -260,7 +260,7 @@ fn list_operations(env: &TestEnv) -> Vec<Operation> {
 }
 
 fn is_for_operator(path: &str) -> bool {
-    ["/metrics", "/v1/queues", "/v1/tokens", "/v1/tenants/{name}/data"]
+    ["/metrics", "/v1/queues", "/v1/tokens", "/v1/tenants/{name}/"]
         .iter()
         .any(|prefix| path.starts_with(prefix))
 }
