@@ -12,6 +12,8 @@ use crate::sender::KEY_HEADER;
 /// The highest `concurrency` of the orders.
 pub(crate) const MAX_CONCURRENCY: usize = 48;
 pub(crate) const RETRY_WINDOW_SECONDS: i64 = 3;
+/// A prefix of `acme`, so that erasing too much would affect the orders.
+pub(crate) const TEMPORARY_TENANT: &str = "acm";
 
 /// What the operator has changed in the file so far.
 #[derive(Clone, Copy, Default)]
@@ -19,6 +21,7 @@ pub(crate) struct Revision {
     /// Seeds the limits, so each revision has different ones.
     pub(crate) number: u64,
     pub(crate) renames: usize,
+    pub(crate) has_temporary_tenant: bool,
 }
 
 impl Revision {
@@ -86,6 +89,15 @@ impl File<'_> {
         self.add_limit("max_running", &[4, 2, 1]);
         if !self.plan.is_large() && self.random.random_bool(0.25) {
             self.add_limit("messages_rate", &[200, 80]);
+        }
+        // Shortens the histories. Large components wouldn't fit.
+        if !self.plan.is_large() && !self.plan.has("kill-during-deploy") {
+            self.add("storage = '4MiB'");
+        }
+
+        if self.revision.has_temporary_tenant {
+            self.add(format!("[tenants.{TEMPORARY_TENANT}.handlers.idle]"));
+            self.add("limits.memory = '16MiB'");
         }
     }
 

@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use super::{deploying, wait_until_working};
 use crate::brokers::Queue;
 use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, write_atomically};
+use crate::config::TEMPORARY_TENANT;
 use crate::features::SHORT_TTL;
 use crate::journal::{Period, Promise};
 use crate::machine::Machine;
@@ -50,6 +51,24 @@ pub(super) fn rename(run: &Run<'_>, random: &mut StdRng) {
     run.revision.lock().renames += 1;
     reload(run, random);
     wait_until_working(run);
+}
+
+/// Adds a third tenant with a setting, removes it, and erases it.
+pub(super) fn erase_tenant(run: &Run<'_>, random: &mut StdRng) {
+    let machine = run.any_machine(random);
+    // The store may still be recovering from the previous round.
+    let retry = |arguments: &[&str]| {
+        let succeeds = || machine.command(arguments, "").code == 0;
+        assert!(happens_within(RECOVERY_TIMEOUT, succeeds), "{:?}", machine.command(arguments, ""));
+    };
+
+    run.revision.lock().has_temporary_tenant = true;
+    reload(run, random);
+    retry(&["settings", "set", "REGION", "eu", "--handler", &format!("{TEMPORARY_TENANT}/idle")]);
+
+    run.revision.lock().has_temporary_tenant = false;
+    reload(run, random);
+    retry(&["tenants", "erase", TEMPORARY_TENANT]);
 }
 
 pub(super) fn pause(run: &Run<'_>, random: &mut StdRng) {
