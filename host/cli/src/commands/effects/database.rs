@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, Interruption,
-    QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction,
+    Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, QueryResult,
+    Queryable, ReadUrl, SqlError, Statement, Transaction,
 };
 
 use crate::commands::invoke::HANDLER;
