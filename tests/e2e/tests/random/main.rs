@@ -40,7 +40,7 @@ use run::Run;
 const FIXED_RUNS: [&str; 6] = [
     "sqs,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
     "sqs,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
-    "pubsub,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy",
+    "pubsub,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
     "rocketmq,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
     "embedded,database,publishes,reuse-keys,rename,rotate-role",
     "embedded,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
