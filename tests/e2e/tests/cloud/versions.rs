@@ -174,7 +174,9 @@ fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
     let env = machine(&url, "");
     let host = start(&env);
     let database = block_on(Postgres::connect(&url)).unwrap();
-    block_on(database.batch_execute("BEGIN; LOCK pumphouse.component_chunks")).unwrap();
+    // The host can still read the quota, but not write a chunk.
+    block_on(database.batch_execute("BEGIN; LOCK pumphouse.component_chunks IN SHARE MODE"))
+        .unwrap();
 
     let component = fs::read(guest(ONE)).unwrap();
     let head = format!(
@@ -299,6 +301,6 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     let file = format!("state/components/{ORDERS}/{}.wasm", digest(&guest(TWO)));
     fs::create_dir(late.path(&file)).unwrap();
     let late_host = start(&late);
-    late_host.wait_for_line("disk failed");
+    late_host.wait_for_line("handler not available: its messages wait");
     assert!(!runs(&late_host, ONE));
 }
