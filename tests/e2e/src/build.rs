@@ -97,6 +97,7 @@ pub fn guests() -> PathBuf {
     let folder = BUILT.get_or_init(|| {
         let folder = root().join("guests/target/wasm32-wasip2/release");
         let needed = [
+            "bench",
             "conformance",
             "orders",
             "version_one",

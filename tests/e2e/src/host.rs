@@ -260,12 +260,3 @@ fn is_process_1(id: i32) -> bool {
         ids.split_whitespace().count() > 1 && ids.split_whitespace().last() == Some("1")
     })
 }
-
-/// The resident memory of a process, in bytes.
-#[must_use]
-pub fn resident_bytes(process: u32) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("a process");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kibibytes = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kibibytes.expect("its memory") << 10
-}

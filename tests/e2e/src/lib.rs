@@ -24,6 +24,7 @@ mod port;
 pub mod script;
 mod suite;
 mod test_env;
+mod usage;
 mod wait;
 
 pub use admin::{
@@ -32,9 +33,10 @@ pub use admin::{
 pub use build::{binary, digest, guest, guests, remove_binary_link, root};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};
-pub use host::{Host, Signal, resident_bytes};
+pub use host::{Host, Signal};
 pub use log::{Call, Line, Log};
 pub use port::Port;
 pub use suite::{Test, run_all};
 pub use test_env::TestEnv;
+pub use usage::{cpu_seconds, proportional_bytes, resident_bytes, workers_of};
 pub use wait::{TIMEOUT, wait_until};
