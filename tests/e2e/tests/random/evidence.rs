@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::Timestamp;
+use pumphouse_e2e::Line;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
@@ -21,6 +22,7 @@ pub(crate) struct Evidence {
     pub(crate) histories: BTreeMap<(usize, String), History>,
     /// The accounts whose balance differs from the sum of their entries.
     pub(crate) wrong_accounts: Vec<String>,
+    pub(crate) worker_failures: Vec<Line>,
     pub(crate) journal: Journal,
 }
 
@@ -83,6 +85,7 @@ impl Run<'_> {
             messages: std::mem::take(&mut self.sender.lock().messages),
             histories: BTreeMap::new(),
             wrong_accounts: Vec::new(),
+            worker_failures: Vec::new(),
             journal: std::mem::take(&mut self.journal.lock()),
         };
 
@@ -132,9 +135,10 @@ impl Evidence {
         }
     }
 
-    /// The logs are complete, because a host writes each line before the handler continues.
+    /// A host writes a call's lines before it uses the call's result.
     fn add_logs(&mut self, run: &Run<'_>) {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
+            self.worker_failures.extend(log.with_message("worker failed"));
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };
                 let Ok(call) = serde_json::from_str::<Call>(&text) else { continue };

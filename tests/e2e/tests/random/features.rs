@@ -37,6 +37,8 @@ pub(crate) struct Features {
     pub(crate) has_invalid_queue: bool,
     /// Whether two subscriptions share a handler.
     pub(crate) has_twin: bool,
+    /// Whether handlers run in workers.
+    pub(crate) has_workers: bool,
 }
 
 /// The key for deduplication.
@@ -92,6 +94,7 @@ impl Features {
             rejects_faults: random.random_bool(0.2),
             has_invalid_queue: random.random_bool(0.25),
             has_twin: random.random_bool(0.25),
+            has_workers: random.random_bool(0.8),
         }
     }
 
@@ -143,6 +146,7 @@ impl Features {
             (self.rejects_faults, "rejects-faults"),
             (self.has_invalid_queue, "invalid-queue"),
             (self.has_twin, "twin"),
+            (self.has_workers, "isolation"),
         ];
         tags.extend(switches.iter().filter(|(is_on, _)| *is_on).map(|(_, tag)| tag.to_string()));
         tags

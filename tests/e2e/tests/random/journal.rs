@@ -11,6 +11,8 @@ pub(crate) enum Effect {
     Releases,
     /// Calls, settlements and commands may fail, so their work may be repeated.
     Interrupts,
+    /// A worker of the orders' tenant may fail, and its calls with it. The host loses nothing.
+    FailsWorker,
     /// A host may miss changes, and go on with leases that it has lost.
     Isolates,
     /// The store may forget marks, and which handlers have finished a message.

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 
 use parking_lot::Mutex;
-use pumphouse_e2e::{Host, Output, Signal, TestEnv, get, run_within};
+use pumphouse_e2e::{Host, Output, Signal, TestEnv, get, run_within, workers_of};
 use serde_json::Value;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
@@ -17,10 +17,17 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    pub(crate) fn new(number: usize, store_url: Option<&str>, shutdown_seconds: u64) -> Self {
+    pub(crate) fn new(
+        number: usize,
+        store_url: Option<&str>,
+        shutdown_seconds: u64,
+        has_workers: bool,
+    ) -> Self {
+        let isolation = if has_workers { "process" } else { "none" };
         let store = if store_url.is_some() { "store = { env = 'STORE' }" } else { "" };
         let keys = format!(
-            "{store}\nsecrets_key = {{ env = 'KEY' }}\nshutdown_timeout = '{shutdown_seconds}s'"
+            "{store}\nsecrets_key = {{ env = 'KEY' }}\nshutdown_timeout = '{shutdown_seconds}s'\n\
+             isolation = '{isolation}'"
         );
 
         let mut env = TestEnv::with_host(&keys, "");
@@ -56,6 +63,10 @@ impl Machine {
         if let Some(host) = &*self.host.lock() {
             host.signal(signal);
         }
+    }
+
+    pub(crate) fn workers_of(&self, tenant: &str) -> Vec<u32> {
+        self.host.lock().as_ref().map(|host| workers_of(host.id(), tenant)).unwrap_or_default()
     }
 
     pub(crate) fn is_running(&self) -> bool {

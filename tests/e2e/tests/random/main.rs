@@ -37,13 +37,14 @@ use plan::Plan;
 use run::Run;
 
 /// `cargo xtask test` runs the first seed that has each of these combinations.
-const FIXED_RUNS: [&str; 6] = [
-    "sqs,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
-    "sqs,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
-    "pubsub,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy",
-    "rocketmq,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
-    "embedded,database,publishes,reuse-keys,rename,rotate-role",
-    "embedded,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
+const FIXED_RUNS: [&str; 7] = [
+    "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
+    "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
+    "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy",
+    "rocketmq,isolation,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
+    "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role",
+    "embedded,isolation,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
+    "embedded,isolation,database,publishes,kill-worker,freeze-worker,long-freeze-worker",
 ];
 
 const MESSAGES: u64 = 180;

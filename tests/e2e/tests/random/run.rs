@@ -49,7 +49,8 @@ impl<'a> Run<'a> {
             databases.as_ref().filter(|_| features.shares_store).map(|it| &*it.store.url);
 
         let shutdown_seconds = [1, 2, 6][plan.seed as usize % 3];
-        let machines = (0..features.hosts).map(|it| Machine::new(it, store_url, shutdown_seconds));
+        let machines = (0..features.hosts)
+            .map(|it| Machine::new(it, store_url, shutdown_seconds, features.has_workers));
         let machines: Vec<Machine> = machines.collect();
 
         Self {

@@ -11,6 +11,7 @@ mod state;
 
 use jiff::Timestamp;
 
+use crate::brokers::Queue;
 use crate::evidence::{Evidence, History};
 use crate::features::Features;
 use crate::journal::{Effect, Journal, Period, Promise, Violation};
@@ -19,6 +20,8 @@ pub(crate) use report::Figures;
 
 /// How long a step can still be felt after its end: clients wait before they try again.
 const RECOVERY_SECONDS: i64 = 6;
+/// How long a busy host may take to notice that a worker has failed.
+const NOTICE_SECONDS: i64 = 2;
 
 struct Checker<'a> {
     features: &'a Features,
@@ -83,6 +86,14 @@ impl<'a> Checker<'a> {
     /// Whether a fault, or the recovery from one, overlaps the period.
     fn is_interrupted(&self, period: Period) -> bool {
         self.is_affected(Effect::Interrupts, period)
+    }
+
+    /// The number of steps that may have made this handler's worker fail during the period.
+    fn worker_faults(&self, handler: &str, period: Period) -> usize {
+        if handler == Queue::Neighbour.handler() {
+            return 0;
+        }
+        self.journal.count(Effect::FailsWorker, period.widen(NOTICE_SECONDS, 0))
     }
 
     fn is_affected(&self, effect: Effect, period: Period) -> bool {

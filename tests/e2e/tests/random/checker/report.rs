@@ -26,10 +26,10 @@ impl Figures {
         figures.add("duplicates", confirmed().filter(|it| it.original != it.body.number).count());
 
         for step in &evidence.journal.steps {
-            figures.add(
-                if step.effects.contains(&Effect::Interrupts) { "faults" } else { "other steps" },
-                1,
-            );
+            let is_fault = [Effect::Interrupts, Effect::FailsWorker]
+                .iter()
+                .any(|it| step.effects.contains(it));
+            figures.add(if is_fault { "faults" } else { "other steps" }, 1);
         }
         figures.add("changes of version", evidence.journal.versions.len());
 

@@ -25,7 +25,13 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 
     for Suspicion { excuse, period, what, detail } in &checker.journal.suspicions {
-        if !checker.is_affected(*excuse, *period) {
+        // A deployment may fail with the worker that checks it, but then it must say so. An
+        // interrupted call must not count against a canary.
+        let has_lost_worker = *excuse == Effect::Interrupts
+            && checker.is_affected(Effect::FailsWorker, *period)
+            && detail.contains("worker")
+            && !detail.contains("this call");
+        if !checker.is_affected(*excuse, *period) && !has_lost_worker {
             checker.fail_run(what, detail.clone());
         }
     }

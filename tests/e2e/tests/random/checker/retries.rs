@@ -1,6 +1,6 @@
 //! Every retry is bounded, and the right party pays for it.
 
-use super::Checker;
+use super::{Checker, NOTICE_SECONDS};
 use crate::brokers::{Queue, REFUSAL};
 use crate::config::RETRY_WINDOW_SECONDS;
 use crate::evidence::{DeadLetter, History};
@@ -13,8 +13,11 @@ use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
 /// A broker may give messages to the long poll of a host that is gone.
 const LONG_POLL_SECONDS: i64 = 25;
+/// ADR 62: the second failure of a worker makes a message a suspect, and the third counts.
+const FAILURES_UNTIL_BLAME: usize = 3;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
+    workers_fail_only_from_outside(checker);
     for history in checker.histories() {
         for message in &history.messages {
             let calls = delivered_calls(history, message.body.number);
@@ -27,6 +30,22 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         }
         for dead_letter in &history.dead_letters {
             nothing_is_rejected_early(checker, history, dead_letter);
+        }
+    }
+}
+
+/// The engine stops everything that the handler does, so only a step can make a worker fail.
+fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
+    let evidence = checker.evidence;
+    for line in &evidence.worker_failures {
+        let moment = Period { from: line.at(), to: line.at() }.widen(NOTICE_SECONDS, 0);
+        if matches!(line.field("reason"), "killed" | "unresponsive")
+            && line.field("tenant") == "acme"
+            && checker.journal.has(Effect::FailsWorker, moment)
+        {
+            checker.figures.add("failed workers", 1);
+        } else {
+            checker.fail_run("a worker failed, and no step explains it", line.text.clone());
         }
     }
 }
@@ -48,8 +67,10 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
         let was_last = rejects_immediately(checker, failed)
             || (failed.failure.is_some() && failed.count + 1 >= limit);
         let life = checker.period_since_sent(next.number, next.time());
+        let between = Period { from: failed.time(), to: next.time() };
         let is_explained = checker.is_interrupted(life)
             || checker.is_affected(Effect::Releases, life)
+            || checker.worker_faults(&failed.handler, between) > 0
             || (failed.host != next.host && !features.shares_store);
         if was_last && next.count > failed.count && !is_explained {
             checker.fail_call("a handler was called after its last chance", next);
@@ -87,7 +108,8 @@ fn no_delivery_is_wasted(checker: &mut Checker<'_>, calls: &[&Call]) {
     for call in calls {
         let period = Period { from, to: call.time() }.widen(1, 0);
         let steps = checker.journal.count(Effect::Releases, period)
-            + checker.journal.count(Effect::Interrupts, period);
+            + checker.journal.count(Effect::Interrupts, period)
+            + checker.worker_faults(&call.handler, period);
         // With a new name or without the store, a handler that was done is called again.
         let has_restarted =
             [Effect::Renames, Effect::LosesStore].iter().any(|it| checker.journal.has(*it, period));
@@ -114,12 +136,22 @@ fn nothing_is_rejected_early(
     };
     let life = checker.period_since_sent(number, rejected_at).widen(0, 1);
 
+    let worker_faults = checker.worker_faults(&history.handler, life);
+    if error.contains("the tenant's worker") {
+        if worker_faults < FAILURES_UNTIL_BLAME {
+            checker.fail("a message was blamed for its worker's failure", number, &history.handler);
+        }
+        return;
+    }
+
     let mut calls =
         history.calls.iter().filter(|call| call.number == number && life.contains(call.time()));
     let last_failure =
         calls.rfind(|call| call.failure.is_some() && call.version < FIRST_BROKEN_VERSION);
-    // On a busy machine, or behind a frozen host's locks, any call can miss its deadline.
-    let was_slow = error.contains("deadline") && history.calls.len() > history.rows.len();
+    // On a busy machine, or behind a frozen host's locks, any call can miss its deadline. In a frozen
+    // worker, it can do so before its first log line.
+    let was_slow = error.contains("deadline")
+        && (history.calls.len() > history.rows.len() || worker_faults > 0);
     // C-17.
     let has_killed_hosts =
         history.calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;

@@ -9,6 +9,8 @@ use crate::protocol::Call;
 
 /// From the beginning of a call until its message is settled, on a busy machine.
 const SETTLE_SECONDS: i64 = 10;
+/// The usual deadline.
+const CALL_SECONDS: i64 = 3;
 /// A mark's life begins a little before its call.
 const MARK_LEAD_SECONDS: f64 = 1.0;
 /// The messages of one host: those in calls, and about as many that it is settling.
@@ -45,6 +47,8 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
             checker.figures.add("repeats after expired or lost state", 1);
         } else if !has_marks_in_database(checker, history) && is_after_fault(checker, first, second)
         {
+            checker.figures.add(AFTER_FAULTS, 1);
+        } else if !checker.has_database(history) && may_have_lost_answer(checker, first, second) {
             checker.figures.add(AFTER_FAULTS, 1);
         } else if second.is_redriven {
             checker.fail_call("a redrive repeated finished work", second);
@@ -143,6 +147,14 @@ fn is_forgotten(checker: &Checker<'_>, history: &History, first: &Call, second: 
         || (first.host != second.host && !features.shares_store);
 
     has_expired || (needs_store && has_other_store) || first.current_name != second.current_name
+}
+
+/// Whether the first call's worker may have failed between its last log line and its answer. The
+/// host commits nothing without the answer.
+fn may_have_lost_answer(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
+    let between = Period { from: first.time(), to: second.time() };
+    let call = Period { from: first.time(), to: first.time() }.widen(0, CALL_SECONDS);
+    [between, call].iter().all(|period| checker.worker_faults(&first.handler, *period) > 0)
 }
 
 fn is_after_fault(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {

@@ -141,7 +141,7 @@ pub(super) fn refuse_events(run: &Run<'_>, _: &mut StdRng) {
     run.broker.repair();
 }
 
-fn busy_machine<'a>(run: &'a Run<'_>, random: &mut StdRng) -> &'a Machine {
+pub(super) fn busy_machine<'a>(run: &'a Run<'_>, random: &mut StdRng) -> &'a Machine {
     begin_slow_order(run, random).0
 }
 

@@ -5,6 +5,7 @@ mod dead_letters;
 mod deploying;
 mod faults;
 mod operating;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -13,7 +14,9 @@ use rand::rngs::StdRng;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
 use crate::features::{DedupKey, Features};
-use crate::journal::Effect::{self, Interrupts, Isolates, LosesStore, Releases, Renames};
+use crate::journal::Effect::{
+    self, FailsWorker, Interrupts, Isolates, LosesStore, Releases, Renames,
+};
 use crate::journal::Promise;
 use crate::run::Run;
 
@@ -27,6 +30,10 @@ pub(crate) const FAULTS: &[Step] = &[
     Step::new("freeze", 2, faults::freeze, &[Interrupts]),
     Step::new("long-freeze", 1, faults::long_freeze, &[Interrupts, Isolates])
         .only_if(|it| it.hosts > 1),
+    Step::new("kill-worker", 4, workers::kill, &[FailsWorker]).only_if(|it| it.has_workers),
+    Step::new("freeze-worker", 2, workers::freeze, &[]).only_if(|it| it.has_workers),
+    Step::new("long-freeze-worker", 2, workers::long_freeze, &[FailsWorker])
+        .only_if(|it| it.has_workers),
     Step::new("crash-database", 3, faults::crash_database, &[Interrupts, Isolates])
         .only_if(Features::needs_postgres),
     Step::new("lose-commit-answers", 3, faults::lose_commit_answers, &[Interrupts])

@@ -1,0 +1,46 @@
+//! Faults of the workers of the orders' tenant. The neighbour must not notice them.
+
+use pumphouse_e2e::Signal;
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rustix::process::{Pid, kill_process};
+
+use super::faults::busy_machine;
+use crate::common::{one_of, sleep_ms};
+use crate::machine::Machine;
+use crate::run::Run;
+
+const TENANT: &str = "acme";
+
+/// Every call can still meet its deadline.
+const MAX_SHORT_FREEZE_MS: u64 = 1_200;
+/// Calls miss the usual deadline, but the worker continues before the host would kill it.
+const PAST_DEADLINE_MS: u64 = 3_200;
+const PAST_WATCHDOG_MS: u64 = 6_000;
+
+pub(super) fn kill(run: &Run<'_>, random: &mut StdRng) {
+    signal_workers(busy_machine(run, random), Signal::KILL);
+}
+
+pub(super) fn freeze(run: &Run<'_>, random: &mut StdRng) {
+    let milliseconds = random.random_range(100..MAX_SHORT_FREEZE_MS);
+    freeze_for(busy_machine(run, random), milliseconds);
+}
+
+pub(super) fn long_freeze(run: &Run<'_>, random: &mut StdRng) {
+    let milliseconds = one_of(random, &[PAST_DEADLINE_MS, PAST_WATCHDOG_MS, PAST_WATCHDOG_MS]);
+    freeze_for(busy_machine(run, random), milliseconds);
+}
+
+fn freeze_for(machine: &Machine, milliseconds: u64) {
+    signal_workers(machine, Signal::STOP);
+    sleep_ms(milliseconds);
+    signal_workers(machine, Signal::CONT);
+}
+
+fn signal_workers(machine: &Machine, signal: Signal) {
+    for worker in machine.workers_of(TENANT) {
+        // Fails if the worker has just ended.
+        let _ = kill_process(Pid::from_raw(worker.cast_signed()).unwrap(), signal);
+    }
+}
