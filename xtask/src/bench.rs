@@ -14,10 +14,10 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
     match *arguments {
         [] => Some(everyday(&["everyday"]).and(in_process(&[]))),
         // The names of single rows replace their group.
-        ["everyday" | "everyday-long", row, ..] if !row.starts_with('-') => {
+        ["everyday" | "everyday-long" | "isolation", row, ..] if !row.starts_with('-') => {
             Some(everyday(arguments.get(1..)?))
         }
-        ["everyday" | "everyday-long", ..] => Some(everyday(arguments)),
+        ["everyday" | "everyday-long" | "isolation", ..] => Some(everyday(arguments)),
         [_] | ["store" | "deploy" | "effects", ..] => Some(in_process(arguments)),
         _ => None,
     }

@@ -36,6 +36,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            measure the shared store, deployments, or publishing and SQL; `--write` updates docs/benchmarks.md
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
+  bench isolation [ROW...] [--quick] [--write]
+                           compare a host with and without a process for each tenant
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]

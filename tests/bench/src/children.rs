@@ -1,14 +1,19 @@
-//! The processes that the benchmark has started, which are its servers.
+//! The processes that the benchmark has started, which are its servers and its hosts' workers.
 
+use std::collections::HashMap;
 use std::fs;
 
 use rustix::process::getpid;
 
-/// The threads of all direct and indirect child processes.
-pub(crate) fn threads() -> impl Iterator<Item = i32> {
-    let bench = getpid().as_raw_nonzero().get();
-    let processes = list_ids("/proc").filter(move |process| is_descendant(*process, bench));
-    processes.flat_map(|process| list_ids(&format!("/proc/{process}/task")))
+/// The threads of all direct and indirect child processes, except workers.
+pub(crate) fn server_threads() -> impl Iterator<Item = i32> {
+    descendants().filter(|process| !is_worker(*process)).flat_map(threads)
+}
+
+/// The processor time of each thread of the tenants' workers, in microseconds.
+pub(crate) fn worker_times() -> HashMap<i32, f64> {
+    let ids = descendants().filter(|process| is_worker(*process)).flat_map(threads);
+    ids.filter_map(|id| Some((id, processor_time(id)?))).collect()
 }
 
 /// In microseconds. `None` if the thread has ended.
@@ -16,6 +21,20 @@ pub(crate) fn processor_time(thread: i32) -> Option<f64> {
     let text = fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
     let nanos: f64 = text.split(' ').next()?.parse().ok()?;
     Some(nanos / 1e3)
+}
+
+fn descendants() -> impl Iterator<Item = i32> {
+    let bench = getpid().as_raw_nonzero().get();
+    list_ids("/proc").filter(move |process| is_descendant(*process, bench))
+}
+
+fn is_worker(process: i32) -> bool {
+    let command = fs::read(format!("/proc/{process}/cmdline")).unwrap_or_default();
+    command.starts_with(b"pumphouse\0worker\0tenant\0")
+}
+
+fn threads(process: i32) -> impl Iterator<Item = i32> {
+    list_ids(&format!("/proc/{process}/task"))
 }
 
 fn list_ids(folder: &str) -> impl Iterator<Item = i32> + use<> {

@@ -28,9 +28,9 @@ impl Cores {
         Some(Self { all, server })
     }
 
-    /// Moves all child processes with all their threads to the first core.
+    /// Moves all servers with all their threads to the first core.
     pub(crate) fn move_servers(&self) {
-        for thread in children::threads().filter_map(Pid::from_raw) {
+        for thread in children::server_threads().filter_map(Pid::from_raw) {
             // The thread may have ended.
             let _ = sched_setaffinity(Some(thread), &self.server);
         }

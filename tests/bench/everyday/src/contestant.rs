@@ -53,7 +53,7 @@ impl Contestant {
         let name = format!("{runner:?}-{}-{}", handler.folder, load.concurrency).to_lowercase();
 
         let mut command;
-        if runner == Runner::Pumphouse {
+        if runner != Runner::Worker {
             let config = setup.folder.join(format!("{name}.toml"));
             fs::write(&config, configuration(setup, servers, entrant, &queues)?)?;
             command = Command::new(&setup.pumphouse);
@@ -166,17 +166,20 @@ fn variables(servers: &Servers) -> [(&'static str, &str); 5] {
 fn configuration(
     setup: &Setup,
     servers: &Servers,
-    Entrant { handler, load, .. }: Entrant,
+    Entrant { runner, handler, load }: Entrant,
     queues: &[String],
 ) -> Result<String> {
     let component = setup.component(handler)?;
     let config = variables(servers).map(|(name, value)| format!("{name} = {value:?}")).join(", ");
     let secrets = SECRETS.map(|(name, _)| format!("{name} = {{ env = {name:?} }}")).join(", ");
 
-    // The state keeps the compiled code. Hosts that run at the same time have different handlers.
+    let isolation = if runner == Runner::WithoutIsolation { "none" } else { "process" };
+
+    // The state keeps the compiled code. Hosts that run at the same time can't share it.
     let mut text = format!(
         r#"[host]
-state = "state/{folder}"
+state = "state/{folder}-{isolation}"
+isolation = "{isolation}"
 admin.listen = "off"
 http.ca_file = {certificate:?}
 

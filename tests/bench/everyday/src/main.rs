@@ -7,6 +7,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod contestant;
+mod embedded;
 mod page;
 mod process;
 mod report;
@@ -40,8 +41,8 @@ fn main() -> ExitCode {
         .partition(|argument| argument == "--quick" || argument == "--write");
     let has = |flag: &str| flags.iter().any(|given| given == flag);
     let Some(rows) = rows::select(&names) else {
-        eprintln!("{USAGE}\n  group           row");
-        ROWS.iter().for_each(|row| eprintln!("  {:<15} {}", row.group(), row.name));
+        eprintln!("{USAGE}\n  row               groups");
+        ROWS.iter().for_each(|row| eprintln!("  {:<17} {}", row.name, row.groups().join(", ")));
         return ExitCode::from(64);
     };
 
@@ -66,10 +67,13 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
             }
             Test::Starting => starting::measure(&setup, &mut servers),
             Test::Tenants => tenants::measure(&setup, &mut servers),
+            Test::Embedded => embedded::throughput(is_quick),
+            Test::FirstMessage => embedded::first_message(is_quick),
         };
         Line::new(row.label.to_owned(), cells)
     });
     let results: Vec<_> = results.collect();
+    pumphouse_e2e::remove_binary_link();
     let details: Vec<_> = outcomes.iter().map(report::details).collect();
 
     for (heading, lines) in [(report::RESULTS, &results), (report::DETAILS, &details)] {

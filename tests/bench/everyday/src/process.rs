@@ -6,8 +6,6 @@ use std::process::{Child, Command};
 
 use anyhow::{Context, Error, Result, anyhow};
 
-/// The unit of times in `/proc`.
-const TICKS_PER_SECOND: f64 = 100.0;
 const SHOWN_LINES: usize = 15;
 const MAX_SHOWN_CHARACTERS: usize = 1_000;
 
@@ -58,27 +56,15 @@ impl Process {
         anyhow!("{problem}; {} ends with:\n    {}", self.log.display(), lines.join("\n    "))
     }
 
-    /// The processor time of all its threads, also in the kernel. Its children, such as the host's
-    /// compiler, don't count.
+    /// Includes its children, such as a host's workers and its compiler.
     pub(crate) fn cpu_seconds(&self) -> Result<f64> {
-        let stat = self.read("stat")?;
-        // The name in parentheses may contain spaces. `utime` and `stime` are the fields 14 and 15.
-        let (_, after_name) = stat.rsplit_once(')').context("/proc/PID/stat has no name")?;
-        let ticks = after_name.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
-        Ok(ticks.sum::<Result<f64, _>>()? / TICKS_PER_SECOND)
+        pumphouse_e2e::cpu_seconds(self.child.id()).context("can't read the processor time")
     }
 
-    /// The proportional set size: a page that several processes share counts in part for each.
+    /// The proportional set size. Includes its children.
     pub(crate) fn memory_mib(&self) -> Result<f64> {
-        let rollup = self.read("smaps_rollup")?;
-        let line = rollup.lines().find_map(|line| line.strip_prefix("Pss:"));
-        let kib = line.context("/proc/PID/smaps_rollup has no Pss")?.trim_end_matches("kB").trim();
-        Ok(kib.parse::<f64>()? / 1_024.0)
-    }
-
-    fn read(&self, name: &str) -> Result<String> {
-        let path = format!("/proc/{}/{name}", self.child.id());
-        fs::read_to_string(&path).with_context(|| format!("can't read {path}"))
+        let bytes = pumphouse_e2e::proportional_bytes(self.child.id());
+        Ok(bytes.context("can't read the size of the memory")? as f64 / 1_024.0 / 1_024.0)
     }
 }
 

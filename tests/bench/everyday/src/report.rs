@@ -8,7 +8,7 @@ use crate::rows::{Entrant, Target};
 use crate::throughput::{Figures, Outcome, median};
 
 pub(crate) const RESULTS: &str =
-    "| | Pumphouse | plain worker | result | target |\n|---|---|---|---|---|";
+    "| | Pumphouse | comparison | result | target |\n|---|---|---|---|---|";
 pub(crate) const DETAILS: &str = "| | messages per second | CPU | memory | concurrent requests | TLS connections |\n|---|---|---|---|---|---|";
 
 /// The cells of a row, after its label.

@@ -24,6 +24,8 @@ pub(crate) const PYTHON_S3: Handler =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runner {
     Pumphouse,
+    /// Pumphouse with `host.isolation = "none"`.
+    WithoutIsolation,
     /// The program in the folder `workers` for the handler's language.
     Worker,
 }
@@ -58,6 +60,8 @@ impl fmt::Display for Entrant {
         let runner = match (self.runner, self.handler.is_python) {
             (Runner::Pumphouse, false) => "Pumphouse, JavaScript",
             (Runner::Pumphouse, true) => "Pumphouse, Python",
+            (Runner::WithoutIsolation, false) => "without isolation, JavaScript",
+            (Runner::WithoutIsolation, true) => "without isolation, Python",
             (Runner::Worker, false) => "Node worker",
             (Runner::Worker, true) => "Python worker",
         };
@@ -81,6 +85,8 @@ pub(crate) enum Test {
     Throughput { ours: Entrant, theirs: Entrant, target: Target },
     Starting,
     Tenants,
+    Embedded,
+    FirstMessage,
 }
 
 /// A row of the table of results.
@@ -94,11 +100,21 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    pub(crate) fn group(&self) -> &'static str {
+    pub(crate) fn groups(&self) -> &'static [&'static str] {
         match self.test {
-            Test::Throughput { .. } => "everyday",
-            Test::Starting | Test::Tenants => "everyday-long",
+            Test::Throughput { theirs, .. } if theirs.runner == Runner::Worker => &["everyday"],
+            Test::Throughput { .. } | Test::Embedded | Test::FirstMessage => &["isolation"],
+            Test::Starting => &["everyday-long"],
+            Test::Tenants => &["everyday-long", "isolation"],
         }
+    }
+}
+
+const fn with_and_without_isolation(handler: Handler) -> Test {
+    Test::Throughput {
+        ours: Entrant { runner: Runner::Pumphouse, handler, load: FAST },
+        theirs: Entrant { runner: Runner::WithoutIsolation, handler, load: FAST },
+        target: Target::Ratio(0.9),
     }
 }
 
@@ -110,7 +126,7 @@ const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> T
     }
 }
 
-pub(crate) static ROWS: [Row; 9] = [
+pub(crate) static ROWS: [Row; 13] = [
     Row {
         name: "js",
         label: "JavaScript with `fetch`",
@@ -152,11 +168,25 @@ pub(crate) static ROWS: [Row; 9] = [
         test: Test::Starting,
     },
     Row { name: "tenants", label: "memory for 50 tenants with JavaScript", test: Test::Tenants },
+    Row {
+        name: "js-isolation",
+        label: "the everyday job in JavaScript",
+        test: with_and_without_isolation(JS_FETCH),
+    },
+    Row {
+        name: "python-isolation",
+        label: "the everyday job in Python",
+        test: with_and_without_isolation(PYTHON_FETCH),
+    },
+    Row { name: "embedded", label: "an empty Rust handler", test: Test::Embedded },
+    Row { name: "first-message", label: "a tenant's first message", test: Test::FirstMessage },
 ];
 
 /// The rows with these names or in these groups. `None` if there is no name, or one is unknown.
 pub(crate) fn select(names: &[String]) -> Option<Vec<&'static Row>> {
-    let matches = |row: &Row, name: &String| name == row.name || name == row.group();
+    let matches = |row: &Row, name: &String| {
+        name == row.name || row.groups().iter().any(|group| name == group)
+    };
     let are_known = names.iter().all(|name| ROWS.iter().any(|row| matches(row, name)));
 
     let rows = ROWS.iter().filter(|row| names.iter().any(|name| matches(row, name)));

@@ -30,6 +30,8 @@ struct Interval {
 
 pub(crate) fn measure(setup: &Setup, servers: &mut Servers) -> Result<Cells> {
     let entrant = Entrant { runner: Runner::Pumphouse, handler: PYTHON_S3, load: FAST };
+    // An earlier host fills the cache, so that compiling doesn't count.
+    drop(Contestant::start(setup, servers, entrant, 1)?);
     let mut host = Contestant::start(setup, servers, entrant, 1)?;
 
     host.begin_turn(servers)?;

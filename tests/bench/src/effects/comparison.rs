@@ -115,7 +115,7 @@ pub(super) fn turn_size(options: &Options, messages: usize) -> usize {
 }
 
 fn server_times() -> HashMap<i32, f64> {
-    children::threads().filter_map(|id| Some((id, children::processor_time(id)?))).collect()
+    children::server_threads().filter_map(|id| Some((id, children::processor_time(id)?))).collect()
 }
 
 /// Empties the queue. Each different message must have one event, with its body and a separate key.

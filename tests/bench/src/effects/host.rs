@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use pumphouse_runtime::{Host, Transports};
+use pumphouse_sandbox::WorkerProgram;
 
 use super::queue::{Queue, Route};
 use super::turn_source::{Progress, TurnSource};
-use crate::guests;
+use crate::compile::WORKER;
 use crate::measure::{Sample, Stopwatch};
+use crate::{children, guests};
 
 pub(super) struct HostSpec<'a, Q> {
     /// The hosts use it one after another, so they share compiled components.
@@ -50,6 +52,7 @@ impl<Q: Queue> HostSpec<'_, Q> {
         let progress = Arc::new(Progress::new());
         let for_source = progress.clone();
         let host = Host::builder(config.config)
+            .worker_program(WorkerProgram::this_program(WORKER))
             .databases(pumphouse_postgres::databases(None))
             .customize(move |subscription| {
                 let (inner, progress) = (subscription.source.clone(), for_source.clone());
@@ -62,11 +65,17 @@ impl<Q: Queue> HostSpec<'_, Q> {
 }
 
 impl<Q: Queue> RunningHost<Q> {
-    /// Handles this number of messages. Returns the cost per message.
+    /// Handles this number of messages. Returns the cost per message, including the worker's.
     pub(super) async fn consume(&self, messages: usize) -> Result<Sample> {
+        let before = children::worker_times();
         let watch = Stopwatch::start();
         self.progress.run_turn(messages).await?;
-        Ok(watch.stop(messages))
+        let sample = watch.stop(messages);
+
+        // A worker that has had a message stays for much longer than this.
+        let used = |(thread, now): (i32, f64)| now - before.get(&thread).unwrap_or(&0.0);
+        let worker_cpu: f64 = children::worker_times().into_iter().map(used).sum();
+        Ok(Sample { cpu: sample.cpu + worker_cpu / messages as f64, ..sample })
     }
 
     pub(super) async fn stop(&self) -> Result<()> {

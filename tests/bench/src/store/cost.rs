@@ -25,7 +25,7 @@ const IDLE_SECONDS: usize = 30;
 const POLL: Duration = Duration::from_millis(100);
 
 const IDLE_HOST: &str = r#"
-    host = { state = "state", admin.listen = "off" }
+    host = { state = "state", admin.listen = "off", isolation = "none" }
     tenants.bench.handlers.idle.component = "idle.wasm"
 
     [subscriptions.idle]

@@ -1,0 +1,156 @@
+//! Measures an empty Rust handler on the embedded broker, with and without isolation.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, cpu_seconds, publish_to, request, workers_of};
+use serde_json::Value;
+
+use crate::report::{Cells, verdict};
+use crate::throughput::median;
+
+const CONFIGURATION: &str = r#"
+[embedded]
+store = "memory"
+
+[tenants.bench]
+limits.concurrency = 64
+handlers.empty.component = "{guests}/bench.wasm"
+
+[subscriptions.empty]
+source.embedded.queue = "empty"
+handler = "bench/empty"
+concurrency = 64
+"#;
+
+const ROUNDS: usize = 3;
+const BODY_BYTES: usize = 256;
+/// The messages of one `pumphouse publish`.
+const BATCH_SIZE: usize = 200;
+const BATCHES: usize = 100;
+const MIN_RATIO: f64 = 0.5;
+
+/// Each poll takes processor time from the host.
+const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const MESSAGE_POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+struct Round {
+    per_second: f64,
+    cpu_micros: f64,
+}
+
+pub(crate) fn throughput(is_quick: bool) -> Result<Cells> {
+    let batches = if is_quick { 1 } else { BATCHES };
+    let (with, without) = take_turns(is_quick, |env, host| drain_backlog(env, host, batches))?;
+
+    let ratios =
+        with.iter().zip(&without).map(|(with, without)| with.per_second / without.per_second);
+    let ratio = median(ratios).context("there were no rounds")?;
+    let summary = |rounds: &[Round]| {
+        let rate = median(rounds.iter().map(|round| round.per_second)).unwrap_or(f64::NAN);
+        let cpu = median(rounds.iter().map(|round| round.cpu_micros)).unwrap_or(f64::NAN);
+        format!("{rate:.0}/s, {cpu:.0} µs CPU")
+    };
+    let target = verdict(&format!("{MIN_RATIO} ×"), ratio >= MIN_RATIO);
+    Ok(vec![summary(&with), summary(&without), format!("{ratio:.2} ×"), target])
+}
+
+pub(crate) fn first_message(is_quick: bool) -> Result<Cells> {
+    let (with, without) = take_turns(is_quick, |env, host| {
+        // The worker that has checked the deployment ends a second later.
+        host.wait_until(TIMEOUT, "no worker", || workers_of(host.id(), "bench").is_empty());
+        let started = Instant::now();
+        handle_first_message(env, host)?;
+        Ok(started.elapsed().as_secs_f64() * 1e3)
+    })?;
+
+    let [with, without] = [with, without].map(|it| median(it.into_iter()).unwrap_or(f64::NAN));
+    let difference = format!("{:+.0} ms", with - without);
+    Ok(vec![format!("{with:.0} ms"), format!("{without:.0} ms"), difference, String::new()])
+}
+
+/// Starts a new host for each turn. Returns the results with isolation, and those without.
+fn take_turns<T>(
+    is_quick: bool,
+    measure: impl Fn(&TestEnv, &Host) -> Result<T>,
+) -> Result<(Vec<T>, Vec<T>)> {
+    let turn = |isolation: &str| -> Result<T> {
+        let env = TestEnv::with_host(&format!("isolation = {isolation:?}"), CONFIGURATION);
+        let host = env.start();
+        let result = measure(&env, &host)?;
+
+        let workers = workers_of(host.id(), "bench");
+        ensure!(
+            workers.is_empty() == (isolation == "none"),
+            "isolation is {isolation:?}, but the workers are {workers:?}"
+        );
+        Ok(result)
+    };
+
+    let (mut with, mut without) = (Vec::new(), Vec::new());
+    for _ in 0..if is_quick { 1 } else { ROUNDS } {
+        with.push(turn("process")?);
+        without.push(turn("none")?);
+    }
+    Ok((with, without))
+}
+
+/// Publishes during a pause, so that publishing isn't measured.
+fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
+    handle_first_message(env, host)?;
+    set_paused(env, true)?;
+    let batch = vec![body(); BATCH_SIZE];
+    for _ in 0..batches {
+        env.publish_all("empty", &[], &batch);
+    }
+
+    let messages = (batches * BATCH_SIZE) as f64;
+    let cpu = || cpu_seconds(host.id()).context("the host has ended");
+    let (cpu_before, started) = (cpu()?, Instant::now());
+    set_paused(env, false)?;
+    wait_for_acks(host, 1.0 + messages, BACKLOG_POLL_INTERVAL)?;
+    Ok(Round {
+        per_second: messages / started.elapsed().as_secs_f64(),
+        cpu_micros: (cpu()? - cpu_before) * 1e6 / messages,
+    })
+}
+
+fn handle_first_message(env: &TestEnv, host: &Host) -> Result<()> {
+    let _id = publish_to(&env.admin(), "empty", &body());
+    wait_for_acks(host, 1.0, MESSAGE_POLL_INTERVAL)
+}
+
+fn body() -> Value {
+    "x".repeat(BODY_BYTES).into()
+}
+
+fn set_paused(env: &TestEnv, is_paused: bool) -> Result<()> {
+    let url = format!("{}/v1/subscriptions/empty/pause", env.admin());
+    let method = if is_paused { "PUT" } else { "DELETE" };
+    let response = request(method, &url, &env.token(), &Value::Null);
+    ensure!(response.status < 300, "{method} {url} failed: {response:?}");
+    Ok(())
+}
+
+fn wait_for_acks(host: &Host, total: f64, interval: Duration) -> Result<()> {
+    let started = Instant::now();
+    while host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")]) < total {
+        ensure!(started.elapsed() < TIMEOUT, "messages weren't handled:\n{}", host.log.text());
+        sleep(interval);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_are_timed_with_and_without_a_worker() {
+        for cells in [throughput(true).unwrap(), first_message(true).unwrap()] {
+            assert!(!cells.concat().contains("NaN"), "{cells:?}");
+        }
+        pumphouse_e2e::remove_binary_link();
+    }
+}
