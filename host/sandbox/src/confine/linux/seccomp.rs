@@ -64,7 +64,7 @@ const PAGEMAP_SCAN: i32 = 0xC060_6610_u32.cast_signed();
 const MAX_CLOCKS: i32 = 16;
 
 /// The allowed values of one argument: the system call, the argument's index and the comparison.
-fn conditions(pid: i32) -> Vec<(i64, u8, SeccompCmpOp, Vec<i32>)> {
+fn conditions() -> Vec<(i64, u8, SeccompCmpOp, Vec<i32>)> {
     // Shared and huge pages would not count as the process's memory.
     let special_pages = (libc::MAP_SHARED | libc::MAP_HUGETLB | libc::MAP_LOCKED) as u64;
     let futex_operation = !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) as u64;
@@ -88,8 +88,6 @@ fn conditions(pid: i32) -> Vec<(i64, u8, SeccompCmpOp, Vec<i32>)> {
         (libc::SYS_clock_gettime, 0, Lt, vec![MAX_CLOCKS]),
         (libc::SYS_clock_getres, 0, Lt, vec![MAX_CLOCKS]),
         (libc::SYS_clock_nanosleep, 0, Lt, vec![MAX_CLOCKS]),
-        // For `abort`.
-        (libc::SYS_tgkill, 0, Eq, vec![pid]),
     ]
 }
 
@@ -100,17 +98,30 @@ pub(super) fn apply() -> io::Result<()> {
 
 fn apply_filters() -> seccompiler::Result<()> {
     let mut allowed = without_conditions(ALWAYS_ALLOWED);
-    for (call, argument, comparison, values) in conditions(std::process::id().cast_signed()) {
+    for (call, argument, comparison, values) in conditions() {
         for value in values {
-            let (size, value) = (SeccompCmpArgLen::Dword, value.cast_unsigned().into());
-            let condition = SeccompCondition::new(argument, size, comparison.clone(), value)?;
+            let condition = compare(argument, comparison.clone(), value)?;
             allowed.entry(call).or_default().push(SeccompRule::new(vec![condition])?);
         }
     }
 
+    // Only for `abort`. With `SIGCONT`, a worker could cancel the signal that pauses it.
+    let to_itself = compare(0, Eq, std::process::id().cast_signed())?;
+    let abort = SeccompRule::new(vec![to_itself, compare(2, Eq, libc::SIGABRT)?])?;
+    allowed.insert(libc::SYS_tgkill, vec![abort]);
+
     // If filters disagree, a trap wins over an error. The second filter forbids further ones.
     add_filter(without_conditions(emulate::CALLS), SeccompAction::Trap, SeccompAction::Allow)?;
     add_filter(allowed, SeccompAction::Allow, SeccompAction::Errno(libc::ENOSYS.cast_unsigned()))
+}
+
+fn compare(
+    argument: u8,
+    comparison: SeccompCmpOp,
+    value: i32,
+) -> seccompiler::Result<SeccompCondition> {
+    let value = value.cast_unsigned().into();
+    Ok(SeccompCondition::new(argument, SeccompCmpArgLen::Dword, comparison, value)?)
 }
 
 fn without_conditions(calls: &[i64]) -> Rules {
