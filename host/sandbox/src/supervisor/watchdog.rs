@@ -28,6 +28,8 @@ const BACKGROUND_DIVISOR: u32 = 20;
 
 /// For the worker's own data and its idle connections.
 const BASE_MEMORY: u64 = 128 * MIB;
+/// The engine's pool keeps 2 MiB ready in each of 100 unused slots, even if their components are gone.
+const MAX_LEFTOVER_MEMORY: u64 = 200 * MIB;
 
 /// What a worker may use for one task: a call, or the creation of an object.
 #[derive(Debug, Clone, Copy)]
@@ -52,6 +54,8 @@ pub(super) struct Watchdog {
     reserved_memory: u64,
     /// The limit follows the peak, because allocators keep freed memory.
     peak_reserved_memory: u64,
+    /// For the pages that released components have left in the engine's pool.
+    leftover_memory: u64,
 }
 
 impl Watchdog {
@@ -102,6 +106,12 @@ impl Watchdog {
         self.reserved_memory -= bytes;
     }
 
+    /// Call this when a component is released. Its instances can't have left more than the peak.
+    pub(super) fn allow_leftovers(&mut self) {
+        self.leftover_memory =
+            (self.leftover_memory + self.peak_reserved_memory).min(MAX_LEFTOVER_MEMORY);
+    }
+
     /// Takes the time and the worker's processor time since the last check, and its current memory.
     pub(super) fn check(
         &mut self,
@@ -110,7 +120,7 @@ impl Watchdog {
         memory: u64,
     ) -> Result<(), WorkerFailure> {
         self.now += elapsed.min(MAX_STEP);
-        if memory > BASE_MEMORY + self.peak_reserved_memory {
+        if memory > BASE_MEMORY + self.peak_reserved_memory + self.leftover_memory {
             return Err(WorkerFailure::Memory);
         }
         self.check_deadlines(cpu)?;

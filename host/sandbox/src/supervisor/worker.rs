@@ -94,6 +94,12 @@ pub(super) struct ObjectEntry {
     pub(super) _key_updates: Option<AbortOnDropHandle<()>>,
 }
 
+impl ObjectEntry {
+    fn is_component(&self) -> bool {
+        self.creation.is_some() && self.http.is_none()
+    }
+}
+
 impl Worker {
     pub(super) fn new(
         tenant: Arc<Tenant>,
@@ -228,6 +234,9 @@ impl Worker {
         let mut state = self.state.lock();
         let Some(object) = state.objects.remove(&id) else { return };
         state.watchdog.release_memory(object.memory);
+        if object.is_component() {
+            state.watchdog.allow_leftovers();
+        }
         self.send(Frame::new(&Command::Release(id)));
     }
 
