@@ -287,7 +287,11 @@ impl Worker {
         let used = state.take_cpu(self.pid);
         let memory = state.read_memory(self.pid);
         match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
-            Err(failure) => self.end_locked(&mut state, Some(failure)),
+            Err(failure) => {
+                // The worker can keep its own task in the host busy, and grow in the meantime.
+                self.pid.signal(Signal::KILL);
+                self.end_locked(&mut state, Some(failure));
+            }
             Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
             Ok(()) => {}
         }
