@@ -18,6 +18,7 @@ mod rocketmq;
 mod sandbox;
 #[cfg(feature = "sqs")]
 mod sqs;
+mod worker;
 
 pub use config::config;
 pub use guest::guest;
@@ -28,6 +29,7 @@ pub use rocketmq::rocketmq;
 pub use sandbox::{artefact, component};
 #[cfg(feature = "sqs")]
 pub use sqs::sqs;
+pub use worker::worker;
 
 /// A fuzz target.
 #[derive(Debug, Clone, Copy)]
@@ -52,4 +54,5 @@ pub const TARGETS: &[Target] = &[
     Target { name: "guest", run: guest, max_len: 4_096 },
     Target { name: "component", run: component, max_len: 8_192 },
     Target { name: "artefact", run: artefact, max_len: 4_096 },
+    Target { name: "worker", run: worker, max_len: 8_192 },
 ];

@@ -68,10 +68,18 @@ macro_rules! targets {
     ($($name:ident)*) => { $( #[test] fn $name() { run(stringify!($name)); } )* };
 }
 
-targets! { config guest component artefact }
+targets! { config guest component artefact worker }
 #[cfg(feature = "sqs")]
 targets! { sqs }
 #[cfg(feature = "pubsub")]
 targets! { pubsub }
 #[cfg(feature = "rocketmq")]
 targets! { rocketmq }
+
+/// Otherwise a change of the protocol would leave the target with nothing to check.
+#[test]
+fn the_corpus_of_worker_has_valid_events() {
+    for input in read_corpus(TARGETS.iter().find(|target| target.name == "worker").unwrap()) {
+        assert!(pumphouse_sandbox::protocol::decode_event(&input).is_some(), "{input:?}");
+    }
+}

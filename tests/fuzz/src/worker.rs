@@ -1,0 +1,59 @@
+//! The events that a compromised worker can send to its host.
+
+use std::time::Duration;
+
+use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
+use pumphouse_contract::{CallReport, Outcome, Outgoing};
+use pumphouse_sandbox::protocol::{Event, Request, decode_event};
+
+/// How long the call took on the host's clock.
+const ELAPSED: Duration = Duration::from_secs(1);
+const MAX_LINE_BYTES: usize = 4_096;
+const MAX_LINES: usize = 32;
+/// The host adds up the counts of many calls.
+const MAX_COUNT: u64 = 1 << 40;
+
+/// Decodes the bytes as one of a worker's frames, without its length.
+///
+/// # Panics
+/// The host would use a value that no honest worker can send.
+pub fn worker(data: &[u8]) {
+    let Some(event) = decode_event(data) else { return };
+    match event {
+        Event::Finished(_, Some(answer)) => check_report(answer.into_report(ELAPSED)),
+        Event::Request(_, Request::Publish { message, .. }) => {
+            check_delay(Outgoing::from(message).delay);
+        }
+        _ => {}
+    }
+}
+
+fn check_report(CallReport { result, usage, output, hold }: CallReport) {
+    assert!(usage.cpu <= ELAPSED && usage.instantiation <= ELAPSED, "{usage:?}");
+    let counts = [usage.memory_peak, usage.host_calls, usage.bytes_in, usage.bytes_out];
+    assert!(counts.iter().all(|count| *count <= MAX_COUNT), "{usage:?}");
+    assert!(hold.is_none_or(|hold| (MIN_HOLD..=MAX_HOLD).contains(&hold)), "{hold:?}");
+    check_lines(&output);
+
+    match result {
+        Ok(Outcome::Ack | Outcome::Reject(_)) => {}
+        Ok(Outcome::Defer(delay)) => check_delay(delay),
+        Err(fault) => {
+            check_lines(&[fault.detail]);
+            check_lines(&fault.backtrace);
+            check_lines(&fault.last_logs);
+        }
+    }
+}
+
+/// A guest gives its delays in milliseconds, with 64 bits.
+fn check_delay(delay: Option<Duration>) {
+    assert!(u64::try_from(delay.unwrap_or_default().as_millis()).is_ok(), "{delay:?}");
+}
+
+fn check_lines(lines: &[String]) {
+    assert!(lines.len() <= MAX_LINES, "{} lines", lines.len());
+    for line in lines {
+        assert!(line.len() <= MAX_LINE_BYTES && !line.contains(char::is_control), "{line:?}");
+    }
+}
