@@ -94,6 +94,12 @@ pub(super) struct ObjectEntry {
     pub(super) _key_updates: Option<AbortOnDropHandle<()>>,
 }
 
+impl ObjectEntry {
+    fn is_component(&self) -> bool {
+        self.creation.is_some() && self.http.is_none()
+    }
+}
+
 impl Worker {
     pub(super) fn new(
         tenant: Arc<Tenant>,
@@ -228,6 +234,9 @@ impl Worker {
         let mut state = self.state.lock();
         let Some(object) = state.objects.remove(&id) else { return };
         state.watchdog.release_memory(object.memory);
+        if object.is_component() {
+            state.watchdog.allow_leftovers();
+        }
         self.send(Frame::new(&Command::Release(id)));
     }
 
@@ -278,7 +287,11 @@ impl Worker {
         let used = state.take_cpu(self.pid);
         let memory = state.read_memory(self.pid);
         match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
-            Err(failure) => self.end_locked(&mut state, Some(failure)),
+            Err(failure) => {
+                // The worker can keep its own task in the host busy, and grow in the meantime.
+                self.pid.signal(Signal::KILL);
+                self.end_locked(&mut state, Some(failure));
+            }
             Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
             Ok(()) => {}
         }
