@@ -67,26 +67,10 @@ impl Host {
         u32::try_from(self.target.unwrap_or(pid).as_raw_nonzero().get()).expect("a process id")
     }
 
-    /// The process ids of a tenant's workers.
-    #[must_use]
-    pub fn workers_of(&self, tenant: &str) -> Vec<Pid> {
-        let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
-        let threads = std::fs::read_dir(format!("/proc/{}/task", self.id())).expect("a process");
-        let children: String =
-            threads.flatten().map(|thread| read(thread.path().join("children"))).collect();
-
-        let command = format!("pumphouse\0worker\0tenant\0{tenant}\0");
-        children
-            .split_whitespace()
-            .filter(|id| read(format!("/proc/{id}/cmdline").into()) == command)
-            .filter_map(|id| Pid::from_raw(id.parse().ok()?))
-            .collect()
-    }
-
     /// The host's resident memory and its workers' private memory, in bytes.
     #[must_use]
     pub fn memory_with_workers(&self) -> u64 {
-        resident_bytes(self.id()) + self.metrics().sum("pumphouse_worker_memory_bytes", &[]) as u64
+        crate::resident_bytes(self.id())
     }
 
     /// Sends later signals to the child that is process 1 in a PID namespace.

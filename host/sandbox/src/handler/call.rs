@@ -203,6 +203,13 @@ impl ReadyCall {
 impl ports::Call for ReadyCall {
     /// Moves the call to the guests' runtime. Dropping the future aborts it.
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
+        // Such a call only waits for its worker, so another thread would only delay it.
+        if matches!(self.component.code, LoadedCode::Remote(_))
+            && invocation.effects.transaction.is_none()
+        {
+            return Box::pin(self.run_inline(invocation).in_current_span());
+        }
+
         let handler = self.call.version.component.handler.clone();
         let call = self.run_inline(invocation).in_current_span();
         let task = AbortOnDropHandle::new(handler.resources.guest_runtime.spawn(call));

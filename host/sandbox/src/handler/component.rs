@@ -247,7 +247,7 @@ impl LazyComponent {
                 let workers = supervisor.tenant(&owner.tenant);
                 let code = self
                     .run_blocking(move || RemoteCode::new(workers, artifact, profile, max_memory));
-                Ok(LoadedCode::Remote(code.await?.checked().await?))
+                Ok(LoadedCode::Remote(code.await?.load_in_worker().await?))
             }
         }
     }
@@ -263,7 +263,7 @@ impl LazyComponent {
                 )
             }
             LoadedCode::Remote(code) => {
-                LoadedCode::Remote(code.with_memory_limit(max_memory).checked().await?)
+                LoadedCode::Remote(code.with_memory_limit(max_memory).load_in_worker().await?)
             }
         };
         Ok(self.keep(code, previous.is_cached))

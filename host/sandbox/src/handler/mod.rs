@@ -326,7 +326,7 @@ impl LoadedHandler {
         self.is_unloaded.store(true, Ordering::Relaxed);
         // A compromised worker could keep the connections of a grant that is gone.
         if let Runner::Workers(supervisor) = &self.context.resources.runner {
-            supervisor.tenant(&self.context.owner.tenant).retire();
+            supervisor.tenant(&self.context.owner.tenant).retire_main_worker();
         }
     }
 

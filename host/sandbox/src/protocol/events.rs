@@ -19,8 +19,10 @@ use crate::guest::{MAX_RESULT_BYTES, MAX_TAIL_LINE_BYTES};
 use crate::tenant::MAX_LINE_BYTES;
 use crate::util::escape;
 
-/// Maximum number of a message's headers, and of a statement's parameters. PostgreSQL allows fewer.
-const MAX_FIELDS: usize = 100_000;
+/// PostgreSQL allows fewer, and says so.
+const MAX_PARAMETERS: usize = 100_000;
+/// No other task can use the host's thread while it checks a message's headers.
+const MAX_HEADERS: usize = 1_000;
 /// Maximum number of lines in a backtrace, and in a call's output.
 const MAX_LINES: usize = 32;
 
@@ -67,7 +69,7 @@ pub enum Request {
     Query {
         call: Id,
         text: String,
-        parameters: Bounded<Parameter, MAX_FIELDS>,
+        parameters: Bounded<Parameter, MAX_PARAMETERS>,
     },
     StartSpan {
         call: Id,
@@ -82,7 +84,7 @@ pub enum Request {
 /// The fields of an outgoing message that a handler may choose.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Publication {
-    pub headers: Bounded<(String, String), MAX_FIELDS>,
+    pub headers: Bounded<(String, String), MAX_HEADERS>,
     pub content_type: Option<String>,
     pub ordering_key: Option<String>,
     pub delay: Option<Duration>,

@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::FaultKind;
 use pumphouse_contract::ports::{ChildSpan, Effects, Operation, OperationResult, Statement};
 use pumphouse_http::{FAILURE_KINDS, HttpClient, Socket, SocketRequest};
 use tokio::io::BufReader;
@@ -20,7 +21,7 @@ use super::connection::{BUFFER_BYTES, Frame, read_event_frame};
 use super::worker::Worker;
 use crate::executor::LoadError;
 use crate::protocol::{
-    Answer, Command, Event, Id, Reply, Request, SpanOperation, SpanResult, decode_event,
+    Answer, Command, Event, FaultData, Id, Reply, Request, SpanOperation, SpanResult, decode_event,
 };
 use crate::schedule::{CallObserver as _, Stopwatch};
 use crate::tenant::{LogSink, MAX_LINE_BYTES};
@@ -124,8 +125,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn finish_call(&self, id: Id, answer: Option<Box<Answer>>) -> Result<(), Violation> {
+    fn finish_call(&self, id: Id, mut answer: Option<Box<Answer>>) -> Result<(), Violation> {
         let mut state = self.worker.state.lock();
+        if let Some(answer) = answer.as_mut().filter(|it| it.result.is_ok())
+            && state.watchdog.has_expired(id)
+        {
+            answer.result = Err(expired_answer());
+        }
         if state.objects.contains_key(&id) || !state.watchdog.finish_task(id) {
             return Err(Violation);
         }
@@ -237,6 +243,16 @@ fn to_operation_result(result: &SpanResult) -> OperationResult<'_> {
             let known = FAILURE_KINDS.into_iter().find(|known| known == kind);
             OperationResult::Failed(known.unwrap_or("_OTHER"))
         }
+    }
+}
+
+/// An honest worker may have been frozen after its guest had answered, so the handler isn't blamed.
+fn expired_answer() -> FaultData {
+    FaultData {
+        kind: FaultKind::Host,
+        detail: "the tenant's worker sent the answer after the deadline".to_owned(),
+        backtrace: Default::default(),
+        last_logs: Default::default(),
     }
 }
 

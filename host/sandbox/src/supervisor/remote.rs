@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::isolation::WorkerFailure;
 use pumphouse_contract::ports::{AwsKeys, Queryable, Statement};
 use pumphouse_contract::{CallReport, Fault, FaultKind};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -110,8 +111,8 @@ impl RemoteCode {
     }
 
     /// Lets the tenant's worker load and link the component.
-    pub(crate) async fn checked(self) -> Result<Self, LoadError> {
-        let worker = self.handle.workers.shared().await.map_err(LoadError::Host)?;
+    pub(crate) async fn load_in_worker(self) -> Result<Self, LoadError> {
+        let worker = self.handle.workers.main_worker().await.map_err(LoadError::Host)?;
         worker.create(self.handle.id, || self.describe()).await?;
         Ok(self)
     }
@@ -122,7 +123,7 @@ impl RemoteCode {
         version: &RemoteVersion,
         services: &Services,
     ) -> Result<(), Fault> {
-        let worker = self.handle.workers.shared().await.map_err(host_fault)?;
+        let worker = self.handle.workers.main_worker().await.map_err(host_fault)?;
         self.create_objects(&worker, version, services).await.map(drop)
     }
 
@@ -197,7 +198,7 @@ impl RemoteCode {
 
         result.await.map(|()| id).map_err(|error| {
             // Another worker has loaded this component, so the next one may succeed.
-            worker.retire();
+            worker.end(Some(WorkerFailure::Crashed));
             let (LoadError::Rejected(reason)
             | LoadError::Incompatible(reason)
             | LoadError::Host(reason)) = error;
@@ -348,7 +349,7 @@ fn budget(GuestCall { purpose, services, invocation, .. }: &GuestCall<'_>) -> Bu
 async fn forward_keys(worker: Arc<Worker>, version: Id, mut keys: watch::Receiver<Vec<AwsKeys>>) {
     while keys.changed().await.is_ok() {
         let frame = Frame::new(&Command::SetKeys(version, keys.borrow_and_update().clone()));
-        // The lock keeps this behind the command that creates the version.
+        // Waits until `Worker::create` has queued the version itself.
         let _state = worker.state.lock();
         worker.send(frame);
     }

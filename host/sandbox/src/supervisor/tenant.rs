@@ -1,6 +1,6 @@
 //! The workers of one tenant.
 //!
-//! All its calls usually share one worker. If that fails, the host can't know which call is to blame.
+//! All its calls usually run in its main worker. If that fails, the host can't know which call is to blame.
 //! So their messages become suspects, and each gets a separate worker when it returns. A failure
 //! counts against a message only if no other call can have caused it.
 
@@ -21,7 +21,7 @@ use crate::protocol::Id;
 use crate::schedule::CallObserver as _;
 use crate::tenant::Tenant;
 
-/// The time between two starts of the shared worker, if the first has failed.
+/// The time between two starts of the main worker, if the first has failed.
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many suspects of one tenant run concurrently.
@@ -36,7 +36,7 @@ pub(crate) struct TenantWorkers {
     tenant: Arc<Tenant>,
     pub(super) launcher: Arc<Launcher>,
     state: Mutex<State>,
-    /// Held while the shared worker starts.
+    /// Held while the main worker starts.
     starting: Arc<tokio::sync::Mutex<()>>,
     separate_workers: Arc<Semaphore>,
 }
@@ -45,16 +45,23 @@ pub(crate) struct TenantWorkers {
 struct State {
     /// Includes separate workers, and retired ones that finish their calls.
     workers: Vec<Arc<Worker>>,
-    shared: Option<Arc<Worker>>,
-    /// The shared worker doesn't start again before this.
+    main_worker: Option<Arc<Worker>>,
+    /// The main worker doesn't start again before this.
     next_start: Option<Instant>,
-    /// The messages that a failure has interrupted, and whether each needs a separate worker.
-    suspects: HashMap<MessageHash, bool>,
+    /// The messages that a failure has interrupted.
+    suspects: HashMap<MessageHash, NextWorker>,
     cpu: Duration,
     /// The part of `cpu` that [`TenantWorkers::check`] hasn't returned yet.
     new_cpu: Duration,
     failures: BTreeMap<WorkerFailure, u64>,
     last_failure: Option<(WorkerFailure, Timestamp)>,
+}
+
+/// Where an interrupted message runs when it returns.
+#[derive(PartialEq)]
+enum NextWorker {
+    Main,
+    Separate,
 }
 
 /// The worker for one call. Dropping this ends a separate one.
@@ -93,8 +100,8 @@ impl TenantWorkers {
         self: &Arc<Self>,
         message: MessageHash,
     ) -> Result<Assignment, String> {
-        if self.state.lock().suspects.get(&message) != Some(&true) {
-            return Ok(Assignment { worker: self.shared().await?, separate: None });
+        if self.state.lock().suspects.get(&message) != Some(&NextWorker::Separate) {
+            return Ok(Assignment { worker: self.main_worker().await?, separate: None });
         }
 
         let separate = self.separate_workers.clone().acquire_owned().await.ok();
@@ -103,33 +110,33 @@ impl TenantWorkers {
             .await
     }
 
-    /// Returns the shared worker, and starts it if necessary.
-    pub(super) async fn shared(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
-        if let Some(worker) = self.usable_shared() {
+    /// Returns the main worker, and starts it if necessary.
+    pub(super) async fn main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
+        if let Some(worker) = self.usable_main_worker() {
             return Ok(worker);
         }
         let starting = self.starting.clone().lock_owned().await;
-        if let Some(worker) = self.usable_shared() {
+        if let Some(worker) = self.usable_main_worker() {
             return Ok(worker);
         }
 
         let this = self.clone();
         self.on_runtime(async move {
             let _starting = starting;
-            this.replace_shared().await
+            this.replace_main_worker().await
         })
         .await
     }
 
-    fn usable_shared(&self) -> Option<Arc<Worker>> {
-        let worker = self.state.lock().shared.clone()?;
+    fn usable_main_worker(&self) -> Option<Arc<Worker>> {
+        let worker = self.state.lock().main_worker.clone()?;
         if worker.max_running != self.tenant.limits().max_running {
-            self.retire();
+            self.retire_main_worker();
         }
-        worker.keep_alive().then_some(worker)
+        worker.try_use().then_some(worker)
     }
 
-    async fn replace_shared(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
+    async fn replace_main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
         let next_start = self.state.lock().next_start;
         if let Some(time) = next_start {
             sleep_until(time.into()).await;
@@ -137,15 +144,15 @@ impl TenantWorkers {
         self.state.lock().next_start = Some(Instant::now() + RESTART_INTERVAL);
 
         let worker = self.start(self.tenant.limits().max_running).await?;
-        self.state.lock().shared = Some(worker.clone());
+        self.state.lock().main_worker = Some(worker.clone());
         Ok(worker)
     }
 
-    /// Lets the shared worker finish its calls, and gives later ones to a new worker.
-    pub(crate) fn retire(&self) {
+    /// Lets the main worker finish its calls, and gives later ones to a new worker.
+    pub(crate) fn retire_main_worker(&self) {
         let mut state = self.state.lock();
         state.next_start = None;
-        state.shared.take().inspect(|worker| worker.retire());
+        state.main_worker.take().inspect(|worker| worker.retire());
     }
 
     /// The work goes on if the caller stops waiting.
@@ -212,7 +219,8 @@ impl TenantWorkers {
         if suspects.len() >= MAX_SUSPECTS {
             suspects.clear();
         }
-        suspects.entry(message).and_modify(|it| *it = true).or_insert(!is_external);
+        let is_excused = is_external && !suspects.contains_key(&message);
+        suspects.insert(message, if is_excused { NextWorker::Main } else { NextWorker::Separate });
 
         let is_guilty = assignment.is_separate() || (end.tasks == 1 && !is_external);
         let kind = match failure {

@@ -19,8 +19,8 @@ const GRACE: Duration = Duration::from_millis(1_500);
 /// so the rest of that time doesn't count.
 const MAX_STEP: Duration = Duration::from_millis(200);
 
-/// A worker that used less time while it was late wasn't computing.
-const MIN_LATE_CPU: Duration = Duration::from_millis(100);
+/// A worker that used less time while it was overdue wasn't computing.
+const MIN_OVERDUE_CPU: Duration = Duration::from_millis(100);
 /// Processor time that a worker may use in addition to the limits of its tasks.
 const SPARE_CPU: Duration = Duration::from_secs(1);
 /// It may also always use a twentieth of a processor, for cleaning up.
@@ -49,8 +49,8 @@ pub(super) struct Watchdog {
     unexplained_cpu: Duration,
     /// The processor time that the tasks that finished since the last check were allowed to use.
     finished_cpu: Duration,
-    /// The processor time since a task became late. `None` if none is.
-    late_cpu: Option<Duration>,
+    /// The processor time since a task became overdue. `None` if none is.
+    overdue_cpu: Option<Duration>,
     reserved_memory: u64,
     /// The limit follows the peak, because allocators keep freed memory.
     peak_reserved_memory: u64,
@@ -92,7 +92,12 @@ impl Watchdog {
         self.longest_delay().is_some_and(|delay| delay > GRACE / 2)
     }
 
-    /// `None` if no task is late.
+    /// Whether it is too late for this task's answer to count.
+    pub(super) fn has_expired(&self, id: Id) -> bool {
+        self.tasks.get(&id).is_some_and(|(_, deadline)| self.now > *deadline + GRACE / 2)
+    }
+
+    /// `None` if no task is overdue.
     fn longest_delay(&self) -> Option<Duration> {
         self.now.checked_sub(self.tasks.values().map(|(_, deadline)| *deadline).min()?)
     }
@@ -129,16 +134,16 @@ impl Watchdog {
 
     fn check_deadlines(&mut self, cpu: Duration) -> Result<(), WorkerFailure> {
         let Some(delay) = self.longest_delay() else {
-            self.late_cpu = None;
+            self.overdue_cpu = None;
             return Ok(());
         };
 
-        // The first check's time was mostly used before the deadline.
-        let late_cpu = self.late_cpu.map_or(Duration::ZERO, |before| before + cpu);
-        self.late_cpu = Some(late_cpu);
+        // Leave out the step in which the deadline passed.
+        let overdue_cpu = self.overdue_cpu.map_or(Duration::ZERO, |before| before + cpu);
+        self.overdue_cpu = Some(overdue_cpu);
         if delay <= GRACE {
             Ok(())
-        } else if late_cpu < MIN_LATE_CPU {
+        } else if overdue_cpu < MIN_OVERDUE_CPU {
             Err(WorkerFailure::Unresponsive)
         } else {
             Err(WorkerFailure::Deadline)
@@ -174,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_worker_is_blamed_only_if_it_computes() {
+    fn an_overdue_worker_is_blamed_only_if_it_computes() {
         let failure = |cpu| first_failure(with_task(SECOND, MINUTE), cpu);
         assert_eq!(failure(STEP), Some((WorkerFailure::Deadline, 2_600)));
         assert_eq!(failure(Duration::ZERO), Some((WorkerFailure::Unresponsive, 2_600)));

@@ -25,9 +25,12 @@ use crate::schedule::CallObserver as _;
 use crate::tenant::Tenant;
 
 /// How long a worker without instances waits for another message.
-const MAX_IDLE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The same if it has only checked deployments, is retired, or has no components left.
-const MIN_IDLE: Duration = Duration::from_secs(1);
+const SHORT_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The longest pause of a worker that must answer soon. It then runs until the next check.
+const MAX_OVERDUE_PAUSE: Duration = Duration::from_millis(80);
 
 /// How often a worker's memory is read.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(80);
@@ -59,7 +62,7 @@ pub(super) struct State {
     pub(super) was_called: bool,
     /// A retired worker gets no new work.
     is_retired: bool,
-    is_paused: bool,
+    paused_since: Option<Instant>,
     /// Once this is set, the process's id may belong to another one.
     end: Option<End>,
     /// The number of its calls that need no processor now.
@@ -114,7 +117,7 @@ impl Worker {
             last_used: Instant::now(),
             was_called: false,
             is_retired: false,
-            is_paused: false,
+            paused_since: None,
             end: None,
             in_host_call: 0,
             host_cpu: Duration::ZERO,
@@ -185,7 +188,7 @@ impl Worker {
     }
 
     /// Returns whether the worker takes new work. If so, it won't end as idle in the next moment.
-    pub(super) fn keep_alive(&self) -> bool {
+    pub(super) fn try_use(&self) -> bool {
         let mut state = self.state.lock();
         let is_usable = state.end.is_none() && !state.is_retired;
         if is_usable {
@@ -266,12 +269,14 @@ impl Worker {
         (calls..before).for_each(|_| self.tenant.concurrency.leave_host_call());
     }
 
-    /// A worker with a late task keeps running, because it must be able to answer.
+    /// A worker must be able to answer, but must not gain much time by answering late.
     pub(super) fn set_paused(&self, is_paused: bool) {
         let mut state = self.state.lock();
-        let is_paused = is_paused && !state.watchdog.must_answer_soon();
-        if state.end.is_none() && state.is_paused != is_paused {
-            state.is_paused = is_paused;
+        let has_waited =
+            state.paused_since.is_some_and(|since| since.elapsed() >= MAX_OVERDUE_PAUSE);
+        let is_paused = is_paused && !(has_waited && state.watchdog.must_answer_soon());
+        if state.end.is_none() && state.paused_since.is_some() != is_paused {
+            state.paused_since = is_paused.then(Instant::now);
             self.pid.signal(if is_paused { Signal::STOP } else { Signal::CONT });
         }
     }
@@ -283,6 +288,10 @@ impl Worker {
         if state.end.is_some() {
             return Duration::ZERO;
         }
+
+        // A pause doesn't use up the rest of the time to answer.
+        let is_excused = state.paused_since.is_some() && state.watchdog.must_answer_soon();
+        let elapsed = if is_excused { Duration::ZERO } else { elapsed };
 
         let used = state.take_cpu(self.pid);
         let memory = state.read_memory(self.pid);
@@ -326,13 +335,13 @@ impl State {
 
     fn is_idle(&self, idle_timeout: Duration) -> bool {
         let idle = self.last_used.elapsed();
-        if idle < MIN_IDLE || self.watchdog.tasks() > 0 {
+        if idle < SHORT_IDLE_TIMEOUT || self.watchdog.tasks() > 0 {
             return false;
         }
 
         let expects_messages = self.was_called && !self.is_retired && !self.objects.is_empty();
         let has_instances = || self.objects.values().any(|object| object.creation.is_none());
-        !expects_messages || (idle >= idle_timeout.min(MAX_IDLE) && !has_instances())
+        !expects_messages || (idle >= idle_timeout.min(IDLE_TIMEOUT) && !has_instances())
     }
 }
 

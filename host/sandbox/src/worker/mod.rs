@@ -28,7 +28,7 @@ const EXIT_USAGE: u8 = 64;
 const NICENESS: i32 = 2;
 
 /// For the tenant's connections, components and bundles.
-const MAX_OPEN_FILES: u64 = 16_384;
+const MAX_OPEN_FILES: u64 = 8_192;
 
 /// The main function of a [`WorkerProgram`](crate::WorkerProgram). Compiles a component or runs a
 /// tenant's handlers, as the arguments that the sandbox added say.

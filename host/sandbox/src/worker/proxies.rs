@@ -47,7 +47,8 @@ impl Outbox for CallProxy {
         let Outgoing { headers, content_type, ordering_key, delay, body, .. } = message;
         let headers =
             headers.iter().filter_map(|(name, it)| Some((name.into(), it.as_str()?.into())));
-        let headers = Bounded::new(headers.collect()).ok_or("the message has too many headers")?;
+        let headers =
+            Bounded::new(headers.collect()).ok_or("the message has more than 1,000 headers")?;
         let message = Publication { headers, content_type, ordering_key, delay, body };
 
         let (call, destination) = (self.call, destination.to_owned());

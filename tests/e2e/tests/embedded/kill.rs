@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pumphouse_e2e::script::{done, done_after, hang_once, sequence};
-use pumphouse_e2e::{Signal, TIMEOUT, TestEnv, wait_until};
-use rustix::process::kill_process;
+use pumphouse_e2e::{Signal, TIMEOUT, TestEnv, wait_until, workers_of};
+use rustix::process::{Pid, kill_process};
 use serde_json::json;
 
 use crate::common::{originals, set, work};
@@ -161,8 +161,8 @@ fn a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
     let ids = env.publish_all("work", &[], &[hang_once()]);
     host.wait_for_calls(&ids);
     let find_worker = || {
-        host.wait_for(TIMEOUT, "one worker", || match host.workers_of("acme").as_slice() {
-            [worker] => Some(*worker),
+        host.wait_for(TIMEOUT, "one worker", || match workers_of(host.id(), "acme").as_slice() {
+            [worker] => Pid::from_raw(worker.cast_signed()),
             _ => None,
         })
     };

@@ -123,7 +123,7 @@ impl Attacker {
             ["empty-frame"] => self.write(&[0; 4]),
             ["huge-frame"] => self.write(&[0xff; 4]),
             ["huge-list"] => {
-                self.report_reply(publish_headers(call, vec![Default::default(); 100_001]))
+                self.report_reply(publish_headers(call, vec![Default::default(); 1_001]))
             }
             ["second-ready"] => self.send(&Event::Ready(Bounded::default())),
             ["answer-for-a-version"] => self.finish(version, answer(Outcome::Ack)),
@@ -136,7 +136,7 @@ impl Attacker {
             ["message-flood"] => self.flood(&Event::Request(0, publish(call, "out", MIB))),
             ["dial-flood"] => self.flood(&Event::Request(0, dial(version, "127.0.0.1", 1))),
             ["header-flood"] => {
-                let headers = (0..100_000).map(|n| (n.to_string(), String::new())).collect();
+                let headers = (0..1_000).map(|n| (n.to_string(), String::new())).collect();
                 self.flood(&Event::Request(0, publish_headers(call, headers)));
             }
 
