@@ -107,8 +107,8 @@ impl Attacker {
             ["reveal-version"] => self.report(version.to_string()),
             ["reveal-previous-call"] => self.report(previous_call.to_string()),
             ["answer-as", call] => self.finish(call.parse().unwrap(), answer(Outcome::Ack)),
-            ["late-answer"] => {
-                sleep(Duration::from_secs(10));
+            ["answer-after", millis] => {
+                sleep(Duration::from_millis(millis.parse().unwrap()));
                 self.finish(call, answer(Outcome::Ack));
             }
             ["absurd-answer"] => self.finish(call, absurd_answer()),

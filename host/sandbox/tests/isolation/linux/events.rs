@@ -171,8 +171,12 @@ async fn a_second_answer_ends_the_worker() {
 
 async fn a_late_answer_does_not_count() {
     let attacker = Host::new().attacker(deadline_ms(200), &[]).await;
-    assert!(attacker.call("late-answer").await.result.is_err());
+    assert!(attacker.call("answer-after 10000").await.result.is_err());
     attacker.expect_overrun();
+
+    // Just before the worker would be killed.
+    let attacker = Host::new().attacker(deadline_ms(200), &[]).await;
+    assert!(attacker.call("answer-after 1600").await.result.is_err());
 }
 
 async fn an_absurd_answer_is_limited() {
