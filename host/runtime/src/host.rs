@@ -175,6 +175,7 @@ impl Host {
         for handler in active.handlers.values() {
             handler.unload();
         }
+        let _ = timeout(TASK_TIMEOUT, self.services.sandbox.end_unused_workers()).await;
     }
 
     /// Aborts the running calls, so that [`stop`](Self::stop) needn't wait for them. Their messages

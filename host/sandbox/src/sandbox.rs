@@ -135,6 +135,14 @@ impl Sandbox {
         self.shared.resources.memory_cache.len()
     }
 
+    /// Ends the workers of [unloaded](LoadedHandler::unload) handlers that have no more calls, and waits
+    /// until they are gone. Until then, their files keep the cache's disk busy.
+    pub async fn end_unused_workers(&self) {
+        if let Runner::Workers(supervisor) = &self.shared.resources.runner {
+            supervisor.end_unused_workers().await;
+        }
+    }
+
     /// Aborts all calls, which end with a fault of the kind `host`. Does not wait.
     pub fn shutdown(&self) {
         drop(self.shared.cleanup.lock().take());

@@ -78,6 +78,16 @@ impl Supervisor {
         task.await.map_err(|error| error.to_string())?
     }
 
+    pub(crate) async fn end_unused_workers(&self) {
+        let mut workers: Vec<_> =
+            self.tenants.lock().values().flat_map(|it| it.workers()).collect();
+        workers.retain(|worker| worker.is_unused());
+        workers.iter().for_each(|worker| worker.end(None));
+        for worker in workers {
+            worker.exited.cancelled().await;
+        }
+    }
+
     pub(crate) fn isolation(&self) -> IsolationStatus {
         IsolationStatus { isolation: Isolation::Process, missing: self.launcher.missing() }
     }

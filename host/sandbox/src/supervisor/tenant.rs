@@ -279,7 +279,7 @@ impl TenantWorkers {
         }
     }
 
-    fn workers(&self) -> Vec<Arc<Worker>> {
+    pub(super) fn workers(&self) -> Vec<Arc<Worker>> {
         self.state.lock().workers.clone()
     }
 }

@@ -50,6 +50,8 @@ pub(super) struct Worker {
     commands: UnboundedSender<Frame>,
     pub(super) state: Mutex<State>,
     stop: CancellationToken,
+    /// Cancelled when the process is gone.
+    pub(super) exited: CancellationToken,
 }
 
 pub(super) struct State {
@@ -125,8 +127,8 @@ impl Worker {
             memory: 0,
             memory_read_at: (Instant::now(), Duration::ZERO),
         });
-        let stop = CancellationToken::new();
-        (Arc::new(Self { tenant, pid, max_running, commands, state, stop }), frames)
+        let (stop, exited) = Default::default();
+        (Arc::new(Self { tenant, pid, max_running, commands, state, stop, exited }), frames)
     }
 
     /// Exchanges frames until the worker ends. Returns its processor time since the last check.
@@ -181,6 +183,13 @@ impl Worker {
             drop(creation.set(Err(error.clone())));
         }
         self.set_in_host_call(&mut state, 0);
+        self.exited.cancel();
+    }
+
+    /// Whether it is retired, and no caller waits for it.
+    pub(super) fn is_unused(&self) -> bool {
+        let state = self.state.lock();
+        state.is_retired && state.calls.is_empty()
     }
 
     pub(super) fn retire(&self) {

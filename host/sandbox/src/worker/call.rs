@@ -1,6 +1,8 @@
 //! One call in a worker.
 
 use std::collections::{BTreeMap, HashMap};
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -10,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 
-use super::connection::send;
+use super::connection::{flush, send};
 use super::proxies::{CallProxy, LimiterProxy, ParentSpanProxy};
 use crate::engine::Profile;
 use crate::executor::{Code, GuestCall, Instance};
@@ -103,6 +105,18 @@ impl Calls {
     }
 }
 
+/// Sends a call's log lines whenever it yields or waits. Its last ones share a write with its answer.
+async fn flush_at_yields<F: Future>(mut call: Pin<&mut F>) -> F::Output {
+    poll_fn(|cx| {
+        let result = call.as_mut().poll(cx);
+        if result.is_pending() {
+            flush();
+        }
+        result
+    })
+    .await
+}
+
 /// Tells the host that a call has ended, also after a cancellation or a panic.
 struct AnswerGuard {
     calls: Arc<Calls>,
@@ -112,7 +126,7 @@ struct AnswerGuard {
 
 impl AnswerGuard {
     async fn run(mut self, data: CallData, objects: CallObjects) {
-        self.answer = self.calls.run(self.id, data, objects).await;
+        self.answer = flush_at_yields(pin!(self.calls.run(self.id, data, objects))).await;
     }
 }
 

@@ -17,10 +17,12 @@ use crate::schedule::block_for_guest;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
+const MAX_UNWRITTEN_BYTES: usize = 8 * 1024;
+
 type OnReply = Box<dyn FnOnce(Reply, Option<OwnedFd>) + Send>;
 
-/// Held while a frame is written.
-static OUTPUT: Mutex<()> = Mutex::new(());
+/// The frames that wait for the next write. Locked during a write.
+static OUTPUT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static OPEN_REQUESTS: Mutex<BTreeMap<Id, OnReply>> = Mutex::new(BTreeMap::new());
 static NEXT_REQUEST: AtomicU64 = AtomicU64::new(0);
 
@@ -67,18 +69,38 @@ pub(super) fn send(event: &Event) -> bool {
         return false;
     }
 
+    write(&frame, 0);
+    true
+}
+
+/// Sends a small event together with the next one, or at the next [`flush`].
+pub(super) fn send_later(event: &Event) {
+    write(&encode(event), MAX_UNWRITTEN_BYTES);
+}
+
+pub(super) fn flush() {
+    write(&[], 0);
+}
+
+/// Adds a frame to the output, and writes that if it then has more than `max_unwritten` bytes.
+fn write(frame: &[u8], max_unwritten: usize) {
     block_for_guest(|| {
-        let _output = OUTPUT.lock();
-        let mut rest = frame.as_slice();
-        while !rest.is_empty() {
-            match retry_on_intr(|| rustix::io::write(io::stdin(), rest)) {
-                Ok(written) => rest = rest.get(written..).unwrap_or_default(),
-                // The host is gone.
-                Err(_) => std::process::exit(1),
-            }
+        let mut output = OUTPUT.lock();
+        output.extend_from_slice(frame);
+        if output.len() > max_unwritten {
+            write_all(&std::mem::take(&mut *output));
         }
     });
-    true
+}
+
+fn write_all(mut bytes: &[u8]) {
+    while !bytes.is_empty() {
+        match retry_on_intr(|| rustix::io::write(io::stdin(), bytes)) {
+            Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
+            // The host is gone.
+            Err(_) => std::process::exit(1),
+        }
+    }
 }
 
 /// Passes a reply to its request, if that still waits.

@@ -52,6 +52,9 @@ pub fn run_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 fn serve() -> io::Result<()> {
+    // Otherwise `top` shows "exe".
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::set_name(c"pumphouse-work");
     ignore_requests_to_stop();
     let mut input = connection::input();
     let setup: Setup = read_frame(&mut input)?;

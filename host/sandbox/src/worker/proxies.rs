@@ -14,7 +14,7 @@ use pumphouse_http::{DialError, Dialer, Socket, SocketRequest};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::connection::{request, request_blocking, send};
+use super::connection::{request, request_blocking, send, send_later};
 use crate::protocol::{Bounded, Event, Id, Publication, Reply, Request, SpanOperation, SpanResult};
 use crate::schedule::CallObserver;
 use crate::tenant::{LogEntry, LogSink};
@@ -34,7 +34,7 @@ pub(super) struct CallProxy {
 
 impl LogSink for CallProxy {
     fn write(&self, entry: LogEntry) {
-        send(&Event::Log(self.call, entry));
+        send_later(&Event::Log(self.call, entry));
     }
 
     fn logs_requests(&self) -> bool {
