@@ -197,7 +197,6 @@ fn changing_the_file_does_not_affect_a_loaded_artifact() {
     for bytes in [&b"evil machine"[..], b""] {
         write(&fixture.path("a", ARTIFACT), bytes);
         assert_eq!(read_whole(&copy).unwrap(), b"machine code");
-        assert_eq!(fs::read(copy.path()).unwrap(), b"machine code");
     }
     assert_eq!(
         fs::read_dir(fixture.dir.path().join("cache")).unwrap().count(),

@@ -45,10 +45,10 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
     for [first, second] in checker.applied(history).array_windows() {
         if is_forgotten(checker, history, first, second) {
             checker.figures.add("repeats after expired or lost state", 1);
-        } else if !has_marks_in_database(checker, history) && is_after_fault(checker, first, second)
+        } else if (!has_marks_in_database(checker, history)
+            && is_after_fault(checker, first, second))
+            || (!checker.has_database(history) && may_have_lost_answer(checker, first, second))
         {
-            checker.figures.add(AFTER_FAULTS, 1);
-        } else if !checker.has_database(history) && may_have_lost_answer(checker, first, second) {
             checker.figures.add(AFTER_FAULTS, 1);
         } else if second.is_redriven {
             checker.fail_call("a redrive repeated finished work", second);
