@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use pumphouse_contract::dead_letters::DeadLetters;
-use pumphouse_contract::ports::{Queues, Subscriptions};
+use pumphouse_contract::ports::{Queues, Subscriptions, Tenants as _};
 use pumphouse_contract::with_causes;
 use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_pump::Stopped;
@@ -80,6 +80,7 @@ impl Host {
             version = env!("CARGO_PKG_VERSION"),
             subscriptions = registry.list().len(),
             handlers = registry.active().handlers.len(),
+            isolation = services.sandbox.isolation().isolation.label(),
             "pumphouse started"
         );
         Self {
