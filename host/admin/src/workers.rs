@@ -24,7 +24,7 @@ struct FailedWorker {
     /// Missing for a single host.
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<String>,
-    /// `deadline`, `cpu`, `memory`, `protocol`, `crashed`, `unresponsive` or `killed`.
+    /// `deadline`, `cpu`, `memory`, `out-of-memory`, `protocol`, `crashed`, `unresponsive` or `killed`.
     reason: String,
     /// The reason as a sentence.
     detail: String,

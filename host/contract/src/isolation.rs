@@ -57,6 +57,8 @@ pub enum WorkerFailure {
     Cpu,
     /// It used more memory than all its instances may.
     Memory,
+    /// All workers together used too much memory, and it was the largest.
+    OutOfMemory,
     /// It sent something that only a compromised worker would send.
     Protocol,
     /// It exited, or died of an invalid instruction or address.
@@ -75,6 +77,7 @@ impl WorkerFailure {
             Self::Deadline => "deadline",
             Self::Cpu => "cpu",
             Self::Memory => "memory",
+            Self::OutOfMemory => "out-of-memory",
             Self::Protocol => "protocol",
             Self::Crashed => "crashed",
             Self::Unresponsive => "unresponsive",
@@ -90,6 +93,7 @@ impl fmt::Display for WorkerFailure {
             Self::Deadline => "kept computing after a deadline",
             Self::Cpu => "exceeded its limit on processor time",
             Self::Memory => "exceeded its memory limit",
+            Self::OutOfMemory => "was the largest worker when memory ran short",
             Self::Protocol => "sent invalid data to the host",
             Self::Crashed => "crashed",
             Self::Unresponsive => "stopped responding",
@@ -103,7 +107,7 @@ impl fmt::Display for WorkerFailure {
 pub struct WorkerStatus {
     /// The process ids of those that run now. A tenant usually has one worker, or none if it is idle.
     pub processes: Vec<u32>,
-    /// Their private memory, in bytes.
+    /// Their private memory and the buffers of their connections, in bytes.
     pub memory: u64,
     /// How many have failed since the host started, for each reason that has occurred.
     pub failures: Vec<(WorkerFailure, u64)>,

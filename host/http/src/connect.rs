@@ -44,10 +44,13 @@ impl Connector {
         rule: &HttpRule,
         deadline: Instant,
     ) -> Result<Connection, Failure> {
-        let Socket { stream, is_private } =
+        let Socket { stream, is_private, guard } =
             self.dial(target, rule.allows_private(), deadline).await?;
         let stream = TcpStream::from_std(stream).map_err(|error| convert_error(&error))?;
-        let stream = InspectReader::new(stream, count_steps);
+        let stream = InspectReader::new(stream, move |received| {
+            let _owned_by_the_stream = &guard;
+            count_steps(received);
+        });
         let stream: Box<dyn Stream> = match target.scheme {
             HttpScheme::Http => Box::new(stream),
             HttpScheme::Https => {
@@ -81,7 +84,7 @@ impl Connector {
 
         let stream = try_each(&addresses, deadline, |ip| self.open(target, ip, deadline)).await?;
         let stream = stream.into_std().map_err(|error| convert_error(&error))?;
-        Ok(Socket { stream, is_private })
+        Ok(Socket { stream, is_private, guard: None })
     }
 
     /// Refuses what [`Connector::connect`] would refuse, as far as the URL shows it.

@@ -1,5 +1,6 @@
 //! Lets the host connect for a worker, which can't open sockets.
 
+use std::any::Any;
 use std::fmt;
 use std::net::TcpStream;
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub struct Socket {
     pub stream: TcpStream,
     /// Whether the server has a private address.
     pub is_private: bool,
+    /// Dropped together with the stream, so that a [`Dialer`] can tell the host.
+    pub guard: Option<Box<dyn Any + Send>>,
 }
 
 /// Why there is no connection.
@@ -101,7 +104,7 @@ impl From<DialError> for Failure {
 
 impl HttpClient {
     /// Connects for a worker. The request is untrusted, so this checks it against the grant again.
-    /// Keep the permit as long as this process has the socket.
+    /// Keep the permit as long as the connection is open.
     ///
     /// # Errors
     /// No rule allows the server, or it can't be reached.
@@ -114,7 +117,14 @@ impl HttpClient {
         let allows_private = allows_private && rule.allows_private();
 
         let deadline = Instant::now().checked_add(timeout).ok_or(DialError(Cause::Timeout))?;
-        let permit = timeout_at(deadline, self.active_limit.acquire()).await;
+        // Only the worker knows which of its connections are idle, so both limits apply as one.
+        let permit = async {
+            tokio::select! {
+                permit = self.active_limit.acquire() => permit,
+                permit = self.pool.limit.acquire() => permit,
+            }
+        };
+        let permit = timeout_at(deadline, permit).await;
         let permit = permit.ok().flatten().ok_or(DialError(Cause::LimitReached))?;
 
         Ok((self.connector.dial(&target, allows_private, deadline).await?, permit))

@@ -22,7 +22,7 @@ const IDLE_MARGIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Pool {
-    limit: Limit,
+    pub(crate) limit: Limit,
     /// The most recently used comes last.
     idle: Mutex<VecDeque<IdleConnection>>,
 }

@@ -36,6 +36,9 @@ pub struct SandboxSettings {
     /// Number of threads that run guests. The default is one for each core, plus four. A worker has
     /// at most one for each core.
     pub guest_threads: Option<usize>,
+    /// The machine's memory, in bytes. `None` asks the system. All workers together may use three
+    /// quarters of it, or of the container's limit if that is lower.
+    pub machine_memory: Option<u64>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
     /// The same for handlers that include an interpreter, and for async handlers. Each of the two
@@ -71,6 +74,7 @@ impl Default for SandboxSettings {
             workers: None,
             max_loaded: 2_048,
             guest_threads: None,
+            machine_memory: None,
             max_instances: 512,
             max_heavy_instances: 512,
             idle_timeout: Duration::from_secs(300),

@@ -48,8 +48,8 @@ pub enum Event {
     },
     /// The worker chooses the id. The host answers with `Command::Reply`.
     Request(Id, Request),
-    /// Withdraws a `Request::Dial`.
-    CancelDial(Id),
+    /// Withdraws a `Request::Dial`, or closes its connection.
+    Disconnect(Id),
     /// A span has the id of the request that started it. A cancelled operation has no result.
     EndSpan {
         call: Id,

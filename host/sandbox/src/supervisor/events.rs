@@ -4,6 +4,7 @@
 //! this worker, so an event can reach only what the host has given to it.
 
 use std::collections::HashMap;
+use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,6 +19,7 @@ use tokio::task::yield_now;
 use tokio_util::task::JoinMap;
 
 use super::connection::{BUFFER_BYTES, Frame, read_event_frame};
+use super::socket::WorkerSocket;
 use super::worker::Worker;
 use crate::executor::LoadError;
 use crate::protocol::{
@@ -52,13 +54,13 @@ struct Violation;
 struct Reader<'a> {
     worker: &'a Arc<Worker>,
     /// By the id of their request.
-    dials: JoinMap<Id, ()>,
+    connections: JoinMap<Id, ()>,
 }
 
 /// Reads until the socket closes. Fails with `InvalidData` if the worker breaks the protocol.
 pub(super) async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
     let mut input = BufReader::with_capacity(BUFFER_BYTES, socket);
-    let mut reader = Reader { worker, dials: JoinMap::new() };
+    let mut reader = Reader { worker, connections: JoinMap::new() };
     let requests = Arc::new(Semaphore::new(MAX_OPEN_REQUESTS));
     let mut used = Duration::ZERO;
 
@@ -88,7 +90,7 @@ impl Reader<'_> {
             Event::Created(id, result) => self.finish_creation(id, result)?,
             Event::Finished(id, answer) => self.finish_call(id, answer)?,
             Event::Request(id, request) => self.serve(id, request, permit)?,
-            Event::CancelDial(id) => drop(self.dials.abort(&id)),
+            Event::Disconnect(id) => drop(self.connections.abort(&id)),
             Event::Log(call, entry) => {
                 if let Some(log) = self.with_call(call, |call| Some(call.log.clone()))? {
                     log.write(entry);
@@ -139,8 +141,9 @@ impl Reader<'_> {
         state.last_used = Instant::now();
         let call = state.calls.remove(&id);
         drop(state);
-        if let Some(call) = call {
-            drop(call.answer.send(answer));
+        // The call's log and effects are dropped before its caller goes on.
+        if let Some(caller) = call.map(|call| call.answer) {
+            drop(caller.send(answer));
         }
         Ok(())
     }
@@ -187,8 +190,9 @@ impl Reader<'_> {
                 drop(state);
 
                 if let Some(client) = client.filter(|_| may_dial) {
-                    while self.dials.try_join_next().is_some() {}
-                    self.dials.spawn(id, dial(self.worker.clone(), client, id, request, permit));
+                    while self.connections.try_join_next().is_some() {}
+                    self.connections
+                        .spawn(id, dial(self.worker.clone(), client, id, request, permit));
                     return Ok(());
                 }
                 None
@@ -201,6 +205,7 @@ impl Reader<'_> {
     }
 }
 
+/// Connects, and keeps the connection open until the future is dropped.
 async fn dial(
     worker: Arc<Worker>,
     client: Arc<HttpClient>,
@@ -210,14 +215,17 @@ async fn dial(
 ) {
     request.timeout = request.timeout.min(MAX_DIAL_TIME);
     let frame = |reply| Frame::new(&Command::Reply(id, reply));
-    worker.send(match client.dial(request).await {
-        Ok((Socket { stream, is_private }, socket_permit)) => {
-            frame(Reply::Connected { is_private })
-                .with_file(Arc::new(stream))
-                .holding((permit, socket_permit))
-        }
-        Err(error) => frame(Reply::NotConnected(error)).holding(permit),
-    });
+    let (Socket { stream, is_private, .. }, socket_permit) =
+        match worker.charge(client.dial(request)).await {
+            Ok(connected) => connected,
+            Err(error) => return worker.send(frame(Reply::NotConnected(error)).holding(permit)),
+        };
+
+    let socket = Arc::new(WorkerSocket::new(stream, socket_permit));
+    worker.state.lock().sockets.push(Arc::downgrade(&socket));
+    worker.send(frame(Reply::Connected { is_private }).with_file(socket.clone()).holding(permit));
+    drop(client);
+    pending().await
 }
 
 /// The parent limits the number of its children.

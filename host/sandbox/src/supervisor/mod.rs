@@ -2,14 +2,17 @@
 //!
 //! A call starts in `remote`. It gets a `worker` from its `tenant`, which starts a `process` if there
 //! is none. `connection` carries the frames, and `events` checks what the worker sends. One thread
-//! measures all workers: the `watchdog` decides which to kill, and `sharing` which to pause.
+//! measures all workers: `watchdog` and `total_memory` decide which to kill, and `sharing` which to
+//! pause.
 
 mod connection;
 mod events;
 mod process;
 mod remote;
 mod sharing;
+mod socket;
 mod tenant;
+mod total_memory;
 mod watchdog;
 mod worker;
 
@@ -31,6 +34,7 @@ use crate::util::spawn_thread;
 use process::Launcher;
 use sharing::Sharing;
 use tenant::TenantWorkers;
+use total_memory::TotalMemoryLimit;
 
 pub(crate) use process::TENANT_ARGUMENT;
 pub(crate) use remote::{RemoteCode, RemoteInstance, RemoteVersion};
@@ -56,10 +60,11 @@ impl Supervisor {
     ) -> Result<Arc<Self>, SandboxError> {
         let launcher = Arc::new(Launcher::new(program.clone(), settings, runtime, http_clients));
         let sharing = Sharing::new(launcher.cores);
+        let memory_limit = TotalMemoryLimit::new(settings.machine_memory);
         let supervisor = Arc::new(Self { launcher, tenants: Mutex::default() });
 
         let weak = Arc::downgrade(&supervisor);
-        spawn_thread("pumphouse-watch", move || watch(&weak, sharing))?;
+        spawn_thread("pumphouse-watch", move || watch(&weak, sharing, &memory_limit))?;
         Ok(supervisor)
     }
 
@@ -98,7 +103,7 @@ impl Supervisor {
     }
 }
 
-fn watch(supervisor: &Weak<Supervisor>, mut sharing: Sharing) {
+fn watch(supervisor: &Weak<Supervisor>, mut sharing: Sharing, memory_limit: &TotalMemoryLimit) {
     let (mut interval, mut last_round) = (INTERVAL, Instant::now());
     loop {
         thread::sleep(interval);
@@ -111,6 +116,7 @@ fn watch(supervisor: &Weak<Supervisor>, mut sharing: Sharing) {
 
         let samples: Vec<_> =
             active.iter().map(|tenant| (&**tenant, tenant.check(elapsed))).collect();
+        memory_limit.enforce(&active.iter().flat_map(|it| it.workers()).collect::<Vec<_>>());
         let is_busy = sharing.update(&samples, elapsed);
         interval = if is_busy { BUSY_INTERVAL } else { INTERVAL };
     }

@@ -320,8 +320,10 @@ async fn run_statements(
 ) -> Infallible {
     let Some((transaction, mut statements)) = input else { return pending().await };
     while let Some((request, statement)) = statements.recv().await {
-        let frame =
-            Frame::new(&Command::Reply(request, Reply::Rows(transaction.query(statement).await)));
+        let query = async {
+            Frame::new(&Command::Reply(request, Reply::Rows(transaction.query(statement).await)))
+        };
+        let frame = worker.charge(query).await;
 
         // A worker that doesn't read must not make the host collect results.
         let (permit, dequeued) = oneshot::channel::<Infallible>();

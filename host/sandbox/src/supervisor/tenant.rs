@@ -214,7 +214,10 @@ impl TenantWorkers {
         };
 
         // These usually have a cause outside the worker, so a message gets a second chance.
-        let is_external = matches!(failure, WorkerFailure::Killed | WorkerFailure::Unresponsive);
+        let is_external = matches!(
+            failure,
+            WorkerFailure::Killed | WorkerFailure::OutOfMemory | WorkerFailure::Unresponsive
+        );
         let suspects = &mut self.state.lock().suspects;
         if suspects.len() >= MAX_SUSPECTS {
             suspects.clear();
@@ -227,7 +230,7 @@ impl TenantWorkers {
             _ if !is_guilty => FaultKind::Host,
             WorkerFailure::Deadline | WorkerFailure::Unresponsive => FaultKind::Deadline,
             WorkerFailure::Cpu => FaultKind::Cpu,
-            WorkerFailure::Memory => FaultKind::Memory,
+            WorkerFailure::Memory | WorkerFailure::OutOfMemory => FaultKind::Memory,
             WorkerFailure::Protocol => FaultKind::InvalidResult,
             WorkerFailure::Crashed | WorkerFailure::Killed => FaultKind::Trap,
         };
@@ -275,7 +278,7 @@ impl TenantWorkers {
             status.running += computing.min(worker.max_running);
             status.waiting += computing.saturating_sub(worker.max_running);
             status.workers.processes.push(worker.pid.0);
-            status.workers.memory += state.memory;
+            status.workers.memory += state.memory.total();
         }
     }
 

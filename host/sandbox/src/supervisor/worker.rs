@@ -1,9 +1,11 @@
 //! What the host knows about one worker: its objects, its calls, and whether it should go on.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
-use std::sync::Arc;
+use std::pin::pin;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -18,10 +20,11 @@ use tokio_util::task::AbortOnDropHandle;
 use super::connection::{Frame, write_frames};
 use super::events::{self, OpenCall};
 use super::process::{Exit, Launched, ProcessId};
+use super::socket::WorkerSocket;
 use super::watchdog::{Budget, Watchdog};
 use crate::executor::LoadError;
 use crate::protocol::{Command, Id};
-use crate::schedule::CallObserver as _;
+use crate::schedule::{CallObserver as _, Stopwatch};
 use crate::tenant::Tenant;
 
 /// How long a worker without instances waits for another message.
@@ -34,6 +37,8 @@ const MAX_OVERDUE_PAUSE: Duration = Duration::from_millis(80);
 
 /// How often a worker's memory is read.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(80);
+/// The same for its sockets, each of which costs a system call.
+const SOCKET_INTERVAL: Duration = Duration::from_millis(400);
 
 /// Loading a large component takes about a second.
 const CREATION: Budget =
@@ -69,12 +74,27 @@ pub(super) struct State {
     end: Option<End>,
     /// The number of its calls that need no processor now.
     pub(super) in_host_call: usize,
-    /// The host's own processor time for its events, since the last check.
+    /// The host's own processor time for its events and requests, since the last check.
     pub(super) host_cpu: Duration,
     cpu: Duration,
-    pub(super) memory: u64,
-    /// When `memory` was read, and the processor time until then.
+    pub(super) memory: MemoryUsage,
+    /// When the process's memory was read, and the processor time until then.
     memory_read_at: (Instant, Duration),
+    pub(super) sockets: Vec<Weak<WorkerSocket>>,
+    sockets_read_at: Instant,
+}
+
+/// In bytes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct MemoryUsage {
+    process: u64,
+    pub(super) sockets: u64,
+}
+
+impl MemoryUsage {
+    pub(super) fn total(self) -> u64 {
+        self.process + self.sockets
+    }
 }
 
 /// How a worker ended.
@@ -124,8 +144,10 @@ impl Worker {
             in_host_call: 0,
             host_cpu: Duration::ZERO,
             cpu: Duration::ZERO,
-            memory: 0,
+            memory: MemoryUsage::default(),
             memory_read_at: (Instant::now(), Duration::ZERO),
+            sockets: Vec::new(),
+            sockets_read_at: Instant::now(),
         });
         let (stop, exited) = Default::default();
         (Arc::new(Self { tenant, pid, max_running, commands, state, stop, exited }), frames)
@@ -165,6 +187,19 @@ impl Worker {
         self.end_locked(&mut self.state.lock(), failure);
     }
 
+    /// Like [`Self::end`], but doesn't wait for the task that serves the worker. A worker can keep
+    /// that task busy, and grow in the meantime.
+    pub(super) fn kill(&self, failure: WorkerFailure) {
+        self.kill_locked(&mut self.state.lock(), failure);
+    }
+
+    fn kill_locked(&self, state: &mut State, failure: WorkerFailure) {
+        if state.end.is_none() {
+            self.pid.signal(Signal::KILL);
+            self.end_locked(state, Some(failure));
+        }
+    }
+
     fn end_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
         state.end.get_or_insert(End { failure, tasks: state.watchdog.tasks() });
         self.stop.cancel();
@@ -172,6 +207,24 @@ impl Worker {
 
     pub(super) fn how_it_ended(&self) -> Option<End> {
         self.state.lock().end
+    }
+
+    /// Zero if it has ended.
+    pub(super) fn memory(&self) -> MemoryUsage {
+        let state = self.state.lock();
+        if state.end.is_none() { state.memory } else { MemoryUsage::default() }
+    }
+
+    /// Does work that the worker has asked for, and counts the processor time as its tenant's.
+    pub(super) async fn charge<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        poll_fn(|cx| {
+            let stopwatch = Stopwatch::start();
+            let result = work.as_mut().poll(cx);
+            self.state.lock().host_cpu += stopwatch.elapsed();
+            result
+        })
+        .await
     }
 
     /// Wakes everything that waits for an ended worker.
@@ -303,13 +356,10 @@ impl Worker {
         let elapsed = if is_excused { Duration::ZERO } else { elapsed };
 
         let used = state.take_cpu(self.pid);
+        state.measure_sockets();
         let memory = state.read_memory(self.pid);
         match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
-            Err(failure) => {
-                // The worker can keep its own task in the host busy, and grow in the meantime.
-                self.pid.signal(Signal::KILL);
-                self.end_locked(&mut state, Some(failure));
-            }
+            Err(failure) => self.kill_locked(&mut state, failure),
             Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
             Ok(()) => {}
         }
@@ -334,12 +384,21 @@ impl State {
         if cpu != self.cpu && time.elapsed() >= MEMORY_INTERVAL {
             self.memory_read_at = (Instant::now(), self.cpu);
             match pid.memory() {
-                Some(memory) => self.memory = memory,
+                Some(memory) => self.memory.process = memory,
                 None if pid.is_zombie() => return Err(WorkerFailure::Killed),
                 None => {}
             }
         }
-        Ok(self.memory)
+        Ok(self.memory.process)
+    }
+
+    fn measure_sockets(&mut self) {
+        if self.sockets_read_at.elapsed() >= SOCKET_INTERVAL {
+            self.sockets_read_at = Instant::now();
+            self.sockets.retain(|socket| socket.strong_count() > 0);
+            let sockets = self.sockets.iter().filter_map(Weak::upgrade);
+            self.memory.sockets = sockets.map(|socket| socket.memory()).sum();
+        }
     }
 
     fn is_idle(&self, idle_timeout: Duration) -> bool {

@@ -120,15 +120,16 @@ pub(super) fn request_blocking(request: Request) -> (Id, Reply) {
 }
 
 /// Sends a request, and waits for its reply.
-pub(super) async fn request(request: Request) -> (Reply, Option<OwnedFd>) {
+pub(super) async fn request(request: Request) -> (OpenRequest, Reply, Option<OwnedFd>) {
     let (sender, receiver) = oneshot::channel();
-    let _open =
+    let open =
         OpenRequest::send(request, Box::new(|reply, socket| drop(sender.send((reply, socket)))));
-    receiver.await.unwrap_or((Reply::Refused, None))
+    let (reply, socket) = receiver.await.unwrap_or((Reply::Refused, None));
+    (open, reply, socket)
 }
 
-/// Dropping this gives up on the reply.
-struct OpenRequest {
+/// Dropping this gives up on the reply, and closes the connection that the request has opened.
+pub(super) struct OpenRequest {
     id: Id,
     is_dial: bool,
 }
@@ -147,9 +148,9 @@ impl OpenRequest {
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        let was_open = OPEN_REQUESTS.lock().remove(&self.id).is_some();
-        if was_open && self.is_dial {
-            send(&Event::CancelDial(self.id));
+        OPEN_REQUESTS.lock().remove(&self.id);
+        if self.is_dial {
+            send(&Event::Disconnect(self.id));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A worker: the confined process that runs one tenant's handlers.
 //!
-//! Its main thread reads the host's commands and never writes, so replies always reach the threads
+//! Its main thread reads the host's commands and runs no guest, so replies always reach the threads
 //! that wait for them. Those write to the socket themselves, and block if the host reads slowly.
 
 mod call;

@@ -67,7 +67,7 @@ impl Queryable for CallProxy {
             let Statement { text, parameters } = statement;
             let parameters = Bounded::new(parameters).ok_or_else(too_large)?;
             match request(Request::Query { call: self.call, text, parameters }).await {
-                (Reply::Rows(result), _) => result,
+                (_, Reply::Rows(result), _) => result,
                 _ => Err(too_large()),
             }
         })
@@ -146,10 +146,10 @@ impl Dialer for DialerProxy {
     fn dial(&self, server: SocketRequest) -> BoxFuture<'_, Result<Socket, DialError>> {
         Box::pin(async {
             match request(Request::Dial { version: self.version, request: server }).await {
-                (Reply::Connected { is_private }, Some(socket)) => {
-                    Ok(Socket { stream: socket.into(), is_private })
+                (open, Reply::Connected { is_private }, Some(socket)) => {
+                    Ok(Socket { stream: socket.into(), is_private, guard: Some(Box::new(open)) })
                 }
-                (Reply::NotConnected(error), _) => Err(error),
+                (_, Reply::NotConnected(error), _) => Err(error),
                 _ => Err(DialError::UNAVAILABLE),
             }
         })

@@ -211,8 +211,9 @@ async fn usage_outlives_versions() {
     call(&second, "").await;
     assert_eq!(tenant(&sandbox, "acme").handlers[0].usage.calls, 2);
     drop(second);
-    let acme = tenant(&sandbox, "acme");
-    assert_eq!((acme.usage.calls, acme.handlers.len()), (2, 0));
+    // The thread that cleans up may still hold the handler.
+    common::eventually("no handler", || tenant(&sandbox, "acme").handlers.is_empty()).await;
+    assert_eq!(tenant(&sandbox, "acme").usage.calls, 2);
 }
 
 /// Counts received and acknowledged messages.

@@ -56,6 +56,14 @@ fn handle(env: &TestEnv, host: &Host, round: usize) -> (u64, usize) {
     host.wait_until(MAX_DRAIN, "an empty queue", || {
         get(&url).unwrap().json()["messages"] == json!([])
     });
-    let files = std::fs::read_dir(format!("/proc/{}/fd", host.id())).unwrap().count();
-    (host.memory_with_workers(), files)
+    (host.memory_with_workers(), lasting_files(host))
+}
+
+/// Counts several times, because the host may not have closed the test's last connection yet.
+fn lasting_files(host: &Host) -> usize {
+    let count = |_| {
+        std::thread::sleep(Duration::from_millis(20));
+        std::fs::read_dir(format!("/proc/{}/fd", host.id())).unwrap().count()
+    };
+    (0..10).map(count).min().unwrap()
 }

@@ -147,6 +147,21 @@ impl Attacker {
                 spin();
             }
             ["allocate"] => std::mem::forget(black_box(vec![1_u8; 256 * MIB])),
+            ["keep", mib] => {
+                std::mem::forget(black_box(vec![1_u8; mib.parse::<usize>().unwrap() * MIB]));
+                self.report(String::new());
+            }
+            ["fill-sockets", port] => {
+                for id in 1.. {
+                    std::mem::forget(self.fill_socket(id, port));
+                    sleep(Duration::from_millis(50));
+                }
+            }
+            ["hide-full-socket", port] => {
+                std::mem::forget(self.fill_socket(1, port));
+                self.send(&Event::Disconnect(1));
+                self.report(String::new());
+            }
             ["page-tables"] => system_calls::fill_page_tables(),
             ["abort"] => std::process::abort(),
             ["end-main-thread"] => system_calls::end_thread(),
@@ -174,7 +189,18 @@ impl Attacker {
     }
 
     fn request(&mut self, request: Request) -> Reply {
-        self.send(&Event::Request(0, request));
+        self.request_with_id(0, request)
+    }
+
+    fn fill_socket(&mut self, id: Id, port: &str) -> File {
+        self.request_with_id(id, dial(self.version, "127.0.0.1", port.parse().unwrap()));
+        let mut socket = File::from(self.passed_file.take().unwrap());
+        while socket.write(&vec![0; MIB]).is_ok() {}
+        socket
+    }
+
+    fn request_with_id(&mut self, id: Id, request: Request) -> Reply {
+        self.send(&Event::Request(id, request));
         loop {
             if let Command::Reply(_, reply) = read_frame(self).unwrap() {
                 return reply;

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::common::{component, deadline_ms, deploy, eventually, no_deadline};
 use super::compiler::{endless_loop, passive_segments, recursion, uses_its_memory};
-use super::host::{Handler, Host, MAX_DELAY, is_gone, settings};
+use super::host::{Handler, Host, MAX_DELAY, is_gone, listen, local_rule, settings};
 use super::trial;
 
 /// Attacks of an escaped tenant, with the reason in its status and the fault of the call.
@@ -29,6 +29,9 @@ pub(super) fn trials() -> Vec<Trial> {
         computing_between_calls_is_charged_and_stopped,
         short_deadlines_do_not_give_a_larger_share,
         an_honest_worker_survives_many_deployments,
+        the_largest_worker_is_killed_if_memory_runs_short,
+        socket_buffers_count_as_memory,
+        a_worker_can_not_keep_a_connection_that_it_reported_closed,
         a_frozen_worker_is_replaced,
         an_idle_tenant_has_no_process,
         a_shutdown_ends_a_worker_that_ignores_it,
@@ -128,6 +131,43 @@ async fn an_honest_worker_survives_many_deployments() {
         handler.expect_ack().await;
     }
     assert_eq!(handler.status().workers.failures, []);
+}
+
+fn small_machine() -> Host {
+    Host::with(SandboxSettings { machine_memory: Some(200 << 20), ..settings(&[]) })
+}
+
+/// Each of them stays within its own limit.
+async fn the_largest_worker_is_killed_if_memory_runs_short() {
+    let host = small_machine();
+    let large = host.attacker(no_deadline(), &[]).await;
+    let small = host.honest("small", no_deadline(), &[]).await.escape().await;
+    large.attack("keep 90").await;
+    eventually("a measurement", || large.status().workers.memory > 90 << 20).await;
+    small.attack("keep 60").await;
+
+    eventually("the worker's end", || large.status().workers.processes.is_empty()).await;
+    assert_eq!(large.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
+    small.attack("keep 0").await;
+}
+
+async fn socket_buffers_count_as_memory() {
+    let (host, (_listener, port)) = (small_machine(), listen().await);
+    let neighbour = host.neighbour().await;
+    let attacker = host.attacker(no_deadline(), &[local_rule(port)]).await;
+
+    neighbour.stays_unharmed_during(attacker.call(&format!("fill-sockets {port}"))).await;
+    assert_eq!(attacker.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
+}
+
+async fn a_worker_can_not_keep_a_connection_that_it_reported_closed() {
+    let (listener, port) = listen().await;
+    let attacker = Host::new().attacker(no_deadline(), &[local_rule(port)]).await;
+    attacker.attack(&format!("hide-full-socket {port}")).await;
+
+    let (connection, _) = listener.accept().await.unwrap();
+    eventually("a reset", || connection.take_error().unwrap().is_some()).await;
+    attacker.attack("keep 0").await;
 }
 
 async fn a_frozen_worker_is_replaced() {
