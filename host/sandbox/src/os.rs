@@ -50,6 +50,26 @@ pub(crate) fn lower_process_priority(niceness: i32) -> io::Result<()> {
     Ok(())
 }
 
+/// Whether this thread, when it wakes up, waits for a free processor instead of interrupting another
+/// thread. Children inherit this. Keeps any other policy that the operator has chosen.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "no safe function sets the scheduling policy")]
+pub(crate) fn set_batch_scheduling(is_on: bool) {
+    use libc::{SCHED_BATCH, SCHED_OTHER, SYS_sched_getscheduler, SYS_sched_setscheduler};
+
+    let (from, to) = if is_on { (SCHED_OTHER, SCHED_BATCH) } else { (SCHED_BATCH, SCHED_OTHER) };
+    let priority: libc::c_int = 0;
+    // SAFETY: the kernel only reads the priority. musl has no working functions for these calls.
+    unsafe {
+        if libc::syscall(SYS_sched_getscheduler, 0) == libc::c_long::from(from) {
+            libc::syscall(SYS_sched_setscheduler, 0, to, &raw const priority);
+        }
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn set_batch_scheduling(_is_on: bool) {}
+
 /// Makes Linux kill this process when its parent dies. Does nothing on other systems.
 pub(crate) fn die_with_parent(parent: u64) -> io::Result<()> {
     #[cfg(target_os = "linux")]

@@ -108,7 +108,13 @@ impl Resources {
         let http_clients = Arc::new(http_clients(&settings));
         let threads = settings.guest_threads.unwrap_or(cores + SPARE_THREADS);
         let runtime = BackgroundRuntime(Mutex::new(None));
-        let guest_runtime = runtime.0.lock().insert(build_runtime(threads)?).handle().clone();
+        // If each answer interrupted its worker, a busy host would settle messages in small batches.
+        let on_thread_start: fn() = match settings.workers {
+            Some(_) => || os::set_batch_scheduling(true),
+            None => || {},
+        };
+        let guest_runtime =
+            runtime.0.lock().insert(build_runtime(threads, on_thread_start)?).handle().clone();
         let runner = match &settings.workers {
             Some(program) => Runner::Workers(Supervisor::start(
                 program,
@@ -237,12 +243,16 @@ fn build_id() -> String {
     }
 }
 
-pub(crate) fn build_runtime(threads: usize) -> Result<Runtime, SandboxError> {
+pub(crate) fn build_runtime(
+    threads: usize,
+    on_thread_start: fn(),
+) -> Result<Runtime, SandboxError> {
     Builder::new_multi_thread()
         .worker_threads(threads)
         .max_blocking_threads(LOADING_THREADS)
         .event_interval(EVENT_INTERVAL)
         .thread_name(THREAD_NAME)
+        .on_thread_start(on_thread_start)
         .enable_all()
         .build()
         .map_err(|error| SandboxError::Thread(THREAD_NAME, error))
@@ -273,7 +283,8 @@ mod tests {
     #[test]
     fn a_guest_that_yields_does_not_wait_behind_many_short_calls() {
         const YIELDS: usize = 100;
-        let (runtime, short_calls) = (build_runtime(1).unwrap(), Arc::new(ShortCalls::default()));
+        let (runtime, short_calls) =
+            (build_runtime(1, || {}).unwrap(), Arc::new(ShortCalls::default()));
         let calls = short_calls.clone();
         let guest = runtime.spawn(async move {
             (0..4).for_each(|_| call(calls.clone()));

@@ -62,6 +62,7 @@ fn serve() -> io::Result<()> {
     os::set_limit(Resource::Nofile, MAX_OPEN_FILES, MAX_OPEN_FILES)?;
     // A service manager may forbid this. The worker then has the host's priority.
     let _ = rustix::process::nice(NICENESS);
+    os::set_batch_scheduling(false);
 
     let confinement = Confinement::begin();
     let mut server = Server::start(setup).map_err(io::Error::other)?;

@@ -46,7 +46,7 @@ pub(super) struct Server {
 impl Server {
     /// Starts all of the worker's threads. They run until the process exits.
     pub(super) fn start(setup: Setup) -> Result<Self, SandboxError> {
-        let runtime = Box::leak(Box::new(build_runtime(setup.threads)?));
+        let runtime = Box::leak(Box::new(build_runtime(setup.threads, || {})?));
         let calls = Calls::new(&setup, runtime.handle().clone());
         let http = HttpSettings {
             admin_addresses: setup.admin_addresses,
