@@ -29,17 +29,17 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
-  conformance              run the conformance suite and write docs/conformance.md
-  libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
+  conformance              run the conformance suite and write docs/results/conformance.md
+  libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
   bench store|deploy|effects [--write]
-                           measure the shared store, deployments, or publishing and SQL; `--write` updates docs/benchmarks.md
+                           measure the shared store, deployments, or publishing and SQL; `--write` updates docs/results/benchmarks.md
   bench everyday|everyday-long [ROW...] [--quick] [--write]
-                           compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
+                           compare ordinary handlers with plain workers; `--write` updates docs/results/benchmarks.md
   bench isolation [ROW...] [--quick] [--write]
                            compare a host with and without a process for each tenant
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
-                           and write docs/hostile.md
+                           and write docs/results/hostile.md
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]
                            check that no message is lost, with random features, faults and commands;
                            see tests/e2e/tests/random/README.md

@@ -1,4 +1,4 @@
-//! Checks the table of crash points in `docs/delivery.md`. Handlers, commits and publishes fail at
+//! Checks the table of crash points in `docs/how-it-works/delivery.md`. Handlers, commits and publishes fail at
 //! random, hosts are killed at random times, and then all messages are redriven.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 

@@ -14,7 +14,7 @@ use crate::diagnostics::{Code, Problem, list_names, nearest};
 
 /// Converts a TOML value to `T`.
 pub struct Parser<T> {
-    /// Describes the allowed values in errors. `docs/configuration.md` has the same text.
+    /// Describes the allowed values in errors. `docs/reference/configuration.md` has the same text.
     pub(super) allowed: String,
     parse: Box<dyn Fn(&Value<'_>) -> Result<T, Problem>>,
 }

@@ -1,6 +1,6 @@
 //! Everything that the sandbox does differently on Linux and on other Unix systems, such as macOS.
 //!
-//! `docs/security.md` lists the protections that only Linux has.
+//! `docs/how-it-works/security.md` lists the protections that only Linux has.
 
 use std::fs::File;
 use std::io::{self, Write as _};

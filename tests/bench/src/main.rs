@@ -1,7 +1,7 @@
 //! The benchmarks. Each compares the product with a minimal implementation of the same work, within
 //! one run.
 //!
-//! Run them with `cargo xtask bench [NAME]`. `docs/benchmarks.md` describes the measurements and
+//! Run them with `cargo xtask bench [NAME]`. `docs/results/benchmarks.md` describes the measurements and
 //! the results. The groups `everyday`, `everyday-long` and `isolation` are a separate crate, in
 //! `everyday`.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]

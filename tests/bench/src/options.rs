@@ -6,7 +6,7 @@ pub(crate) const USAGE: &str =
   --quick    do a tenth of the work: shows that it runs, not how fast
   --json     print JSON instead of a table
   --strict   exit with 1 if a target is missed
-  --write    only for `store`, `deploy` and `effects`: replace the table in docs/benchmarks.md
+  --write    only for `store`, `deploy` and `effects`: replace the table in docs/results/benchmarks.md
 ";
 
 /// A group of benchmarks that run together.

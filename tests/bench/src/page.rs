@@ -1,4 +1,4 @@
-//! Replaces one table in `docs/benchmarks.md`.
+//! Replaces one table in `docs/results/benchmarks.md`.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::report::Line;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/benchmarks.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/results/benchmarks.md");
 const HEADER: &str = "| | Pumphouse | comparison | ratio | target |\n|---|---|---|---|---|\n";
 
 /// Replaces the first table after the heading, and leaves the rest of the page as it is.

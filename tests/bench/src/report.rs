@@ -142,7 +142,7 @@ impl Line {
         row("name", "measured", "baseline", "ratio (95 %)", "target", "met?")
     }
 
-    /// A row of a table in `docs/benchmarks.md`.
+    /// A row of a table in `docs/results/benchmarks.md`.
     pub(crate) fn markdown(&self) -> String {
         let measured = self.with_unit(self.measured);
         let baseline = self.baseline.map(|value| self.with_unit(value)).unwrap_or_default();

@@ -1,4 +1,4 @@
-// The story of docs/dead-letters.md, without a command.
+// The story of docs/guides/dead-letters.md, without a command.
 
 import { handler, service } from "../support/config.js";
 import { waitFor } from "../support/host.js";

@@ -124,7 +124,7 @@ async fn check_step(
     Ok(())
 }
 
-/// Creates a role with its own schema in a new database, as `docs/sql.md` says.
+/// Creates a role with its own schema in a new database, as `docs/guides/sql.md` says.
 async fn open_database(server: &Postgres, row: &Row, role: &Role) -> Result<Arc<dyn Database>> {
     let name = row.name.replace(' ', "_");
     let admin_url = server.create_database().await?;

@@ -3,13 +3,13 @@
 //! A trial runs its guest in the real sandbox, with the real pump and the embedded broker, next to
 //! a neighbour of another tenant. It checks that the host names the fault, that the message follows
 //! the subscription's policy, that the neighbour continues, and that the same handler's next
-//! message succeeds. A full run fails if the results differ from `docs/hostile.md`.
+//! message succeeds. A full run fails if the results differ from `docs/results/hostile.md`.
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `PUMPHOUSE_WRITE_HOSTILE=figures` | measures and writes `docs/hostile.md`; needs a release build and an idle CPU |
+//! | `PUMPHOUSE_WRITE_HOSTILE=figures` | measures and writes `docs/results/hostile.md`; needs a release build and an idle CPU |
 //! | `PUMPHOUSE_WRITE_HOSTILE=missing` | the same, but only for the rows that have no measurements yet |
-//! | `PUMPHOUSE_WRITE_HOSTILE=rows` | writes `docs/hostile.md` and keeps its measurements |
+//! | `PUMPHOUSE_WRITE_HOSTILE=rows` | writes `docs/results/hostile.md` and keeps its measurements |
 
 mod binary;
 mod calls;

@@ -1,4 +1,4 @@
-//! The table in `docs/hostile.md`. Every run compares its results with the table. The measurements
+//! The table in `docs/results/hostile.md`. Every run compares its results with the table. The measurements
 //! are those of the last `cargo xtask hostile`.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub(crate) type Measured = BTreeMap<&'static str, Option<Figures>>;
 
 /// The path of the committed table.
 pub(crate) fn path() -> PathBuf {
-    root().join("docs/hostile.md")
+    root().join("docs/results/hostile.md")
 }
 
 /// Formats the table. Rows without new measurements keep the committed ones.
@@ -81,7 +81,7 @@ pub(crate) fn compare(rows: &[Arc<Row>]) -> Result<()> {
     let differs = actual.iter().zip(&documented).find(|(actual, documented)| actual != documented);
     ensure!(
         differs.is_none() && actual.len() == documented.len() && text.starts_with(HEADER),
-        "docs/hostile.md differs from the results of this run; write it with `cargo xtask hostile`\n  \
+        "docs/results/hostile.md differs from the results of this run; write it with `cargo xtask hostile`\n  \
          {differs:?}"
     );
     Ok(())

@@ -1,9 +1,9 @@
-//! `docs/configuration.md` lists every key with its allowed values and its default.
+//! `docs/reference/configuration.md` lists every key with its allowed values and its default.
 
 use crate::common::parse_valid;
 use crate::keys::{ANY_NAME, KEYS, assignment};
 
-const REFERENCE: &str = include_str!("../../../../docs/configuration.md");
+const REFERENCE: &str = include_str!("../../../../docs/reference/configuration.md");
 
 pub(crate) struct Row {
     pub(crate) path: String,
@@ -52,7 +52,7 @@ fn the_reference_has_one_row_for_each_key() {
         assert_eq!(
             allowed,
             [&key.allowed],
-            "docs/configuration.md needs one row for `{path}`, with the right column \"value\""
+            "docs/reference/configuration.md needs one row for `{path}`, with the right column \"value\""
         );
     }
 }

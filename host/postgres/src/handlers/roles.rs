@@ -74,7 +74,7 @@ impl Roles {
         let refuse_role = |reason: String| {
             let text = format!(
                 "refused the role \"{}\", because it {reason}; give the handler its own role with \
-                 only the privileges that it needs, as docs/sql.md shows",
+                 only the privileges that it needs, as docs/guides/sql.md shows",
                 backend.identity.role
             );
             if is_superuser {

@@ -1,4 +1,4 @@
-//! Commits a call's transaction, and then publishes its messages. `docs/delivery.md` says what a
+//! Commits a call's transaction, and then publishes its messages. `docs/how-it-works/delivery.md` says what a
 //! crash leaves behind at each step.
 //!
 //! To avoid deadlocks, a message acquires resources in this order: key, slot, rate limits,

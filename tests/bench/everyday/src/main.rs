@@ -3,7 +3,7 @@
 //!
 //! The `pumphouse` program competes with plain workers for Node and Python. Each contestant is a
 //! process, and this program only starts and watches them, so it needs no optimized build. Run it
-//! with `cargo xtask bench everyday`. `docs/benchmarks.md` describes the method and the results.
+//! with `cargo xtask bench everyday`. `docs/results/benchmarks.md` describes the method and the results.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod contestant;
@@ -32,7 +32,7 @@ const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [
   PUMPHOUSE_BINARY is the program to measure. It needs the feature `sqs`.
 
   --quick    measure briefly: shows that it runs, not how fast
-  --write    replace these rows in docs/benchmarks.md
+  --write    replace these rows in docs/results/benchmarks.md
 ";
 
 fn main() -> ExitCode {

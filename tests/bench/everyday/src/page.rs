@@ -1,4 +1,4 @@
-//! Replaces single rows of the tables in `docs/benchmarks.md`.
+//! Replaces single rows of the tables in `docs/results/benchmarks.md`.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use crate::report::Line;
 use crate::setup::repository;
 
-const PAGE: &str = "docs/benchmarks.md";
+const PAGE: &str = "docs/results/benchmarks.md";
 
 pub(crate) fn write<'a>(lines: impl Iterator<Item = &'a Line>) -> Result<()> {
     let path = repository().join(PAGE);

@@ -20,7 +20,7 @@ use crate::report::{Line, Target};
 use crate::runtime;
 use crate::sqs::Server;
 
-/// The heading above this group's table in `docs/benchmarks.md`.
+/// The heading above this group's table in `docs/results/benchmarks.md`.
 pub(crate) const HEADING: &str = "## Deployments";
 
 const QUEUE: &str = "deploy";

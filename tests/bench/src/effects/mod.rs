@@ -24,7 +24,7 @@ use crate::options::Options;
 use crate::report::Line;
 use crate::runtime::{self, clock};
 
-/// The heading above this group's table in `docs/benchmarks.md`.
+/// The heading above this group's table in `docs/results/benchmarks.md`.
 pub(crate) const HEADING: &str = "## Publishing and SQL";
 
 /// Our estimate for a request to SQS from the same region.

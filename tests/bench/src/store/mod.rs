@@ -14,7 +14,7 @@ use crate::options::Options;
 use crate::report::Line;
 use crate::runtime;
 
-/// The heading above this group's table in `docs/benchmarks.md`.
+/// The heading above this group's table in `docs/results/benchmarks.md`.
 pub(crate) const HEADING: &str = "## Shared store";
 
 /// The number of messages in progress on a busy host.

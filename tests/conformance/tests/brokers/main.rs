@@ -1,10 +1,10 @@
 //! Runs the conformance suite on Pumphouse's brokers. A full run writes a table of the results, and
-//! fails if it differs from `docs/conformance.md`.
+//! fails if it differs from `docs/results/conformance.md`.
 //!
 //! | variable | effect |
 //! |---|---|
 //! | `PUMPHOUSE_SKIP=sqs,pubsub,rocketmq` | ignores the trials of these brokers |
-//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/conformance.md` |
+//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md` |
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
 // RocketMQ's client are `Send`.

@@ -1,4 +1,4 @@
-//! Writes the results as the tables in `docs/conformance.md`.
+//! Writes the results as the tables in `docs/results/conformance.md`.
 
 use std::path::Path;
 
@@ -29,13 +29,13 @@ pub(crate) fn write_and_compare(
         return Ok(());
     }
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/conformance.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/results/conformance.md");
     if std::env::var_os("PUMPHOUSE_WRITE_CONFORMANCE").is_some_and(|value| value == "1") {
         ensure!(is_complete, "PUMPHOUSE_WRITE_CONFORMANCE needs a run of every configuration");
-        std::fs::write(&path, &page).context("writing docs/conformance.md")?;
+        std::fs::write(&path, &page).context("writing docs/results/conformance.md")?;
     }
 
-    let committed = std::fs::read_to_string(&path).context("reading docs/conformance.md")?;
+    let committed = std::fs::read_to_string(&path).context("reading docs/results/conformance.md")?;
     if is_complete {
         return compare(&committed, &page);
     }
@@ -116,6 +116,6 @@ fn compare(committed: &str, actual: &str) -> Result<()> {
     let difference = committed.lines().zip(actual.lines()).find(|(old, new)| old != new);
     let (committed, actual) = difference.unwrap_or(("other rows", "more or fewer rows"));
     bail!(
-        "docs/conformance.md differs from this run's results; update it with PUMPHOUSE_WRITE_CONFORMANCE=1\n  committed: {committed}\n  this run:  {actual}"
+        "docs/results/conformance.md differs from this run's results; update it with PUMPHOUSE_WRITE_CONFORMANCE=1\n  committed: {committed}\n  this run:  {actual}"
     )
 }

@@ -505,7 +505,7 @@ fn d_8_the_description_the_documentation_and_the_api_agree() {
 
 /// Compares the documentation's tables of requests and results with the description.
 fn assert_documented(api: &Value) {
-    let page = fs::read_to_string(root().join("docs/dead-letters.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/guides/dead-letters.md")).unwrap();
     let first_column = |heading: &str| -> BTreeSet<String> {
         let rows = page.split_once(heading).unwrap().1.lines().skip(2);
         rows.map_while(|row| Some(row.split('`').nth(1)?.to_owned())).collect()

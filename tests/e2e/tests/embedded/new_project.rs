@@ -1,4 +1,4 @@
-//! Follows `docs/handlers.md` and the README that `pumphouse new` writes, in every language.
+//! Follows `docs/guides/handlers.md` and the README that `pumphouse new` writes, in every language.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -123,9 +123,9 @@ fn a_new_python_project_builds_and_runs() {
     assert_eq!(outcomes, ["ack", "defer"]);
 }
 
-/// The code blocks of `docs/handlers.md` in this language.
+/// The code blocks of `docs/guides/handlers.md` in this language.
 fn code_blocks(language: &str) -> Vec<String> {
-    let page = fs::read_to_string(root().join("docs/handlers.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/guides/handlers.md")).unwrap();
     let start = format!("```{language}\n");
     let blocks = page.split(&start).skip(1);
     blocks.map(|rest| rest.split("```").next().unwrap().to_owned()).collect()

@@ -1,4 +1,4 @@
-//! Runs the terminal session in `docs/dead-letters.md`.
+//! Runs the terminal session in `docs/guides/dead-letters.md`.
 
 use std::collections::HashMap;
 use std::fs;
@@ -31,7 +31,7 @@ fn the_session_about_dead_letters_works() {
     env.publish_all("billing", &["--header", "type=invoice"], &vec![json!({ "amount": 120 }); 42]);
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 42);
 
-    let page = fs::read_to_string(root().join("docs/dead-letters.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/guides/dead-letters.md")).unwrap();
     let blocks = page.split("```console").skip(1).filter_map(|rest| rest.split("\n```").next());
     let mut ids = Ids::new();
     for step in blocks.flat_map(|block| block.split("\n$ ").skip(1)) {

@@ -1,4 +1,4 @@
-//! Runs the terminal session in `docs/deploying.md`, over TLS.
+//! Runs the terminal session in `docs/guides/deploying.md`, over TLS.
 
 use std::fs;
 use std::thread::{scope, sleep};
@@ -16,7 +16,7 @@ pumphouse_e2e::tests! {
 }
 
 fn a_tenant_deploys_and_sees_a_bad_canary_rolled_back() {
-    let page = fs::read_to_string(root().join("docs/deploying.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/guides/deploying.md")).unwrap();
     let story = page.split_once("\n## Tokens").unwrap().0;
     let mut blocks = story.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').unwrap());
 

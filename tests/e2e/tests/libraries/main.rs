@@ -2,7 +2,7 @@
 //! httpbin and PostgreSQL. `tests/libraries/README.md` describes the projects.
 //!
 //! `cargo xtask test` runs only the projects named `common`. `cargo xtask libraries` sets
-//! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/libraries.md` if they pass.
+//! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/results/libraries.md` if they pass.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! `docs/libraries.md`.
+//! `docs/results/libraries.md`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ A library counts as working if it did the job below in a running host. Requests 
 ";
 
 fn path() -> PathBuf {
-    root().join("docs/libraries.md")
+    root().join("docs/results/libraries.md")
 }
 
 pub(crate) fn page(languages: &[Arc<Language>]) -> String {
@@ -43,7 +43,7 @@ fn row(library: &Library) -> String {
 
 pub(crate) fn check(page: &str) {
     let is_current = std::fs::read_to_string(path()).is_ok_and(|text| text == page);
-    assert!(is_current, "docs/libraries.md is out of date; write it with `cargo xtask libraries`");
+    assert!(is_current, "docs/results/libraries.md is out of date; write it with `cargo xtask libraries`");
 }
 
 pub(crate) fn write(page: &str) {

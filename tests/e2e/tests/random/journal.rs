@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::brokers::Stored;
 
-/// What a step may do to messages, according to `docs/delivery.md`.
+/// What a step may do to messages, according to `docs/how-it-works/delivery.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// Messages may be released without a call.
@@ -21,7 +21,7 @@ pub(crate) enum Effect {
     Renames,
 }
 
-/// The promises of `docs/delivery.md`.
+/// The promises of `docs/how-it-works/delivery.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Promise {
     /// Nothing is acknowledged or removed before its work is safe.

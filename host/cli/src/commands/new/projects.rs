@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn the_documentation_shows_the_handler_in_python() {
         let (_, function) = template!("python/handler.py.in").split_once("\n\n\n").unwrap();
-        assert!(include_str!("../../../../../docs/handlers.md").contains(function));
+        assert!(include_str!("../../../../../docs/guides/handlers.md").contains(function));
     }
 
     #[test]
@@ -223,7 +223,7 @@ mod tests {
             (include_str!("../../../../../tests/libraries/rust/others/src/lib.rs"), "fn post"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
-            assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
+            assert!(include_str!("../../../../../docs/guides/handlers.md").contains(code), "{code}");
         }
     }
 

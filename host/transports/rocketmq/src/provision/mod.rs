@@ -83,7 +83,7 @@ async fn warn_about_unread_topics(rocketmq: &Rocketmq, spec: &SourceSpec) {
             Ok(messages) => tracing::warn!(
                 topic,
                 messages,
-                "earlier consumers left messages that nothing reads: see \"Take over a consumer group\" in docs/rocketmq.md"
+                "earlier consumers left messages that nothing reads: see \"Take over a consumer group\" in docs/reference/rocketmq.md"
             ),
             Err(error) => {
                 tracing::info!(topic, %error, "messages of earlier consumers not counted")

@@ -1,4 +1,4 @@
-//! Missing state isn't taken for a first start: work is repeated only if `docs/delivery.md` says so.
+//! Missing state isn't taken for a first start: work is repeated only if `docs/how-it-works/delivery.md` says so.
 
 use super::Checker;
 use crate::config::MAX_CONCURRENCY;
