@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use pumphouse_contract::copy::shorten;
 use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 
-/// The exit codes, as documented in `docs/guides/operating.md`.
+/// The exit codes, as documented in `docs/reference/admin-api.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
     /// Success. For `run`, all calls finished before the shutdown timeout.

@@ -1,4 +1,4 @@
-//! Exports the spans of deliveries with OpenTelemetry. `docs/guides/traces.md` lists the spans and the
+//! Exports the spans of deliveries with OpenTelemetry. `docs/reference/metrics.md` lists the spans and the
 //! environment variables.
 //!
 //! ```no_run

@@ -1,4 +1,4 @@
-//! Checks the commands and their exit codes, which `docs/guides/operating.md` lists.
+//! Checks the commands and their exit codes, which `docs/reference/admin-api.md` lists.
 
 use pumphouse_e2e::script::done;
 use pumphouse_e2e::{TIMEOUT, TestEnv, guest, run};
