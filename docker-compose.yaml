@@ -4,7 +4,7 @@
 #
 #   docker compose up -d sqs
 #   AWS_ACCESS_KEY_ID=x AWS_SECRET_ACCESS_KEY=x AWS_REGION=us-east-1 \
-#     AWS_ENDPOINT_URL=http://127.0.0.1:9324 pumphouse run examples/sqs.toml
+#     AWS_ENDPOINT_URL=http://127.0.0.1:9324 pumphouse run -c examples/sqs.toml
 services:
   # Amazon SQS, by ElasticMQ.
   sqs:
@@ -21,7 +21,7 @@ services:
   # Google Pub/Sub, by Google's emulator. It keeps everything in memory.
   #
   #   docker compose up -d pubsub
-  #   PUBSUB_EMULATOR_HOST=127.0.0.1:8085 PUBSUB_PROJECT_ID=demo pumphouse run examples/pubsub.toml
+  #   PUBSUB_EMULATOR_HOST=127.0.0.1:8085 PUBSUB_PROJECT_ID=demo pumphouse run -c examples/pubsub.toml
   pubsub:
     image: gcr.io/google.com/cloudsdktool/google-cloud-cli:528.0.0-emulators
     command: gcloud beta emulators pubsub start --host-port=0.0.0.0:8085
@@ -58,7 +58,7 @@ services:
   # With `store = { env = "DATABASE_URL" }` in `[host]`:
   #
   #   docker compose up -d postgres
-  #   DATABASE_URL=postgres://pumphouse:pumphouse@127.0.0.1:5432/pumphouse pumphouse run pumphouse.toml
+  #   DATABASE_URL=postgres://pumphouse:pumphouse@127.0.0.1:5432/pumphouse pumphouse run
   postgres:
     image: postgres:15
     environment:

@@ -136,7 +136,7 @@ impl Builder {
     /// `pumphouse build`. The tests of new projects share its tools and caches.
     fn command(&self, project: &Path, component: &Path) -> Command {
         let mut build = Command::new(&self.pumphouse);
-        build.arg("build").arg(project).arg("--output").arg(component);
+        build.args(["build", "-C"]).arg(project).arg("--output").arg(component);
         build.env("XDG_CACHE_HOME", cache().join("user-cache"));
         build
     }

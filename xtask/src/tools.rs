@@ -190,6 +190,7 @@ pub(crate) const C: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::c::" },
         Tests { program: EMBEDDED, filter: "a_new_c_project" },
         Tests { program: EMBEDDED, filter: "dev::" },
+        Tests { program: EMBEDDED, filter: "next_steps::" },
         Tests { program: EMBEDDED, filter: "effects_sql::dev_" },
     ],
 };

@@ -78,9 +78,9 @@ fn what_next(host: &Host) -> String {
         "
 What to try next, with the configuration of the tour:
 
-  {binary} check {folder}/pumphouse.toml
-  {binary} run {folder}/pumphouse.toml
-  {binary} publish {folder}/pumphouse.toml orders --body '{{\"id\":\"A-1\",\"quantity\":2}}'
+  {binary} check -C {folder}
+  {binary} run -C {folder}
+  {binary} publish -C {folder} orders --body '{{\"id\":\"A-1\",\"quantity\":2}}'
   {binary} new my-handler          # your own handler; see README.md
 
 To see the web UI with live messages:

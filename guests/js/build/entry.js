@@ -14,7 +14,7 @@ const FUNCTIONS = ["handle", ...LAMBDA_FUNCTIONS];
 /** Returns the file, relative to the project, and the name of the function. */
 export async function findEntry(project, entry) {
   const [, module, name] = /^(.+)\.([^./]+)$/.exec(entry ?? "") ?? [];
-  if (entry && (!module || ENDINGS.includes(`.${name}`))) throw new BuildError(`invalid --entry "${entry}"; expected a file without its ending and a function, such as src/index.handler`);
+  if (entry && (!module || ENDINGS.includes(`.${name}`))) throw new BuildError(`invalid entry point "${entry}"; expected a file without its ending and a function, such as src/index.handler`);
 
   const files = (entry ? [module] : MODULES).flatMap((module) => ENDINGS.map((ending) => module + ending));
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));
@@ -26,7 +26,7 @@ export async function findEntry(project, entry) {
 
   if (entry) throw new BuildError(existing[0] ? `${existing[0]} doesn't export "${name}"` : `there is no ${module}.js or ${module}.ts`);
   throw new BuildError(
-    'found no function "handle" in handler.js, and no "handler" in index.js; export one, or name yours, as in `--entry src/orders.consume`',
+    'found no function "handle" in handler.js, and no "handler" in index.js; export one, or name yours once, as in `pumphouse build --entry src/orders.consume`',
   );
 }
 

@@ -102,9 +102,9 @@ class Scanner:
     def check_entry(self, entry: str) -> tuple[str, str]:
         module, _, function = entry.replace("/", ".").rpartition(".")
         if function == "py":
-            raise BuildError(f"--entry {entry} names no function; write MODULE.FUNCTION, like {module}.handler")
+            raise BuildError(f"entry point {entry} names no function; write MODULE.FUNCTION, like {module}.handler")
         if not module or not self.file_of(module):
-            raise BuildError(f"--entry {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
+            raise BuildError(f"entry point {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
         if not {function, "*"} & self.names_in(module):
             raise BuildError(f"{self.file_of(module)} has no function {function}")
         return module, function
@@ -120,7 +120,7 @@ class Scanner:
         example = next((module for module in others if self.file_of(module)), "orders")
         raise BuildError(
             "found no handler, such as `handle` in handler.py or `lambda_handler` in lambda_function.py; "
-            f"name yours, for example with --entry {example}.lambda_handler"
+            f"name yours once, as in `pumphouse build --entry {example}.lambda_handler`"
         )
 
     def file_of(self, module: str) -> str | None:

@@ -56,6 +56,16 @@ pub(crate) fn note(text: impl std::fmt::Display) {
     let _ = writeln!(std::io::stderr().lock(), "{}", escape_invisible(&text.to_string()));
 }
 
+/// Suggests commands, each with what it does.
+pub(crate) fn suggest(steps: impl IntoIterator<Item = (String, &'static str)>) {
+    let steps = Vec::from_iter(steps);
+    let width = steps.iter().map(|(command, _)| command.len()).max().unwrap_or(0);
+    note("\nNext:");
+    for (command, effect) in steps {
+        note(format!("  {command:width$}  # {effect}"));
+    }
+}
+
 /// Whether some output is missing.
 pub(crate) fn has_print_failed() -> bool {
     PRINT_FAILED.load(Ordering::Relaxed)
@@ -66,8 +76,17 @@ pub(crate) fn has_print_failed() -> bool {
 #[error("{0}")]
 pub(crate) struct InvalidConfig(pub(crate) String);
 
+/// A tool has failed, and has already printed why.
+#[derive(Debug, thiserror::Error)]
+#[error("the build failed")]
+pub(crate) struct AlreadyReported;
+
 /// Prints an error and its causes, and returns its exit code.
 pub(crate) fn report(error: &anyhow::Error) -> Exit {
+    if error.is::<AlreadyReported>() {
+        return Exit::Failed;
+    }
+
     let (prefix, exit) = if error.is::<InvalidConfig>() {
         ("", Exit::Configuration)
     } else {

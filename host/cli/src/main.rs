@@ -15,16 +15,14 @@ mod transports;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
-use crate::args::{Arguments, Command};
+use crate::args::Command;
 use crate::exit::Exit;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
+    let arguments = match args::parse() {
         Ok(arguments) => arguments,
         Err(error) => {
             // If printing fails, there is no way to report it.
@@ -32,6 +30,12 @@ fn main() -> ExitCode {
             return if error.use_stderr() { Exit::Usage.into() } else { ExitCode::SUCCESS };
         }
     };
+
+    if let Some(folder) = &arguments.folder
+        && let Err(error) = std::env::set_current_dir(folder)
+    {
+        return exit::report(&anyhow::anyhow!("can't open {}: {error}", folder.display())).into();
+    }
 
     let result = match arguments.command {
         Command::Run(run) => commands::run(&run),
@@ -58,7 +62,6 @@ fn main() -> ExitCode {
         Command::Rollback(rollback) => commands::rollback(&rollback),
         Command::Test(test) => commands::test(&test),
         Command::Wrap(wrap) => commands::wrap(&wrap),
-        Command::Version(version) => commands::version(&version),
         Command::Completions(completions) => commands::completions(&completions),
         Command::Worker(worker) => {
             return pumphouse_sandbox::run_worker(worker.arguments);

@@ -152,12 +152,12 @@ impl TestEnv {
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
     }
 
-    /// Runs `pumphouse COMMAND CONFIG …` to its end.
+    /// Runs `pumphouse COMMAND -c CONFIG …` to its end.
     #[must_use]
     pub fn command(&self, name: &str, extra: &[&str]) -> Output {
         let config = self.config();
         let config = config.to_str().expect("a UTF-8 path");
-        let mut command = self.pumphouse(&[&[name, config], extra].concat());
+        let mut command = self.pumphouse(&[&[name, "-c", config], extra].concat());
         run(&mut command, "")
     }
 
@@ -192,7 +192,7 @@ impl TestEnv {
     /// Starts a host through another program, as in `nsenter … pumphouse run …`.
     #[must_use]
     pub fn spawn_through<S: AsRef<std::ffi::OsStr>>(&self, program: &[S]) -> Host {
-        let host = self.pumphouse(&["run".as_ref(), self.config().as_os_str()]);
+        let host = self.pumphouse(&["run".as_ref(), "-c".as_ref(), self.config().as_os_str()]);
         let Some((first, extra)) = program.split_first() else { return self.spawn_command(&host) };
         let mut command = Command::new(first);
         command.args(extra).arg(host.get_program()).args(host.get_args());
@@ -263,7 +263,7 @@ impl TestEnv {
     pub fn try_publish(&self, subscription: &str, extra: &[&str], bodies: &[Value]) -> Output {
         let config = self.config();
         let config = config.to_str().expect("a UTF-8 path");
-        let first = ["publish", config, subscription, "--lines", "--json"];
+        let first = ["publish", "-c", config, subscription, "--lines", "--json"];
         let lines: String = bodies.iter().map(|body| format!("{}\n", text_of(body))).collect();
         run(&mut self.pumphouse(&[&first, extra].concat()), &lines)
     }

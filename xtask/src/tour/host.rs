@@ -74,7 +74,7 @@ impl Host {
     pub(crate) fn spawn(&mut self) -> Result<()> {
         let log = File::options().create(true).append(true).open(self.log())?;
         let child = Command::new(self.binary())
-            .arg("run")
+            .args(["run", "--config"])
             .arg(self.configuration())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -131,7 +131,7 @@ impl Host {
     /// Prepares a command of the binary with the configuration of this host.
     pub(crate) fn command(&self, verb: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(self.binary());
-        command.arg(verb).arg(self.configuration()).args(arguments);
+        command.args([verb, "--config"]).arg(self.configuration()).args(arguments);
         command
     }
 
@@ -141,7 +141,7 @@ impl Host {
 
     /// `arguments` are the subscription and further options.
     pub(crate) fn publish_with(&self, arguments: &[&str], body: &str) -> Result<()> {
-        println!("     $ pumphouse publish pumphouse.toml {} --body '{body}'", arguments.join(" "));
+        println!("     $ pumphouse publish {} --body '{body}'", arguments.join(" "));
         output(self.command("publish", arguments).args(["--body", body])).map(drop)
     }
 

@@ -4,12 +4,10 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use pumphouse_config::parse_duration;
 use pumphouse_contract::dead_letters::Filter;
-use pumphouse_contract::{Clock, Reason, Timestamp};
-use pumphouse_pump::SystemClock;
+use pumphouse_contract::{Reason, Timestamp};
 
-use super::HostOptions;
+use super::{HostOptions, time};
 
 #[derive(Debug, Args)]
 pub(crate) struct DeadLetters {
@@ -42,8 +40,8 @@ pub(crate) enum DeadLetterCommand {
         #[command(flatten)]
         selection: Selection,
         /// How to show the body [default: text, or hex if it isn't text]
-        #[arg(long, value_enum, value_name = "FORMAT")]
-        body: Option<BodyFormat>,
+        #[arg(long, value_enum)]
+        format: Option<BodyFormat>,
     },
     /// Hand dead letters back to their handlers, and remove those that succeed
     Redrive(RedriveOptions),
@@ -115,13 +113,13 @@ pub(crate) struct RedriveOptions {
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
     /// Redrive even if that may repeat a committed transaction or a known duplicate
-    #[arg(long)]
+    #[arg(long, hide = true)]
     pub(crate) force: bool,
     /// The subscription for dead letters that the broker moved, or whose subscription was renamed
-    #[arg(long, value_name = "SUBSCRIPTION")]
+    #[arg(long, value_name = "SUBSCRIPTION", hide = true)]
     pub(crate) to: Option<String>,
     /// A handler for dead letters that the broker moved, or whose handler was renamed; repeatable
-    #[arg(long = "to-handler", value_name = "HANDLER")]
+    #[arg(long = "to-handler", value_name = "[TENANT/]NAME", hide = true)]
     pub(crate) to_handlers: Vec<String>,
 }
 
@@ -157,10 +155,10 @@ pub(crate) struct FilterOptions {
     #[arg(long, global = true, value_name = "TIME", value_parser = time)]
     until: Option<Timestamp>,
     /// Only messages whose last redrive had the result `duplicate`
-    #[arg(long, global = true)]
+    #[arg(long, global = true, hide = true)]
     duplicates: bool,
     /// The dead letters that only the index still has, or whose destination was renamed
-    #[arg(long, global = true, conflicts_with = "scan")]
+    #[arg(long, global = true, conflicts_with = "scan", hide = true)]
     missing: bool,
 }
 
@@ -190,11 +188,4 @@ fn file_for_saving(text: &str) -> Result<PathBuf, &'static str> {
         return Err("expected a file, because each message must be on a disk before it is removed");
     }
     Ok(text.into())
-}
-
-fn time(text: &str) -> Result<Timestamp, &'static str> {
-    let ago = parse_duration(text).map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX));
-    let at = ago.map(|ago| Timestamp(SystemClock::new().wall().0.saturating_sub(ago)));
-    at.or_else(|| Timestamp::parse(text))
-        .ok_or("expected a duration such as 2h, or a time such as 2026-12-24T14:02:00Z")
 }

@@ -5,27 +5,24 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use ureq::http::Uri;
 
+/// The configuration file of a project, and the default one of a host.
+pub(crate) const CONFIG_FILE: &str = "pumphouse.toml";
+
 #[derive(Debug, Args)]
 pub(crate) struct ConfigFile {
     /// The configuration file [default: pumphouse.toml]
-    #[arg(value_name = "CONFIG", conflicts_with = "config")]
-    config_argument: Option<PathBuf>,
-    /// The same as CONFIG
-    #[arg(long, short, global = true, value_name = "FILE")]
+    #[arg(long, short, global = true, value_name = "FILE", display_order = 100)]
     config: Option<PathBuf>,
 }
 
 impl ConfigFile {
     /// Whether the command line names the file.
     pub(crate) fn is_given(&self) -> bool {
-        self.config.is_some() || self.config_argument.is_some()
+        self.config.is_some()
     }
 
     pub(crate) fn path(&self) -> &Path {
-        self.config
-            .as_deref()
-            .or(self.config_argument.as_deref())
-            .unwrap_or(Path::new("pumphouse.toml"))
+        self.config.as_deref().unwrap_or(Path::new(CONFIG_FILE))
     }
 }
 
@@ -34,44 +31,54 @@ impl ConfigFile {
 pub(crate) struct HostOptions {
     #[command(flatten)]
     pub(crate) config: ConfigFile,
-    /// The host's address, instead of the one in the configuration file [env: `PUMPHOUSE_URL`]
-    #[arg(long, global = true, value_name = "URL", value_parser = parse_url)]
+    /// The host's address [default: `PUMPHOUSE_URL`, or the one in the configuration]
+    #[arg(long, global = true, value_name = "URL", value_parser = parse_url, display_order = 99)]
     pub(crate) url: Option<String>,
+    #[arg(from_global)]
+    folder: Option<PathBuf>,
 }
 
 impl HostOptions {
     /// The host that runs this configuration file.
     pub(crate) fn from_config(path: &Path) -> Self {
-        (&RemoteOptions { config: Some(path.to_owned()), url: None }).into()
+        Self { config: ConfigFile { config: Some(path.to_owned()) }, url: None, folder: None }
     }
-}
 
-// The same for commands that need their positional arguments for something else.
-#[derive(Debug, Args)]
-pub(crate) struct RemoteOptions {
-    /// The configuration file of a host on this machine [default: pumphouse.toml]
-    #[arg(long, short, global = true, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// The host's address, instead of the one in the configuration file [env: `PUMPHOUSE_URL`]
-    #[arg(long, global = true, value_name = "URL", value_parser = parse_url)]
-    url: Option<String>,
+    /// A command to suggest. It repeats these options, so that it can't reach another host.
+    pub(crate) fn command_line(&self, command: &str) -> String {
+        let folder = option("-C", self.folder.as_deref().map(Path::display));
+        let config = option("--config", self.config.config.as_deref().map(Path::display));
+        format!("pumphouse {command}{folder}{config}{}", option("--url", self.url.as_ref()))
+    }
 }
 
 // How a command finds one handler of a running host.
 #[derive(Debug, Args)]
 pub(crate) struct HandlerOptions {
-    /// The handler, as NAME or TENANT/NAME [default: the name of the current folder]
-    #[arg(long, global = true, value_name = "NAME")]
+    /// The handler [default: the name of the folder]
+    #[arg(long, global = true, value_name = "[TENANT/]NAME", display_order = 98)]
     pub(crate) handler: Option<String>,
     #[command(flatten)]
-    pub(crate) host: RemoteOptions,
+    pub(crate) host: HostOptions,
 }
 
-impl From<&RemoteOptions> for HostOptions {
-    fn from(RemoteOptions { config, url }: &RemoteOptions) -> Self {
-        let config = ConfigFile { config_argument: None, config: config.clone() };
-        Self { config, url: url.clone() }
+impl HandlerOptions {
+    /// A command to suggest, for the same host and handler.
+    pub(crate) fn command_line(&self, command: &str) -> String {
+        self.host.command_line(command) + &option("--handler", self.handler.as_ref())
     }
+}
+
+fn option(flag: &str, value: Option<impl ToString>) -> String {
+    value.map(|value| format!(" {flag} {}", quote(&value.to_string()))).unwrap_or_default()
+}
+
+/// Makes the text one word for a shell.
+pub(crate) fn quote(text: &str) -> String {
+    if text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:".contains(c)) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Returns `SCHEME://HOST:PORT`. Without a scheme, it needs a port and means HTTP.
@@ -91,74 +98,5 @@ pub(crate) fn parse_url(text: &str) -> Result<String, &'static str> {
     match uri.host() {
         Some(host) if is_only_address => Ok(format!("{scheme}://{host}:{port}")),
         _ => Err(EXPECTED),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
-
-    use super::*;
-    use crate::args::{
-        Arguments, Check, Command, Pause, Peek, Publish, Run, Status, Tail, Tenants, Ui,
-    };
-
-    fn parse(line: &str) -> Command {
-        let words = ["pumphouse"].into_iter().chain(line.split_whitespace());
-        Arguments::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}")).command
-    }
-
-    /// The configuration file and the admin address.
-    fn host_of(line: &str) -> (PathBuf, Option<String>) {
-        let host = match parse(line) {
-            Command::Run(Run { config, .. }) | Command::Check(Check { config, .. }) => {
-                HostOptions { config, url: None }
-            }
-            Command::Publish(Publish { host, .. })
-            | Command::Peek(Peek { host, .. })
-            | Command::Status(Status { host, .. })
-            | Command::Ui(Ui { host })
-            | Command::Tail(Tail { host, .. })
-            | Command::Tenants(Tenants { host, .. })
-            | Command::Pause(Pause { host, .. })
-            | Command::Resume(Pause { host, .. }) => host,
-            Command::DeadLetters(command) => command.host,
-            other => panic!("{other:?}"),
-        };
-        (host.config.path().to_owned(), host.url)
-    }
-
-    #[test]
-    fn every_command_finds_its_file_and_host_in_the_same_way() {
-        for (name, rest) in [
-            ("run", ""),
-            ("check", ""),
-            ("publish", "orders --body x"),
-            ("peek", "orders"),
-            ("status", ""),
-            ("ui", ""),
-            ("tail", ""),
-            ("tenants", ""),
-            ("pause", "orders"),
-            ("resume", "orders"),
-            ("dead-letters", ""),
-            ("dead-letters", "list"),
-        ] {
-            assert_eq!(host_of(&format!("{name} {rest}")), ("pumphouse.toml".into(), None));
-            for line in [
-                format!("{name} a.toml {rest}"),
-                format!("{name} --config a.toml {rest}"),
-                format!("{name} {rest} -c a.toml"),
-            ] {
-                assert_eq!(host_of(&line), ("a.toml".into(), None), "{line}");
-            }
-
-            if !["run", "check"].contains(&name) {
-                for address in ["localhost:9180", "http://localhost:9180/"] {
-                    let (_, url) = host_of(&format!("{name} {rest} --url {address}"));
-                    assert_eq!(url.as_deref(), Some("http://localhost:9180"), "{name}");
-                }
-            }
-        }
     }
 }

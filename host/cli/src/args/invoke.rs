@@ -1,6 +1,6 @@
 //! The arguments of `pumphouse invoke`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,17 +29,17 @@ pub(crate) struct Invoke {
     #[arg(long)]
     pub(crate) keep_rejection: bool,
     /// Use the handler's grants and limits from this configuration file
-    #[arg(long, short = 'c', visible_alias = "config", value_name = "FILE", value_parser = grants_file,
+    #[arg(long, short, value_name = "FILE",
         conflicts_with_all = ["settings", "secrets", "http", "wasi_async", "deadline", "memory"])]
-    pub(crate) grants: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
     /// The handler in that file [default: the one with this component, or the one that rejected the
     /// message]
-    #[arg(long, value_name = "TENANT/NAME", requires = "grants")]
+    #[arg(long, value_name = "[TENANT/]NAME", requires = "config")]
     pub(crate) handler: Option<String>,
     #[command(flatten)]
     pub(crate) database: DatabaseOption,
     /// If the handler acknowledges, commit its transaction, and publish its messages to the
-    /// destinations in --grants
+    /// destinations in --config
     #[arg(long)]
     pub(crate) commit: bool,
     /// Give the handler a setting; can be repeated
@@ -48,9 +48,9 @@ pub(crate) struct Invoke {
     /// Give the handler a secret from a variable or a file; can be repeated
     #[arg(long = "secret", value_name = "NAME=env:VARIABLE|file:PATH")]
     pub(crate) secrets: Vec<String>,
-    /// Let the handler call a host, such as `api.example.com`, `*.example.com` or
+    /// Let the handler call a server, such as `api.example.com`, `*.example.com` or
     /// `http://127.0.0.1:8080`; can be repeated
-    #[arg(long = "http", value_name = "HOST")]
+    #[arg(long = "http", value_name = "SERVER")]
     pub(crate) http: Vec<String>,
     /// The allowed methods for --http, or * for all
     #[arg(
@@ -65,7 +65,7 @@ pub(crate) struct Invoke {
     #[arg(long = "http-private", requires = "http")]
     pub(crate) private: bool,
     /// Allow a component that uses async functions or WASI 0.3 (experimental)
-    #[arg(long = "async")]
+    #[arg(long = "async", hide = true)]
     pub(crate) wasi_async: bool,
     /// The time for one message, like `limits.deadline`
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
@@ -105,13 +105,6 @@ pub(crate) fn parse_secret(text: &str) -> Option<Secret> {
         ("file", path) => Some(Secret::File(path.into())),
         _ => None,
     }
-}
-
-fn grants_file(text: &str) -> Result<PathBuf, &'static str> {
-    if text.contains('=') && !Path::new(text).exists() {
-        return Err("expected a file; for a setting, use --setting NAME=VALUE");
-    }
-    Ok(text.into())
 }
 
 fn memory(text: &str) -> Result<u64, &'static str> {

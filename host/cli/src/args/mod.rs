@@ -1,9 +1,12 @@
 //! The command line.
 
 pub(crate) mod dead_letters;
+mod help;
 mod host;
 mod invoke;
 mod project;
+#[cfg(test)]
+mod tests;
 pub(crate) mod tokens;
 pub(crate) mod values;
 pub(crate) mod versions;
@@ -13,8 +16,13 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use pumphouse_config::parse_duration;
+use pumphouse_contract::{Clock, Timestamp};
+use pumphouse_pump::SystemClock;
 
-pub(crate) use self::host::{ConfigFile, HandlerOptions, HostOptions, RemoteOptions, parse_url};
+pub(crate) use self::help::parse;
+pub(crate) use self::host::{
+    CONFIG_FILE, ConfigFile, HandlerOptions, HostOptions, parse_url, quote,
+};
 pub(crate) use self::invoke::{DatabaseOption, Invoke, parse_secret};
 pub(crate) use self::project::{Build, Dev, Language, New, Test, Wrap};
 
@@ -24,64 +32,70 @@ pub(crate) use self::project::{Build, Dev, Language, New, Test, Wrap};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// Work in this folder instead of the current one
+    #[arg(long, short = 'C', global = true, display_order = 100)]
+    pub(crate) folder: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run the handlers until SIGTERM or SIGINT
-    Run(Run),
-    /// Check a configuration file, without connecting to a broker
-    Check(Check),
-    /// Call a handler with a message, without a broker
-    Invoke(Invoke),
-    /// Publish a message to the source of a subscription
-    Publish(Publish),
-    /// Show messages in a queue of the embedded broker, without receiving them
-    Peek(Peek),
-    /// Show the state of subscriptions and handlers, on all hosts that share a store
-    Status(Status),
-    /// Open the web UI in a browser, signed in; if the output isn't a terminal, only print the link
-    Ui(Ui),
-    /// Show the deliveries of one host as they happen
-    Tail(Tail),
-    /// Show rejected messages by cause, and redrive or discard them
-    DeadLetters(Box<dead_letters::DeadLetters>),
-    /// Stop receiving the messages of a subscription
-    Pause(Pause),
-    /// Receive the messages of a paused subscription again
-    Resume(Pause),
-    /// Show what the tenants use on one host, or restore or erase a removed tenant
-    Tenants(Tenants),
-    /// Create, list and revoke the tokens with which tenants use a host
-    Tokens(tokens::Tokens),
+    /// Create a project with a handler
+    New(New),
+    /// Try the handler with messages that you type, and rebuild when you save
+    Dev(Dev),
+    /// Run the project's test cases
+    Test(Test),
+    /// Build the project into a component
+    Build(Build),
+
+    /// Build the project, and make it the handler's active version
+    Deploy(versions::Deploy),
+    /// Show a handler's deployments and rollbacks
+    History(versions::History),
+    /// Return a handler to an earlier version
+    Rollback(versions::Rollback),
     /// Set, list and unset a handler's settings
     Settings(values::Settings),
     /// Set, list and unset a handler's secrets
     Secrets(values::Secrets),
-    /// Show a handler's last 1,000 log lines and faults, from all hosts
+
+    /// Show how subscriptions and handlers are doing
+    Status(Status),
+    /// Open the web UI in a browser
+    Ui(Ui),
+    /// Show a handler's last 1,000 log lines
     Logs(Logs),
-    /// Create a handler project
-    New(New),
-    /// Try a project with messages that you type, and build it again when you save
-    Dev(Dev),
-    /// Build a handler project, with its dependencies, into one .wasm file
-    ///
-    /// A build can run code of the project and its dependencies, with your permissions and outside
-    /// the sandbox. Build only projects that you trust.
-    Build(Build),
-    /// Build a handler project and run its test cases, without the network
-    Test(Test),
-    /// Upload a new version of a handler, and wait until every host runs it
-    Deploy(versions::Deploy),
-    /// Show the deployments and rollbacks of a handler
-    History(versions::History),
-    /// Return a handler to an earlier version
-    Rollback(versions::Rollback),
-    /// Turn a WebAssembly module from another toolchain into a handler component
+    /// Show the deliveries of one host as they happen
+    Tail(Tail),
+    /// Show dead letters, and redrive or discard them
+    DeadLetters(Box<dead_letters::DeadLetters>),
+
+    /// Start a host
+    Run(Run),
+    /// Check the configuration, without connecting to a broker
+    Check(Check),
+    /// Publish a message to the source of a subscription
+    Publish(Publish),
+    /// Stop receiving the messages of a subscription
+    Pause(Pause),
+    /// Receive the messages of a paused subscription again
+    Resume(Pause),
+    /// Show what tenants use, or restore or erase a removed tenant
+    Tenants(Tenants),
+    /// Create, list and revoke the tokens of tenants
+    Tokens(tokens::Tokens),
+
+    /// Call a component with a message, without a broker
+    #[command(hide = true)]
+    Invoke(Invoke),
+    /// Show messages in a queue of the embedded broker, without receiving them
+    #[command(hide = true)]
+    Peek(Peek),
+    /// Turn a WebAssembly module from another toolchain into a component
+    #[command(hide = true)]
     Wrap(Wrap),
-    /// Print the version
-    Version(Version),
     /// Print shell completions
+    #[command(hide = true)]
     Completions(Completions),
     /// Compile a component or run a tenant's handlers; the host starts this
     #[command(hide = true)]
@@ -108,6 +122,9 @@ pub(crate) struct Logs {
     /// Keep showing new lines
     #[arg(long, short)]
     pub(crate) follow: bool,
+    /// Only lines since then: `2h` (ago), or `2026-12-24T14:02:00Z`
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) since: Option<Timestamp>,
     /// Print one JSON object for each line
     #[arg(long)]
     pub(crate) json: bool,
@@ -119,7 +136,7 @@ pub(crate) struct Logs {
 pub(crate) struct Check {
     #[command(flatten)]
     pub(crate) config: ConfigFile,
-    /// Print every setting of tenants, handlers and subscriptions, defaults included
+    /// Print every key of tenants, handlers and subscriptions, defaults included
     #[arg(long, short)]
     pub(crate) verbose: bool,
     /// Print JSON
@@ -128,7 +145,6 @@ pub(crate) struct Check {
 }
 
 #[derive(Debug, Args)]
-#[command(allow_missing_positional = true)]
 pub(crate) struct Publish {
     #[command(flatten)]
     pub(crate) host: HostOptions,
@@ -143,7 +159,7 @@ pub(crate) struct Publish {
     /// Publish each line of standard input as a separate message, except blank lines
     #[arg(long, group = "input")]
     pub(crate) lines: bool,
-    /// A file with whole messages, in a format that `invoke` accepts; `-` reads standard input
+    /// A file with whole messages, as from `dead-letters export`; `-` reads standard input
     #[arg(long, value_name = "FILE", group = "input")]
     pub(crate) message: Option<PathBuf>,
     /// A header; can be repeated
@@ -164,7 +180,6 @@ pub(crate) struct Publish {
 }
 
 #[derive(Debug, Args)]
-#[command(allow_missing_positional = true)]
 pub(crate) struct Peek {
     #[command(flatten)]
     pub(crate) host: HostOptions,
@@ -182,7 +197,6 @@ pub(crate) struct Peek {
 }
 
 #[derive(Debug, Args)]
-#[command(allow_missing_positional = true)]
 pub(crate) struct Pause {
     #[command(flatten)]
     pub(crate) host: HostOptions,
@@ -228,8 +242,8 @@ pub(crate) struct Tenants {
     #[command(flatten)]
     pub(crate) host: HostOptions,
     /// Show the handlers of this tenant
-    #[arg(long, value_name = "TENANT")]
-    pub(crate) handlers: Option<String>,
+    #[arg(long, value_name = "NAME")]
+    pub(crate) tenant: Option<String>,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -254,13 +268,6 @@ pub(crate) enum TenantCommand {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Version {
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct Worker {
     /// Written by the host
     #[arg(allow_hyphen_values = true)]
@@ -277,4 +284,11 @@ fn duration(text: &str) -> Result<Duration, &'static str> {
     let duration =
         parse_duration(text).filter(|time| !time.is_zero() && *time <= Duration::from_hours(12));
     duration.ok_or("expected a duration from 1ms to 12h with a unit, for example 30s")
+}
+
+fn time(text: &str) -> Result<Timestamp, &'static str> {
+    let ago = parse_duration(text).map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX));
+    let at = ago.map(|ago| Timestamp(SystemClock::new().wall().0.saturating_sub(ago)));
+    at.or_else(|| Timestamp::parse(text))
+        .ok_or("expected a duration such as 2h, or a time such as 2026-12-24T14:02:00Z")
 }

@@ -10,20 +10,17 @@ use super::DatabaseOption;
 pub(crate) struct New {
     /// Name of the project and its folder
     pub(crate) name: String,
-    /// Where to create the folder
-    #[arg(long, default_value = ".")]
-    pub(crate) directory: PathBuf,
     /// The handler's language
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub(crate) lang: Language,
+    #[arg(from_global)]
+    pub(crate) folder: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Language {
     Rust,
-    /// JavaScript
     Js,
-    /// TypeScript
     Ts,
     Python,
     C,
@@ -32,14 +29,8 @@ pub(crate) enum Language {
 
 #[derive(Debug, Args)]
 pub(crate) struct Dev {
-    /// The project's folder
-    #[arg(default_value = ".")]
-    pub(crate) folder: PathBuf,
-    /// The function to call in Python or JavaScript, as for `build`
-    #[arg(long, value_name = "MODULE.FUNCTION")]
-    pub(crate) entry: Option<String>,
-    /// The handler in the project's pumphouse.toml whose grants and limits apply, if it has several
-    #[arg(long, value_name = "TENANT/NAME")]
+    /// The handler whose grants and limits apply, if pumphouse.toml has several
+    #[arg(long, value_name = "[TENANT/]NAME")]
     pub(crate) handler: Option<String>,
     /// The port on 127.0.0.1 that takes messages over HTTP [default: 9190, or any free one]
     #[arg(long)]
@@ -48,16 +39,15 @@ pub(crate) struct Dev {
     pub(crate) database: DatabaseOption,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
+#[command(after_help = "\
+A build can run code of the project and its dependencies, as your user and outside the sandbox.
+Build only projects that you trust.")]
 pub(crate) struct Build {
-    /// The project's folder
-    #[arg(default_value = ".")]
-    pub(crate) folder: PathBuf,
-    /// The function to call in Python or JavaScript, written as for Lambda: `index.handler`
-    /// [default: the only one with a usual name]
+    /// The function to call in Python or JavaScript; saved in pumphouse.toml unless you give --output
     #[arg(long, value_name = "MODULE.FUNCTION")]
     pub(crate) entry: Option<String>,
-    /// Where to write the component [default: the folder's name with `.wasm`, inside it]
+    /// Where to write the component [default: the folder's name with `.wasm`]
     #[arg(long, short, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
 }
@@ -89,18 +79,11 @@ pub(crate) struct Test {
     /// Also write the results to this file, as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
-    /// The project's folder
-    #[arg(long, default_value = ".")]
-    pub(crate) directory: PathBuf,
-    /// The function to call in Python or JavaScript, as for `build`
-    #[arg(long, value_name = "MODULE.FUNCTION")]
-    pub(crate) entry: Option<String>,
     /// Test this component instead of building the project
-    #[arg(long, value_name = "FILE", conflicts_with = "entry")]
+    #[arg(long, value_name = "FILE")]
     pub(crate) component: Option<PathBuf>,
-    /// The handler in the project's pumphouse.toml whose grants and limits apply [default: the one
-    /// with this component]
-    #[arg(long, value_name = "TENANT/NAME")]
+    /// The handler whose grants and limits apply, if pumphouse.toml has several
+    #[arg(long, value_name = "[TENANT/]NAME")]
     pub(crate) handler: Option<String>,
     #[command(flatten)]
     pub(crate) database: DatabaseOption,
@@ -111,6 +94,6 @@ pub(crate) struct Wrap {
     /// The module; `-` reads standard input
     pub(crate) module: PathBuf,
     /// Where to write the component
-    #[arg(long, short)]
+    #[arg(long, short, value_name = "FILE")]
     pub(crate) output: PathBuf,
 }

@@ -6,14 +6,14 @@ use clap::{Args, Subcommand};
 use pumphouse_config::parse_duration;
 use pumphouse_contract::tokens::Role;
 
-use super::RemoteOptions;
+use super::HostOptions;
 
 #[derive(Debug, Args)]
 pub(crate) struct Tokens {
     #[command(subcommand)]
     pub(crate) action: Action,
     #[command(flatten)]
-    pub(crate) host: RemoteOptions,
+    pub(crate) host: HostOptions,
 }
 
 #[derive(Debug, Subcommand)]

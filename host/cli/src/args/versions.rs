@@ -9,11 +9,8 @@ use super::{HandlerOptions, duration};
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {
-    /// The component [default: build the project in the current folder]
+    /// The component [default: build the project]
     pub(crate) file: Option<PathBuf>,
-    /// The function to call in Python or JavaScript, as for `build`
-    #[arg(long, value_name = "MODULE.FUNCTION", conflicts_with = "file")]
-    pub(crate) entry: Option<String>,
     /// Deploy the version even if it was rolled back before
     #[arg(long)]
     pub(crate) force: bool,
@@ -55,7 +52,7 @@ pub(crate) struct Rollback {
     #[arg(value_name = "VERSION")]
     pub(crate) to: Option<String>,
     /// Return to VERSION even if it was rolled back before
-    #[arg(long, requires = "to")]
+    #[arg(long, requires = "to", hide = true)]
     pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) handler: HandlerOptions,

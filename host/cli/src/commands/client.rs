@@ -1,10 +1,10 @@
-//! Calls the admin interface of a running host.
+//! Calls the admin API of a running host.
 
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use pumphouse_admin::DEPLOYMENT_TIMEOUT;
 use pumphouse_telemetry::Escaped;
 use serde::Serialize;
@@ -16,7 +16,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, AsSendBody, Body, Proxy, SendBody};
 
 use crate::args::HostOptions;
-use crate::commands::target::{TOKEN_VARIABLE, Target};
+use crate::commands::target::{TOKEN_VARIABLE, Target, URL_VARIABLE};
 
 /// Maximum duration of a request. Publishing waits for the disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -61,6 +61,11 @@ impl Client {
     /// `SCHEME://HOST:PORT`.
     pub(crate) fn url(&self) -> &str {
         &self.base
+    }
+
+    /// Whether the address is that of a configuration file.
+    pub(crate) fn is_configured(&self) -> bool {
+        self.is_configured
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -166,9 +171,12 @@ impl Client {
                  that authority's PEM file in SSL_CERT_FILE"
             ),
             Some(_) => format!("no TLS connection to {base}; does the host have `admin.tls`?"),
-            None if self.is_configured => format!(
-                "no host answers at {base} (is `pumphouse run` running with this configuration?)"
-            ),
+            None if self.is_configured => {
+                return anyhow!(
+                    "no host answers at {base} ({error})\nstart one with `pumphouse run` in another \
+                     terminal, or set {URL_VARIABLE} and {TOKEN_VARIABLE}"
+                );
+            }
             None => format!("no host answers at {base}"),
         };
         anyhow::Error::new(error).context(problem)

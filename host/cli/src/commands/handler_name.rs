@@ -1,18 +1,22 @@
 //! Finds the handler that a command is about.
 
-use anyhow::{Context, Result, bail};
+use std::path::Path;
 
-use crate::args::HandlerOptions;
+use anyhow::{Context, Result, bail, ensure};
+use pumphouse_config::{Config, HandlerConfig};
+
+use crate::args::{CONFIG_FILE, HandlerOptions};
 use crate::commands::client::Client;
 use crate::commands::hosts::LOCAL_STATUS;
 use crate::commands::render::{list, text};
+use crate::host;
 
 /// The most handlers that an error lists.
 const MAX_LISTED: usize = 10;
 
 /// Returns a client for the host, and the handler's name as `tenant/name`.
 pub(super) fn connect(options: &HandlerOptions) -> Result<(Client, String)> {
-    let client = Client::find(&(&options.host).into())?;
+    let client = Client::find(&options.host)?;
     let handler = find_handler(&client, options.handler.as_deref())?;
     Ok((client, handler))
 }
@@ -26,18 +30,43 @@ pub(super) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
 
     let status = client.get(LOCAL_STATUS)?;
     let all: Vec<_> = list(&status, "handlers").iter().map(|it| text(it, "name")).collect();
-    let is_wanted = |name: &&String| **name == wanted || name.ends_with(&format!("/{wanted}"));
+    ensure!(!all.is_empty(), "the host has no handler for this token; ask its operator");
+    complete(&wanted, &all, "the host")
+}
+
+/// Finds `NAME` or `TENANT/NAME` in a configuration.
+pub(super) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'a HandlerConfig> {
+    let all = Vec::from_iter(config.handlers.keys().cloned());
+    ensure!(!all.is_empty(), "the configuration has no handlers");
+    let name = complete(wanted, &all, "the configuration")?;
+    config.handlers.get(&name).context("unknown handler")
+}
+
+/// Returns nothing if the project configures no handler, as with a Lambda function.
+pub(super) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
+    let path = Path::new(CONFIG_FILE);
+    let loaded = path.exists().then(|| host::load(path)).transpose()?;
+    let config = loaded.map(|it| it.config).filter(|config| !config.handlers.is_empty());
+    ensure!(
+        config.is_some() || handler.is_none(),
+        "--handler names a handler in {CONFIG_FILE}, and the project has none there"
+    );
+    Ok(config)
+}
+
+/// Adds the tenant to a name that has none.
+fn complete(wanted: &str, all: &[String], owner: &str) -> Result<String> {
+    let is_wanted = |name: &&String| *name == wanted || name.ends_with(&format!("/{wanted}"));
     let matches: Vec<_> = all.iter().filter(is_wanted).cloned().collect();
 
     match matches.as_slice() {
         [only] => Ok(only.clone()),
-        [] if all.is_empty() => bail!("the host has no handler for this token; ask its operator"),
-        [] => bail!("the host has no handler {wanted:?}; use --handler with {}", choices(&all)),
+        [] => bail!("{owner} has no handler {wanted:?}; use --handler with {}", choices(all)),
         _ => bail!("several tenants have {wanted:?}; use --handler with {}", choices(&matches)),
     }
 }
 
-fn folder_name() -> Result<String> {
+pub(super) fn folder_name() -> Result<String> {
     let folder = std::env::current_dir().context("can't read the current folder")?;
     Ok(folder.file_name().unwrap_or_default().to_string_lossy().into_owned())
 }

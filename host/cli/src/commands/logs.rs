@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use pumphouse_admin::{LogEntry, LogPage};
+use pumphouse_contract::logs::MAX_LINES;
 use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 
@@ -18,16 +19,25 @@ pub(crate) fn logs(arguments: &Logs) -> Result<Exit> {
     let (client, handler) = handler_name::connect(&arguments.handler)?;
     let path = format!("/v1/handlers/{handler}/logs");
 
+    let is_wanted = |line: &LogEntry| arguments.since.is_none_or(|since| line.at >= since);
+
     let mut page: LogPage = client.get(&path)?;
     if page.lines.is_empty() {
         note(format!("{handler} has logged nothing yet; new lines take a second or two"));
+    } else if !page.lines.iter().any(is_wanted) {
+        note(format!("{handler} has logged nothing since then"));
+    } else if arguments.since.is_some()
+        && page.lines.len() >= MAX_LINES
+        && page.lines.iter().all(is_wanted)
+    {
+        note("earlier lines may be missing; only the hosts' own logs have them all");
     }
 
     loop {
         if page.skipped > 0 {
             note(format!("{} skipped: too many to show", count(page.skipped, "line")));
         }
-        for line in &page.lines {
+        for line in page.lines.iter().filter(|line| is_wanted(line)) {
             let text = if arguments.json { serde_json::to_string(line)? } else { describe(line) };
             if !try_print(text) {
                 return Ok(Exit::Done);

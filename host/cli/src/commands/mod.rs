@@ -54,27 +54,8 @@ pub(crate) use wrap::wrap;
 use anyhow::{Context, Result};
 use clap::CommandFactory;
 
-use crate::args::{Arguments, Completions, Version};
+use crate::args::{Arguments, Completions};
 use crate::exit::{Exit, print};
-use crate::host;
-
-pub(crate) fn version(arguments: &Version) -> Result<Exit> {
-    let version = env!("CARGO_PKG_VERSION");
-    let transports = crate::transports::all().keys();
-    if arguments.json {
-        print(
-            serde_json::json!({ "version": version, "transports": transports, "wit": host::WIT }),
-        );
-    } else {
-        print(format!(
-            "pumphouse {version} (transports: {}; handlers: {})",
-            transports.join(", "),
-            host::WIT
-        ));
-    }
-
-    Ok(Exit::Done)
-}
 
 pub(crate) fn completions(arguments: &Completions) -> Result<Exit> {
     let mut text = Vec::new();

@@ -6,8 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::args::New;
-use crate::exit::{Exit, print};
+use crate::args::{New, quote};
+use crate::commands::target::{URL_VARIABLE, variable};
+use crate::exit::{Exit, note, print};
 
 use self::projects::Project;
 
@@ -31,26 +32,30 @@ const RESERVED: [&str; 16] = [
     "use",
 ];
 
-const NEXT_STEPS: &str =
-    "  pumphouse dev      # handles the messages that you type, and rebuilds when you save
-  pumphouse test     # runs the test cases
-  pumphouse deploy   # uploads it to the host in PUMPHOUSE_URL
+const NEXT_STEPS: &str = "  pumphouse dev      # try it with messages that you type
+  pumphouse test     # run its test cases
+  pumphouse run      # start a host, and leave it running
+  pumphouse deploy   # in a second terminal: deploy to that host
 
-README.md has the other commands.";
+To deploy to your team's host instead, set PUMPHOUSE_URL and PUMPHOUSE_TOKEN.";
 
 pub(crate) fn new(arguments: &New) -> Result<Exit> {
     let name = check_name(&arguments.name)?;
-    let folder = arguments.directory.join(name);
+    let folder = Path::new(name);
     if folder.exists() {
-        bail!("{} already exists: choose another name, or another --directory", folder.display());
+        bail!("{name} already exists; choose another name");
     }
 
     for (path, text) in Project::of(arguments.lang).files(name) {
         write(&folder.join(path), &text)?;
     }
 
-    let folder = folder.display();
+    let folder = arguments.folder.clone().unwrap_or_default().join(name);
+    let folder = quote(&folder.to_string_lossy());
     print(format!("created {folder}\n\n  cd {folder}\n{NEXT_STEPS}"));
+    if let Some(url) = variable(URL_VARIABLE) {
+        note(format!("warning: {URL_VARIABLE} is already set, so `deploy` goes to {url}"));
+    }
     Ok(Exit::Done)
 }
 

@@ -61,7 +61,7 @@ fn describe(delivery: &Value) -> String {
     let result = result(delivery);
     let output = indented(delivery, "output");
     let mut lines =
-        vec![format!("{time}  {receiver}  {id}  attempt {attempt}  {took:>7}  {result}{output}")];
+        vec![format!("{time}  {receiver}  {id}  delivery {attempt}  {took:>7}  {result}{output}")];
     lines.extend(first_messages(list(delivery, "published"), describe_published));
     lines.join("\n  → ")
 }

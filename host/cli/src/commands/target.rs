@@ -11,7 +11,7 @@ use crate::args::{HostOptions, parse_url};
 use crate::exit::InvalidConfig;
 use crate::host;
 
-const URL_VARIABLE: &str = "PUMPHOUSE_URL";
+pub(super) const URL_VARIABLE: &str = "PUMPHOUSE_URL";
 pub(super) const TOKEN_VARIABLE: &str = "PUMPHOUSE_TOKEN";
 const USE_URL: &str = "a running host keeps its earlier configuration; reach it with --url ADDRESS, by default \
      --url 127.0.0.1:9180";
@@ -108,7 +108,7 @@ impl Target {
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+pub(super) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
@@ -119,7 +119,10 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
         Err(InvalidConfig(errors)) if path.is_file() => {
             Err(InvalidConfig(format!("{}\n{USE_URL}", errors.trim_end())))
         }
-        Err(error) => Err(error),
+        Err(InvalidConfig(error)) => Err(InvalidConfig(format!(
+            "{}\nname a host's configuration with --config, or set {URL_VARIABLE} and {TOKEN_VARIABLE}",
+            error.trim_end()
+        ))),
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
 }
 
 fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
-    let (list, path) = match &arguments.handlers {
+    let (list, path) = match &arguments.tenant {
         Some(tenant) => {
             ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant)))
         }

@@ -12,7 +12,7 @@ use crate::commands::table::table;
 use crate::exit::{Exit, print};
 
 pub(crate) fn tokens(Tokens { action, host }: &Tokens) -> Result<Exit> {
-    let client = Client::find(&host.into())?;
+    let client = Client::find(host)?;
     match action {
         Action::Create { name, role, expires_in } => {
             let request = TokenRequest { role: *role, expires_in_seconds: *expires_in };

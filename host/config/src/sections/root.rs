@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::settings::Limits;
 use pumphouse_reader::Table;
+use pumphouse_reader::parser::string;
 use pumphouse_transport::{ConnectionConfig, Transports};
 
 use super::connection::Broker;
@@ -57,6 +58,9 @@ impl Config {
         root.named_tables("subscriptions", |name, table| {
             subscriptions.extend(Subscription::read(name, table, &brokers, &handlers));
         });
+
+        // Only `pumphouse build` uses the value.
+        root.table("build").optional("entry", string("`\"MODULE.FUNCTION\"`", |_| Ok(())));
 
         let mut connections = Vec::new();
         for Broker { key, default, has_default_section, named, .. } in brokers {

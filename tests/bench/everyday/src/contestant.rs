@@ -57,7 +57,7 @@ impl Contestant {
             let config = setup.folder.join(format!("{name}.toml"));
             fs::write(&config, configuration(setup, servers, entrant, &queues)?)?;
             command = Command::new(&setup.pumphouse);
-            command.arg("run").arg(config);
+            command.args(["run", "--config"]).arg(config);
         } else {
             command = setup.worker(handler)?;
             command.arg(servers.sqs_endpoint()).args(&queues).arg(load.concurrency.to_string());

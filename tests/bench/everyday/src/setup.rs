@@ -67,7 +67,7 @@ impl Setup {
     pub(crate) fn component(&self, handler: Handler) -> Result<PathBuf> {
         let component = self.folder.join(format!("{}.wasm", handler.folder));
         let mut build = Command::new(&self.pumphouse);
-        build.arg("build").arg(self.project(handler)).arg("-o").arg(&component);
+        build.args(["build", "-C"]).arg(self.project(handler)).arg("-o").arg(&component);
         self.run_once(&format!("build-{}", handler.folder), &mut build)?;
         Ok(component)
     }

@@ -35,7 +35,8 @@ pub(crate) fn write_and_compare(
         std::fs::write(&path, &page).context("writing docs/results/conformance.md")?;
     }
 
-    let committed = std::fs::read_to_string(&path).context("reading docs/results/conformance.md")?;
+    let committed =
+        std::fs::read_to_string(&path).context("reading docs/results/conformance.md")?;
     if is_complete {
         return compare(&committed, &page);
     }

@@ -127,7 +127,7 @@ pub(crate) fn start_example(env: &TestEnv, text: &str) -> Host {
     std::os::unix::fs::symlink(root().join("guests"), env.path("guests")).unwrap();
     let listen = format!("\n[host]\nadmin.listen = \"127.0.0.1:{}\"\n", env.port());
     fs::write(env.path("examples/example.toml"), text.replace("\n[host]\n", &listen)).unwrap();
-    let mut host = env.spawn_command(&env.pumphouse(&["run", "examples/example.toml"]));
+    let mut host = env.spawn_command(&env.pumphouse(&["run", "-c", "examples/example.toml"]));
     host.wait_ready();
     host
 }

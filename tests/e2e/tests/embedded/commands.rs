@@ -24,11 +24,11 @@ fn an_invalid_command_line_exits_with_64() {
     let env = setup();
     for arguments in [
         &["rum"][..],
-        &["run", "a.toml", "--config", "b.toml"],
-        &["run", "a.toml", "b.toml"],
+        &["run", "a.toml"],
+        &["logs", "--since", "5"],
         &["publish"],
         &["status", "--url", "localhost"],
-        &["check", "a.toml", "--jsno"],
+        &["check", "--jsno"],
         &["invoke", "a.wasm", "m.json", "--deadline", "300"],
         &["invoke", "a.wasm", "m.json", "--memory", "64"],
         &["invoke", "a.wasm"],
@@ -62,7 +62,7 @@ fn an_invalid_configuration_exits_with_78_and_a_failure_with_1() {
     ] {
         assert_eq!(env.command(name, extra).code, 78, "{name}");
     }
-    let output = run(&mut env.pumphouse(&["run", "nowhere.toml"]), "");
+    let output = run(&mut env.pumphouse(&["run", "-c", "nowhere.toml"]), "");
     assert_eq!(output.code, 78, "{output:#?}");
     assert!(output.stderr.contains("nowhere.toml"), "{output:#?}");
 }
@@ -73,11 +73,9 @@ fn help_version_and_completions_succeed() {
     for command in ["run", "check", "invoke", "publish", "new", "version", "completions"] {
         assert!(help.contains(command), "{command} in {help}");
     }
-    let version = run(&mut env.pumphouse(&["version", "--json"]), "").ok().stdout;
-    let version: Value = serde_json::from_str(&version).unwrap();
-    assert_eq!(version["wit"], "pumphouse:handler@1.0.0");
-    let transports = version["transports"].as_array().unwrap();
-    assert_eq!(transports.contains(&json!("sqs")), cfg!(feature = "cloud"), "{version}");
+    let version = run(&mut env.pumphouse(&["--version"]), "").ok().stdout;
+    assert!(version.contains("pumphouse:handler@1.0.0"), "{version}");
+    assert_eq!(version.contains("sqs"), cfg!(feature = "cloud"), "{version}");
     for shell in ["bash", "zsh", "fish"] {
         let text = run(&mut env.pumphouse(&["completions", shell]), "").ok().stdout;
         assert!(text.contains("pumphouse"), "{shell}");
@@ -217,7 +215,7 @@ fn a_dead_letter_can_be_invoked_and_published_again() {
     let config = std::fs::read_to_string(env.config()).unwrap();
     std::fs::write(env.path("two.toml"), config + other).unwrap();
     let fixed = |extra: &[&str]| {
-        run(env.pumphouse(&["invoke", "fixed.wasm", "--grants", "two.toml"]).args(extra), &dead)
+        run(env.pumphouse(&["invoke", "fixed.wasm", "--config", "two.toml"]).args(extra), &dead)
     };
     assert!(fixed(&["-"]).ok().stderr.contains("using the grants of acme/work"));
     assert!(fixed(&["--body", "x"]).stderr.contains("--handler with one of: acme/work, other"));
@@ -226,9 +224,7 @@ fn a_dead_letter_can_be_invoked_and_published_again() {
     let output = invoke(&["--body", "-5"], "");
     assert!(output.stdout == "ack\n" && output.stderr.contains("bytes=2"), "{output:#?}");
 
-    let _ =
-        run(&mut env.pumphouse(&["publish", "pumphouse.toml", "work", "--message", "-"]), &dead)
-            .ok();
+    let _ = run(&mut env.pumphouse(&["publish", "work", "--message", "-"]), &dead).ok();
     let copy = host.wait_for(TIMEOUT, "the second copy", || env.peek("dead").get(1).cloned());
     assert_eq!((header(&copy, "a"), &copy["body"]), ("b", &json!(body)));
     assert_eq!(host.stop(), 0);

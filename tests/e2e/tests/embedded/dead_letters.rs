@@ -452,7 +452,7 @@ fn a_pause_lasts_across_reloads_and_restarts() {
         host.wait_for_metric("pumphouse_subscription_paused", &[], 1);
         assert_eq!((host.readiness(), env.calls()), (200, vec![]));
     };
-    let host = env.spawn_command(&env.pumphouse(&["run", "--paused", "pumphouse.toml"]));
+    let host = env.spawn_command(&env.pumphouse(&["run", "--paused"]));
     assert_paused(&host);
     assert_eq!(command(&["pause", "typo"]).code, 1);
     let _ = command(&["pause", "work"]).ok();

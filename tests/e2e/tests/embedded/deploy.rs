@@ -84,7 +84,8 @@ fn each_switch_of_a_symlink_causes_one_reload() {
         symlink(Path::new("..data").join(name), mount.join(name)).unwrap();
     }
     let config = mount.join("pumphouse.toml");
-    let mut host = env.spawn_command(&env.pumphouse(&["run".as_ref(), config.as_os_str()]));
+    let mut host =
+        env.spawn_command(&env.pumphouse(&["run".as_ref(), "-c".as_ref(), config.as_os_str()]));
     host.wait_ready();
     for round in 1..=10 {
         mount_version(round);

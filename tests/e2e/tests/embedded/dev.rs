@@ -84,6 +84,7 @@ fn saving_replaces_the_handler_and_sends_the_last_message_again() {
 
     let output = dev.output();
     assert!(output.contains("undeclared identifier 'mistake'"), "{output}");
+    assert!(!output.contains("build failed"), "{output}");
     let builds: Vec<_> = output.lines().filter(|line| line.contains(" changed")).collect();
     assert_eq!(builds, ["handler.c changed, building"; 3], "{output}");
 
@@ -99,7 +100,7 @@ fn messages_come_from_lines_files_and_http_and_never_reach_a_running_host() {
 
     dev.type_line("secret");
     dev.expect("#1 secret\n  │ version 1 got 0 headers\n  │ WARN key [secret key]\n  ✓ ack");
-    dev.type_line("@orders/message.json");
+    dev.type_line("@message.json");
     dev.expect("#2 {\"quantity\": 2}\n  │ version 1 got 1 headers\n");
 
     let url = dev.url();
@@ -107,7 +108,7 @@ fn messages_come_from_lines_files_and_http_and_never_reach_a_running_host() {
     assert!(matches!(from_page, Err(ureq::Error::StatusCode(403))), "{from_page:?}");
     let mut response = ureq::post(format!("{url}/?a=1&b=2")).send("later").unwrap();
     assert_eq!(response.body_mut().read_to_string().unwrap(), "#3 defer, retry in 10ms\n");
-    dev.expect("#3 attempt 2\n  │ version 1 got 2 headers\n  ✗ reject");
+    dev.expect("#3 delivery 2\n  │ version 1 got 2 headers\n  ✗ reject");
 
     // At the end of the input, this message still gets its outcome.
     dev.type_line("!2");
@@ -151,14 +152,14 @@ fn dev_and_invoke_compile_a_component_once() {
         files.map(|file| file.metadata().unwrap().ino()).collect()
     };
 
-    run(&["dev", "orders"]);
+    run(&["dev", "-C", "orders"]);
     let first = compiled();
     assert_eq!(first.len(), 1);
 
-    run(&["build", "orders"]);
+    run(&["build", "-C", "orders"]);
     run(&["invoke", "orders/orders.wasm", "--body", "a"]);
     assert_eq!(compiled(), first);
-    run(&["dev", "orders"]);
+    run(&["dev", "-C", "orders"]);
     assert_eq!(compiled(), first);
 }
 
@@ -216,7 +217,7 @@ struct Dev<'a> {
 impl<'a> Dev<'a> {
     fn start(env: &'a TestEnv) -> Self {
         let output = File::create(env.path("output")).unwrap();
-        let mut command = command(env, &["dev", "orders"]);
+        let mut command = command(env, &["dev", "-C", "orders", "--handler", "orders"]);
         command.stdin(Stdio::piped()).stdout(output.try_clone().unwrap()).stderr(output);
 
         let dev = Self { env, child: command.spawn().unwrap() };

@@ -62,7 +62,7 @@ fn invoke_shows_messages_and_whether_they_would_leave() {
         assert_eq!((&json[full], &json[empty]), (&json!([message]), &json!([])));
     }
 
-    let refused = invoke(&env, &script("ack"), &["--grants", env.config().to_str().unwrap()]);
+    let refused = invoke(&env, &script("ack"), &["--config", env.config().to_str().unwrap()]);
     assert!(refused.stdout.contains("`any` isn't granted"), "{refused:?}");
 }
 
@@ -70,7 +70,7 @@ fn invoke_publishes_only_with_commit_and_tail_shows_no_bodies() {
     let env = TestEnv::new(&publishing());
     let script = publish("next", &json!("private"), &json!({ "do": "ack" }));
     let config = env.config();
-    let commit = ["--grants", config.to_str().unwrap(), "--commit"];
+    let commit = ["--config", config.to_str().unwrap(), "--commit"];
     let host = env.start();
 
     let _ = invoke(&env, &script, &commit[..2]).ok();

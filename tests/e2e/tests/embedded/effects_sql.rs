@@ -46,7 +46,7 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     runtime.block_on(database.batch_execute(&advice)).unwrap();
 
     let config = env.config();
-    let grants = ["--grants", config.to_str().unwrap()];
+    let grants = ["--config", config.to_str().unwrap()];
     let text = invoke(&env, &insert, &grants).ok().stdout;
     assert!(text.contains("transaction rolled back; add --commit"), "{text}");
 
@@ -98,7 +98,7 @@ fn dev_commits_and_shows_why_a_commit_fails() {
     let env = project();
     save(&env, "handler.c", EFFECTS_HANDLER);
     let url = url.replace("postgres@", "dev:dev@");
-    let mut dev = env.pumphouse(&["dev", "orders", "--database", &url]);
+    let mut dev = env.pumphouse(&["dev", "-C", "orders", "--database", &url]);
     let text = run_within(BUILD_TIMEOUT, &mut dev, "sql\nsql\n").ok().stdout;
 
     assert!(text.contains("#1 sql\n  ✓ ack"), "{text}");

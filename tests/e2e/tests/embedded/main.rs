@@ -29,6 +29,7 @@ mod kill;
 mod leaks;
 mod logs;
 mod new_project;
+mod next_steps;
 mod openapi;
 // These need a program with SQS and PostgreSQL.
 #[cfg(feature = "cloud")]
@@ -68,6 +69,7 @@ fn main() -> std::process::ExitCode {
             sql_compiled::TESTS,
             versions::TESTS,
             dev::TESTS,
+            next_steps::TESTS,
             canary::TESTS,
             access::TESTS,
             activity::TESTS,

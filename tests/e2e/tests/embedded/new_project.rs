@@ -116,7 +116,12 @@ fn a_new_python_project_builds_and_runs() {
     // Another function with other imports keeps the code, so the host has nothing to compile.
     write("consumer.py", LAMBDA_FUNCTION);
     write("message.json", r#"{"body": "done"} {"body": "later"}"#);
+    fs::remove_file(env.path("orders/pumphouse.toml")).unwrap();
     run("pumphouse build --entry consumer.main");
+    // The project remembers that function, but not one that is built into another file.
+    run("pumphouse build --entry handler.handle --output other.wasm");
+    let tried = run("echo done | pumphouse dev");
+    assert!(tried.contains("✓ ack"), "{tried}");
     assert!(read("orders.wasm").starts_with(&code));
     let answers = run("pumphouse invoke orders.wasm message.json || true");
     let outcomes: Vec<_> = answers.lines().filter(|line| !line.starts_with("message ")).collect();
@@ -172,7 +177,6 @@ fn build(env: &TestEnv, language: &str, test_summary: &str) {
     };
     assert!(printed(test_summary), "{output:#?}");
     assert!(printed("#1 {\"quantity\": 2}\n  ✓ ack"), "{output:#?}");
-    assert_eq!(output.last().unwrap().stdout, "ack\n", "{output:#?}");
 
     let tested = shell(env, env.path("orders"), "pumphouse test");
     assert!(tested.stdout.ends_with("\n3 passed, 0 failed\n"), "{tested:#?}");
@@ -187,10 +191,10 @@ fn is_installed(tool: &str) -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// The README's commands up to `pumphouse invoke`. `pumphouse dev` gets a message.
+/// The README's commands up to `pumphouse dev`, which gets a message.
 fn steps(readme: &str) -> Vec<String> {
     let commands: Vec<_> = readme.lines().filter_map(|line| line.strip_prefix("    ")).collect();
-    let last = commands.iter().position(|line| line.starts_with("pumphouse invoke")).unwrap();
+    let last = commands.iter().position(|line| line.starts_with("pumphouse dev")).unwrap();
     let steps = commands[..=last].iter().filter(|line| !line.starts_with("rustup"));
     steps.map(|line| line.replace("pumphouse dev", "echo @message.json | pumphouse dev")).collect()
 }

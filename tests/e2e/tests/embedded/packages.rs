@@ -28,7 +28,7 @@ fn value(path: &str, key: &str) -> String {
 
 fn the_configuration_for_compose_is_valid() {
     let env = TestEnv::new("");
-    let mut check = env.pumphouse(&["check"]);
+    let mut check = env.pumphouse(&["check", "-c"]);
     check.arg(root().join(COMPOSE_CONFIG));
     for name in ["DATABASE_URL", "PUMPHOUSE_TOKEN", "SECRETS_KEY"] {
         check.env(name, value(COMPOSE, &format!("{name}: ")));

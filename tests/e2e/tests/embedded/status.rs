@@ -58,8 +58,8 @@ fn tail_and_status_show_successes_and_failures() {
 
     assert_eq!(host.stop(), 0);
     assert_eq!(tail.wait().unwrap().code(), Some(1));
-    assert_line(&shown(), &[&version, &good, "attempt 1", "ms ack"]);
-    assert_line(&shown(), &[&bad, "attempt 2", "failed (trap), rejected", "boom"]);
+    assert_line(&shown(), &[&version, &good, "delivery 1", "ms ack"]);
+    assert_line(&shown(), &[&bad, "delivery 2", "failed (trap), rejected", "boom"]);
 }
 
 fn tail_status_and_metrics_show_each_handler_of_a_subscription() {
@@ -87,7 +87,7 @@ fn tail_status_and_metrics_show_each_handler_of_a_subscription() {
         .map(|command| env.publish("work", &json!({ "do": command, "text": "boom" })));
     host.wait_until(TIMEOUT, "all outcomes", || {
         let work = host.status_of("subscriptions", "work");
-        work["handled"] == 3 && work["rejected"] == 1 && shown().matches("attempt 1").count() == 4
+        work["handled"] == 3 && work["rejected"] == 1 && shown().matches("delivery 1").count() == 4
     });
 
     assert_line(&shown(), &["work/acme/billing@", &both, "ms ack"]);

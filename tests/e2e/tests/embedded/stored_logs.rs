@@ -49,6 +49,12 @@ fn a_reader_follows_lines_and_faults_until_its_token_is_revoked() {
     let text = wait_for("handler failed (trap): the handler panicked: trap: on purpose (at ");
     assert_eq!(text.matches(r"first\u{1b}[2J\u{9b}\nforged").count(), 1, "{text}");
 
+    let since = |time| run(&mut as_reader(&["logs", "--since", time]), "").ok().stdout;
+    let last = text.lines().find(|line| line.contains("handler failed")).unwrap();
+    let recent = since(last.split(' ').next().unwrap());
+    assert!(recent.contains(last) && !recent.contains("forged"), "{recent}");
+    assert!(since("1h").contains("forged"));
+
     tokens(&["revoke", "acme/reader"]);
     let status = host.wait_for(TIMEOUT, "the end", || follower.try_wait().unwrap());
     assert_eq!(status.code(), Some(1));

@@ -111,7 +111,7 @@ fn usage_is_reported_for_each_tenant() {
 
     let output = env.command("tenants", &[]).ok();
     assert!(output.stdout.contains("acme") && output.stdout.contains("globex"), "{output:#?}");
-    let output = env.command("tenants", &["--json", "--handlers", "acme"]).ok();
+    let output = env.command("tenants", &["--json", "--tenant", "acme"]).ok();
     let listed: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(listed["handlers"][0]["usage"]["acks"], 100);
 
@@ -343,7 +343,7 @@ fn invoke_takes_grants_from_the_command_line() {
     assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
     let config = "[tenants.a.handlers.b]\ncomponent = 'b.wasm'\ngrants.http = [{ host = 'http://127.0.0.1:9', private = true }]";
     fs::write(env.path("grants.toml"), config).unwrap();
-    let output = invoke("http", &http, &["--grants", "grants.toml"]).ok();
+    let output = invoke("http", &http, &["--config", "grants.toml"]).ok();
     assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
     assert!(
         fs::read_dir(env.path("user-cache/pumphouse")).unwrap().count() > 0,

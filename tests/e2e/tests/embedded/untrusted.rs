@@ -44,7 +44,7 @@ fn a_build_refuses_links_among_its_intermediate_results() {
         fs::write(env.path("project/handler.py"), "").unwrap();
         symlink(env.path(target), &link).unwrap();
 
-        let refused = run(&mut env.pumphouse(&["build", "project"]), "");
+        let refused = run(&mut env.pumphouse(&["build", "-C", "project"]), "");
         assert!(refused.stderr.contains("is a symbolic link"), "{link:?}: {refused:#?}");
         assert_eq!(fs::read_to_string(env.path("outside/file")).unwrap(), "private");
         assert_eq!(fs::read_dir(env.path("outside")).unwrap().count(), 1);

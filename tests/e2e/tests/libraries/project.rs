@@ -88,11 +88,12 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
 }
 
 fn build(env: &TestEnv, folder: &Path) -> Output {
-    let mut build = env.pumphouse(&["build", "--output", "handler.wasm"]);
+    let mut build = env.pumphouse(&["build", "--output"]);
+    build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
     // Shares the compilers with `cargo xtask guests --all`.
     let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
     let downloads = root().join(downloads.unwrap_or_else(|| "target/test-servers".into()));
-    build.arg(folder).env("XDG_CACHE_HOME", downloads.join("user-cache"));
+    build.env("XDG_CACHE_HOME", downloads.join("user-cache"));
     run_within(TIMEOUT, &mut build, "")
 }
 

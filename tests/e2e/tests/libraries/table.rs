@@ -43,7 +43,10 @@ fn row(library: &Library) -> String {
 
 pub(crate) fn check(page: &str) {
     let is_current = std::fs::read_to_string(path()).is_ok_and(|text| text == page);
-    assert!(is_current, "docs/results/libraries.md is out of date; write it with `cargo xtask libraries`");
+    assert!(
+        is_current,
+        "docs/results/libraries.md is out of date; write it with `cargo xtask libraries`"
+    );
 }
 
 pub(crate) fn write(page: &str) {

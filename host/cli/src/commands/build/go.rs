@@ -121,7 +121,7 @@ fn explain(project: &Project, root: &Path) -> Option<anyhow::Error> {
     let packages = packages.split_whitespace().collect::<Vec<_>>().join(", ");
     (!packages.is_empty()).then(|| {
         anyhow!(
-            "the build failed, perhaps because handlers can't use cgo; \
+            "handlers can't use cgo; \
              replace these packages with ones in pure Go: {packages}"
         )
     })

@@ -5,6 +5,7 @@
 
 mod bundle;
 mod c;
+mod entry;
 mod go;
 mod host_files;
 mod javascript;
@@ -21,11 +22,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::args::Build;
-use crate::exit::{Exit, print};
+use crate::args::{Build, CONFIG_FILE};
+use crate::exit::{Exit, note, print};
 use bundle::Bundle;
 use project::{Language, Project};
 pub(super) use sources::{Snapshot, Sources};
+pub(super) use tool::check_exit;
+
+/// The user's umask applies, as for any other new file.
+const NEW_FILE_MODE: u32 = 0o666;
 
 /// What a language's tools have made of a project.
 struct Built {
@@ -48,12 +53,24 @@ impl Built {
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     build_component(arguments)?;
+
+    // With --output, the function may be one of several in this folder.
+    if let Build { entry: Some(entry), output: None } = arguments {
+        entry::save(CONFIG_FILE.as_ref(), entry).with_context(|| {
+            format!("can't save the entry point; set `build.entry` in {CONFIG_FILE} yourself")
+        })?;
+        note(format!("saved {entry} in {CONFIG_FILE}; `dev`, `test` and `deploy` use it too"));
+    }
     Ok(Exit::Done)
 }
 
 /// Returns the path of the component.
 pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
-    let project = Project::open(&arguments.folder, arguments.entry.clone())?;
+    let entry = match &arguments.entry {
+        Some(entry) => Some(entry.clone()),
+        None => entry::read(CONFIG_FILE.as_ref())?,
+    };
+    let project = Project::open(".".as_ref(), entry)?;
     let _lock = project.lock()?;
     project.refuse_links()?;
 
@@ -66,21 +83,21 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     }?;
     files.append_to(&mut component)?;
 
-    let default_output = arguments.folder.join(format!("{}.wasm", project.name));
+    let default_output = PathBuf::from(format!("{}.wasm", project.name));
     let output = arguments.output.as_ref().unwrap_or(&default_output);
-    let output = output.strip_prefix(".").unwrap_or(output);
-    replace(output, &component).with_context(|| format!("can't write {}", output.display()))?;
-    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
+    replace(output, &component, NEW_FILE_MODE)
+        .with_context(|| format!("can't write {}", output.display()))?;
+    let from = project.entry.map(|entry| format!(" from {entry}")).unwrap_or_default();
+    print(format!("created {} ({} KiB){from}", output.display(), component.len().div_ceil(1024)));
     Ok(output.to_owned())
 }
 
 /// Writes the file in one step, because a running host may be watching it.
-fn replace(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+fn replace(path: &Path, bytes: &[u8], mode: u32) -> std::io::Result<()> {
     let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder)?;
 
-    // The user's umask applies, as for any other new file.
-    let permissions = std::fs::Permissions::from_mode(0o666);
+    let permissions = std::fs::Permissions::from_mode(mode);
     let mut file = tempfile::Builder::new().permissions(permissions).tempfile_in(folder)?;
     file.write_all(bytes)?;
     file.persist(path)?;

@@ -47,7 +47,7 @@ pub(super) struct Project {
     /// The name of the folder.
     pub(super) name: String,
     pub(super) language: Language,
-    /// `--entry`
+    /// The entry point, as `MODULE.FUNCTION`.
     pub(super) entry: Option<String>,
 }
 
@@ -68,7 +68,9 @@ impl Project {
             );
         };
         if entry.is_some() && !matches!(language, Language::Python | Language::JavaScript) {
-            bail!("--entry is only for Python and JavaScript, and this project is in {language:?}");
+            bail!(
+                "an entry point is only for Python and JavaScript, and this project is in {language:?}"
+            );
         }
 
         let name = folder.file_name().map_or("handler".into(), |name| name.to_string_lossy());

@@ -85,8 +85,7 @@ fn explain(project: &Project) -> Option<anyhow::Error> {
     let used = KNOWN_CRATES.iter().filter(|(name, ..)| is_used(name));
     let lines: Vec<_> =
         used.map(|(name, reason, instead)| format!("  {name} {reason}; {instead}")).collect();
-    (!lines.is_empty())
-        .then(|| anyhow!("the build failed, perhaps because of a crate:\n{}", lines.join("\n")))
+    (!lines.is_empty()).then(|| anyhow!("a crate may be the cause:\n{}", lines.join("\n")))
 }
 
 #[cfg(test)]

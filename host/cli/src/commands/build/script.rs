@@ -1,7 +1,7 @@
 //! Builds projects in Python and JavaScript, with a script in the same language.
 //!
 //! The script gets the folders of the project, of the intermediate results and of the tools, and
-//! `--entry` if there is one. It writes `component.wasm` among the intermediate results, and puts
+//! the entry if there is one. It writes `component.wasm` among the intermediate results, and puts
 //! the files that its runtime needs into `files` next to it. It explains its own errors.
 
 use std::fs;

@@ -25,7 +25,7 @@ impl Leftovers {
             // has removed it, such as this round's scan.
             _ => {
                 self.0.remove(&report.id);
-                let detail = "in a later attempt".to_owned();
+                let detail = "in a later try".to_owned();
                 Some(DeadLetterReport { result: DeadLetterResult::Discarded, detail, ..report })
             }
         }

@@ -22,8 +22,9 @@ use serde_json::{Value, json};
 
 use self::job::{Ending, Results};
 use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
+use crate::args::quote;
 use crate::commands::client::{Client, encode};
-use crate::exit::{Exit, note, print, try_print};
+use crate::exit::{Exit, note, print, suggest, try_print};
 
 const PAGE_SIZE: usize = 1_000;
 
@@ -79,12 +80,23 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         Some(Export(_)) => {
             selected.print_each(|letter| Ok(serde_json::to_string(&letter.message)?))?
         }
-        Some(Show { body, .. }) => selected.print_each(|letter| match arguments.json {
+        Some(Show { format, .. }) => selected.print_each(|letter| match arguments.json {
             true => Ok(serde_json::to_string(&letter)?),
-            false => show::letter(letter, *body),
+            false => show::letter(letter, *format),
         })?,
     }
     selected.print_hints(&summary, must_scan);
+    // After a filter, the whole group would be more than the user has seen.
+    if let (None, false, Some(group)) = (&arguments.command, arguments.json, summary.groups.first())
+        && selected.filter == Filter::default()
+    {
+        let line = |verb| {
+            arguments
+                .host
+                .command_line(&format!("dead-letters {verb} --group {}", quote(&group.id)))
+        };
+        suggest([(line("show"), "read the first group"), (line("redrive"), "after the fix")]);
+    }
     Ok(if is_complete { Exit::Done } else { Exit::Failed })
 }
 

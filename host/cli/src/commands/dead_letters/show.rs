@@ -5,6 +5,7 @@ use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::dead_letters::{DestinationCount, Entry, Summary};
+use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 use serde::de::IgnoredAny;
 
@@ -93,10 +94,10 @@ pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Resu
         ("message id", Some(entry.message_id)),
         ("subscription", entry.subscription),
         ("handler", entry.handler),
-        ("version", entry.version),
+        ("version", entry.version.as_deref().map(short_digest).map(str::to_owned)),
         ("rejected", Some(entry.rejected_at.rfc3339())),
         ("reason", entry.reason),
-        ("attempts", entry.attempts.map(|attempts| attempts.to_string())),
+        ("deliveries", entry.attempts.map(|attempts| attempts.to_string())),
         ("first error", entry.first_error),
         ("error", Some(entry.error)),
         ("redrives", (entry.redrives > 0).then(|| entry.redrives.to_string())),

@@ -4,12 +4,10 @@
 //! in the project's `pumphouse.toml` can make it use a real queue, a store or a port (ADR 50).
 
 use std::path::Path;
-use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::Handler;
@@ -17,20 +15,18 @@ use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
 use pumphouse_sandbox::HandlerSpec;
 use tempfile::TempDir;
 use tokio::process::Command;
-use tokio::time::timeout;
 
 use super::admin::Admin;
 use super::deliveries::Deliveries;
 use super::{Reply, screen};
 use crate::args::Dev;
+use crate::commands::build::check_exit;
 use crate::commands::effects::{LocalEffects, open_database};
+use crate::commands::handler_name::{find_configured, folder_name, read_project_config};
 use crate::commands::invoke::{self, HANDLER};
 use crate::host;
 
 pub(super) const QUEUE: &str = "dev";
-
-/// If loading takes longer, the user learns why.
-const SLOW_LOAD: Duration = Duration::from_secs(3);
 
 /// One version of the handler, with its queue. Dropping it discards the messages.
 pub(super) struct LocalHost {
@@ -45,7 +41,7 @@ impl LocalHost {
         let folder = tempfile::tempdir().context("can't create a temporary folder")?;
         let component = folder.path().join("handler.wasm");
 
-        let project = read_project_config(&arguments.folder)?;
+        let project = read_project_config(arguments.handler.as_deref())?;
         let handler = project.as_ref().map(|config| find_handler(config, arguments)).transpose()?;
         let spec = match handler {
             Some(handler) => host::to_spec(handler)?,
@@ -65,10 +61,10 @@ impl LocalHost {
         let effects = LocalEffects { destinations: None, database, commits: true };
         let granted = handler.map(|handler| handler.grants.publish.keys().cloned().collect());
 
-        build_component(arguments, &component).await?;
+        build_component(&component).await?;
         let settings = project.as_ref().map(|config| &config.host);
         let loading = invoke::load_component(&component, spec, settings);
-        let (sandbox, loaded) = explain_if_slow(loading).await?;
+        let (sandbox, loaded) = invoke::explain_if_slow(loading, screen::status).await?;
 
         let deliveries = Deliveries::new(loaded.version(), effects, granted);
         let shown = Arc::new(deliveries.clone());
@@ -101,24 +97,12 @@ impl Drop for LocalHost {
     }
 }
 
-/// A project for Lambda has no configuration. Its handler gets no grants.
-fn read_project_config(folder: &Path) -> Result<Option<Config>> {
-    let path = folder.join("pumphouse.toml");
-    if !path.exists() {
-        return Ok(None);
-    }
-    Ok(Some(host::load(&path)?.config))
-}
-
 fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerConfig> {
-    let found = match &arguments.handler {
-        Some(name) => config.handlers.get(name),
-        None => invoke::only(config.handlers.values()),
-    };
-    found.with_context(|| {
-        let names: Vec<_> = config.handlers.keys().map(String::as_str).collect();
-        format!("--handler must name one of the handlers in pumphouse.toml: {}", names.join(", "))
-    })
+    match (&arguments.handler, invoke::only(config.handlers.values())) {
+        (Some(name), _) => find_configured(config, name),
+        (None, Some(only)) => Ok(only),
+        (None, None) => find_configured(config, &folder_name()?),
+    }
 }
 
 /// The grants are in the loaded handler. This takes only the limits and the retry policy from the
@@ -152,22 +136,10 @@ fn local_config(
 }
 
 /// Runs `pumphouse build`, which prints its own errors. Unlike a thread, a process can be stopped.
-async fn build_component(arguments: &Dev, output: &Path) -> Result<()> {
+async fn build_component(output: &Path) -> Result<()> {
     let mut build = Command::new(host::worker_program().path);
     build.arg("build").arg("--output").arg(output);
-    build.args(arguments.entry.iter().flat_map(|entry| ["--entry", entry]));
-    build.arg("--").arg(&arguments.folder);
 
     let status = build.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).status();
-    ensure!(status.await.context("can't start the build")?.success(), "not built");
-    Ok(())
-}
-
-async fn explain_if_slow<T>(loading: impl Future<Output = T>) -> T {
-    let mut loading = pin!(loading);
-    if let Ok(result) = timeout(SLOW_LOAD, &mut loading).await {
-        return result;
-    }
-    screen::status("still loading; new code is compiled to machine code, which may take a minute");
-    loading.await
+    check_exit("the build", status.await.context("can't start the build")?)
 }

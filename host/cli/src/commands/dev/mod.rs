@@ -44,7 +44,7 @@ enum Input {
 }
 
 pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
-    let sources = Sources::open(&arguments.folder)?;
+    let sources = Sources::open(".".as_ref())?;
     logs::init()?;
     pumphouse_sandbox::raise_open_files();
 

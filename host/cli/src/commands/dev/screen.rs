@@ -15,7 +15,7 @@ use crate::commands::effects::show::address;
 use crate::commands::effects::{DATABASE_HINT, LocalCall};
 use crate::commands::render::{before_value_advice, count, first_messages};
 use crate::commands::ui::Link;
-use crate::exit::print;
+use crate::exit::{AlreadyReported, print};
 use crate::host::is_terminal;
 
 const MAX_BODY_BYTES: usize = 100;
@@ -73,20 +73,22 @@ pub(super) fn changed(files: &BTreeSet<PathBuf>) {
 }
 
 pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
-    let next = if has_old_version {
-        "the old version keeps running"
-    } else {
-        "save to try again, or restart to set a variable"
-    };
-    print(paint(Style::Red, format!("✗ {error:#}").trim_end()));
-    print(format!("  {next}"));
+    let is_reported = error.is::<AlreadyReported>();
+    if !is_reported {
+        print(paint(Style::Red, format!("✗ {error:#}").trim_end()));
+    }
+    status(match (has_old_version, is_reported) {
+        (true, _) => "the old version keeps running",
+        (false, true) => "save to try again",
+        (false, false) => "save to try again, or restart to set a variable",
+    });
 }
 
 /// The first line of a delivery.
 pub(super) fn message(number: u64, count: Count, body: &[u8]) {
     let about = match count.deliveries() {
         1 => start_of(body),
-        attempt => paint(Style::Dim, &format!("attempt {attempt}")),
+        delivery => paint(Style::Dim, &format!("delivery {delivery}")),
     };
     print(format!("\n{} {about}", paint(Style::Bold, &format!("#{number}"))));
 }
@@ -109,7 +111,7 @@ pub(super) fn published(call: &LocalCall, granted: Option<&[String]>) {
     }
     if !call.dropped.is_empty() {
         let messages = count(call.dropped.len() as u64, "message");
-        print(paint(Style::Dim, &format!("  → {messages} dropped, because the answer isn't ack")));
+        print(paint(Style::Dim, &format!("  → {messages} dropped, because the outcome isn't ack")));
     }
 
     let mut names = call.published.iter().map(|message| &*message.destination);

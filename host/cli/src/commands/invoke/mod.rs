@@ -4,7 +4,7 @@ mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -22,6 +22,7 @@ use pumphouse_telemetry::Escaped;
 pub(super) use self::output::describe;
 use crate::args::{Invoke, parse_secret};
 use crate::commands::effects::{self, LocalEffects};
+use crate::commands::handler_name::{find_configured, folder_name};
 use crate::commands::messages::{self, SavedMessage};
 use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
@@ -30,12 +31,15 @@ use crate::{host, transports};
 /// The cache keeps tenants apart, so all local commands use this name.
 pub(super) const HANDLER: &str = "invoke/handler";
 
+/// A longer wait needs an explanation.
+const SLOW_LOAD: Duration = Duration::from_secs(3);
+
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
     pumphouse_telemetry::init_command_logs()?;
     pumphouse_sandbox::raise_open_files();
 
-    let config = arguments.grants.as_deref().map(host::load).transpose()?;
+    let config = arguments.config.as_deref().map(host::load).transpose()?;
     let config = config.map(|loaded| loaded.config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 
@@ -105,14 +109,14 @@ async fn open_effects(
     let url = arguments.database.url_reader().or_else(|| Some(url_reader(&granted?.url)));
     ensure!(
         !arguments.commit || url.is_some() || handler.is_some(),
-        "--commit needs a database or destinations; add --database URL or --grants pumphouse.toml"
+        "--commit needs a database or destinations; add --database URL or --config pumphouse.toml"
     );
 
     let database = match url {
         Some(url) => Some(effects::open_database(url, deadline).await?),
         None => None,
     };
-    let destinations = match (handler, connections, &arguments.grants) {
+    let destinations = match (handler, connections, &arguments.config) {
         (Some(handler), Some(connections), Some(config)) => {
             Some(effects::connect(handler, connections, config).await?)
         }
@@ -162,6 +166,18 @@ pub(super) async fn load_component(
     Ok((sandbox, handler))
 }
 
+/// Says why loading takes long, but only once in a process.
+pub(super) async fn explain_if_slow<T>(loading: impl Future<Output = T>, show: fn(&str)) -> T {
+    static EXPLAINED: Once = Once::new();
+
+    let mut loading = std::pin::pin!(loading);
+    if let Ok(result) = tokio::time::timeout(SLOW_LOAD, &mut loading).await {
+        return result;
+    }
+    EXPLAINED.call_once(|| show("compiling; the first time can take a minute"));
+    loading.await
+}
+
 /// Loads a component with the limits and grants of `spec`.
 pub(super) async fn load_into(
     sandbox: &Sandbox,
@@ -178,7 +194,7 @@ pub(super) async fn load_into(
 }
 
 /// The handler that `--handler` names. Without it: the only one in the file, the only one with this
-/// component, or the one that rejected all messages.
+/// component, the one that rejected all messages, or the one with the folder's name.
 pub(super) fn find_handler<'a>(
     config: &'a Config,
     name: Option<&str>,
@@ -187,8 +203,7 @@ pub(super) fn find_handler<'a>(
 ) -> Result<&'a HandlerConfig> {
     let names = config.handlers.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
     if let Some(name) = name {
-        let found = config.handlers.get(name);
-        return found.with_context(|| format!("no handler {name:?}; the file has: {names}"));
+        return find_configured(config, name);
     }
 
     let component =
@@ -203,6 +218,12 @@ pub(super) fn find_handler<'a>(
 
     let rejecters: BTreeSet<_> = messages.iter().map(SavedMessage::rejecting_handler).collect();
     let rejecter = only(rejecters.into_iter()).flatten().and_then(|name| config.handlers.get(name));
+    if messages.iter().all(|message| message.rejecting_handler().is_none())
+        && let Ok(handler) = find_configured(config, &folder_name()?)
+    {
+        note(format!("using the grants of {}, which has the folder's name", handler.name));
+        return Ok(handler);
+    }
     let handler = rejecter.with_context(|| {
         format!("can't tell whose grants to use; add --handler with one of: {names}")
     })?;

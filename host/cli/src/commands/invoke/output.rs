@@ -11,7 +11,7 @@ use crate::commands::render::{count, indented, result};
 use crate::exit::print;
 
 const GRANTS_HINT: &str =
-    "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
+    "invoke uses the grants of a configuration only with `--config pumphouse.toml`";
 
 /// `is_sent` says whether all messages were published. It's `None` if that wasn't tried.
 pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: Option<bool>) {
@@ -34,7 +34,7 @@ pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: 
     if call.needs_database {
         tracing::warn!("{DATABASE_HINT}");
     } else if let Err(fault) = &call.report.result
-        && arguments.grants.is_none()
+        && arguments.config.is_none()
         && fault.detail.contains("grants.")
     {
         tracing::warn!("{GRANTS_HINT}");
@@ -43,12 +43,12 @@ pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: 
 
 fn describe_messages(call: &LocalCall, is_sent: Option<bool>) -> Option<String> {
     let fate = match is_sent {
-        _ if !call.dropped.is_empty() => "dropped, because the answer isn't ack",
+        _ if !call.dropped.is_empty() => "dropped, because the outcome isn't ack",
         _ if call.published.is_empty() => return None,
         Some(true) => "published",
         // The command's error says how many were.
         Some(false) => return None,
-        None => "not published; that needs --commit and --grants",
+        None => "not published; that needs --commit and --config",
     };
 
     let messages = call.published.len() + call.dropped.len();

@@ -223,7 +223,10 @@ mod tests {
             (include_str!("../../../../../tests/libraries/rust/others/src/lib.rs"), "fn post"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
-            assert!(include_str!("../../../../../docs/guides/handlers.md").contains(code), "{code}");
+            assert!(
+                include_str!("../../../../../docs/guides/handlers.md").contains(code),
+                "{code}"
+            );
         }
     }
 

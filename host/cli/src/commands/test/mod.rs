@@ -11,7 +11,7 @@ mod run;
 
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
 use self::report::CaseResult;
 use self::run::Runner;
@@ -36,30 +36,17 @@ pub(crate) fn test(arguments: &Test) -> Result<Exit> {
 
 fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
     // Before the build, which may take long.
-    let folder = arguments.directory.join(CASES_FOLDER);
-    let folder = folder.strip_prefix(".").unwrap_or(&folder);
-    let cases = case::read_all(folder, arguments.filter.as_deref())?;
+    let cases = case::read_all(CASES_FOLDER.as_ref(), arguments.filter.as_deref())?;
 
     let component = match &arguments.component {
         Some(path) => path.clone(),
-        None => super::build::build_component(&Build {
-            folder: arguments.directory.clone(),
-            entry: arguments.entry.clone(),
-            output: None,
-        })?,
+        None => super::build::build_component(&Build::default())?,
     };
-
-    let config = arguments.directory.join("pumphouse.toml");
-    let config = config.exists().then_some(config.as_path());
-    ensure!(
-        config.is_some() || arguments.handler.is_none(),
-        "--handler names a handler in pumphouse.toml, and the project has no such file"
-    );
 
     pumphouse_sandbox::raise_open_files();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let runner = Runner::new(component, config, arguments).await?;
+        let runner = Runner::new(component, arguments).await?;
         let mut results = Vec::new();
         for case in cases {
             let handler = runner.load(&case).await?;

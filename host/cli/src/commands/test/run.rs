@@ -1,8 +1,7 @@
 //! Calls a component as `invoke` does, but without HTTP, brokers and the user's secrets.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Result;
 use pumphouse_config::{HandlerConfig, Setting};
@@ -15,12 +14,10 @@ use super::difference;
 use super::mock::{ExampleKeys, PreparedResponses};
 use crate::args::Test;
 use crate::commands::effects::{self, LocalEffects};
+use crate::commands::handler_name::read_project_config;
 use crate::commands::invoke;
 use crate::exit::note;
 use crate::host;
-
-/// A longer wait needs an explanation.
-const SLOW_LOAD: Duration = Duration::from_secs(3);
 
 pub(super) struct Runner {
     sandbox: Sandbox,
@@ -32,12 +29,8 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) async fn new(
-        component: PathBuf,
-        config: Option<&Path>,
-        arguments: &Test,
-    ) -> Result<Self> {
-        let config = config.map(host::load).transpose()?.map(|loaded| loaded.config);
+    pub(super) async fn new(component: PathBuf, arguments: &Test) -> Result<Self> {
+        let config = read_project_config(arguments.handler.as_deref())?;
         let name = arguments.handler.as_deref();
         let handler = config.as_ref().map(|it| invoke::find_handler(it, name, &component, &[]));
         let handler = handler.transpose()?;
@@ -76,16 +69,8 @@ impl Runner {
         spec.grants.secrets =
             secrets.map(|(name, value)| (name.clone(), SecretText::new(&**value))).collect();
 
-        let mut load = std::pin::pin!(invoke::load_into(&self.sandbox, &self.component, spec));
-        match tokio::time::timeout(SLOW_LOAD, &mut load).await {
-            Ok(result) => result,
-            Err(_) => {
-                note(
-                    "still loading; new code is compiled to machine code, which may take a minute",
-                );
-                load.await
-            }
-        }
+        let loading = invoke::load_into(&self.sandbox, &self.component, spec);
+        invoke::explain_if_slow(loading, |text| note(text)).await
     }
 
     /// Also returns the differences from what the case expects.

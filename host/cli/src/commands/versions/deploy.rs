@@ -1,6 +1,7 @@
 //! `pumphouse deploy` and `pumphouse rollback`.
 
 use std::io::{self, Read};
+use std::path::Path;
 
 use anyhow::Result;
 use indicatif::{HumanBytes, ProgressBar};
@@ -10,13 +11,17 @@ use pumphouse_contract::versions::{Digest, History, HistoryEntry};
 use super::canary::wait_for_verdict;
 use super::rollout::wait_for_hosts;
 use super::spinner;
-use crate::args::Build;
 use crate::args::versions::{Deploy, Rollback};
+use crate::args::{Build, HostOptions, quote};
 use crate::commands::build::build_component;
+use crate::commands::client::Client;
 use crate::commands::handler_name::connect;
 use crate::commands::read;
-use crate::exit::{Exit, note, print};
+use crate::exit::{Exit, note, print, suggest};
+use crate::host;
 
+/// `pumphouse new` writes this file.
+const EXAMPLE_MESSAGE: &str = "message.json";
 const CHECKING: &str = "the host compiles and checks the version";
 
 pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
@@ -25,14 +30,14 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     // Fails before a long build if the handler takes no uploads.
     let history: History = client.get(&path)?;
 
-    let project = Build { folder: ".".into(), entry: arguments.entry.clone(), output: None };
-    let file = arguments.file.clone().map_or_else(|| build_component(&project), Ok)?;
+    note(format!("deploying {handler} to {}", client.url()));
+    let file = arguments.file.clone().map_or_else(|| build_component(&Build::default()), Ok)?;
     let component = read(&file)?;
 
     let path = format!("{path}?{}", query(&Digest::of(&component), arguments));
     let size = component.len();
     if history.entries.is_empty() {
-        note("the host compiles a handler's first version completely, which can take a minute");
+        note("compiling on the host; the first time can take a minute");
     }
     let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
     let entry: HistoryEntry =
@@ -47,8 +52,32 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
         wait_for_verdict(&client, &handler, &entry, arguments.wait.timeout)
     } else {
         print(format!("deployed version {version} of {handler} (history entry {number})"));
-        wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)
+        let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;
+
+        let options = &arguments.handler;
+        let publish = local_subscription(&client, &options.host, &handler).map(|name| {
+            let command = format!("publish {} --message {EXAMPLE_MESSAGE}", quote(&name));
+            (options.host.command_line(&command), "send it a message")
+        });
+        let status = (options.host.command_line("status"), "see how it is doing");
+        let logs = (options.command_line("logs"), "read its log");
+        let has_replaced = history.desired.active.is_some_and(|old| old != entry.digest);
+        let undo = has_replaced.then(|| (options.command_line("rollback"), "undo this deployment"));
+        suggest(publish.into_iter().chain([status, logs]).chain(undo));
+        Ok(exit)
     }
+}
+
+/// The handler's subscription, if the project runs it on the embedded broker of its own host. A
+/// made-up message could do harm elsewhere.
+fn local_subscription(client: &Client, options: &HostOptions, handler: &str) -> Option<String> {
+    if !client.is_configured() || options.config.is_given() || !Path::new(EXAMPLE_MESSAGE).exists()
+    {
+        return None;
+    }
+    let subscriptions = host::load(options.config.path()).ok()?.config.subscriptions;
+    let found = subscriptions.into_iter().find(|it| it.handlers().any(|name| name == handler))?;
+    found.source.endpoint.connection.is_embedded().then_some(found.name)
 }
 
 fn query(digest: &Digest, Deploy { canary, force, .. }: &Deploy) -> String {
@@ -78,7 +107,12 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         entry.digest.short(),
         entry.number
     ));
-    wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)
+    let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;
+    suggest([
+        (arguments.handler.host.command_line("dead-letters"), "see what was rejected meanwhile"),
+        (arguments.handler.command_line("history"), "list the versions"),
+    ]);
+    Ok(exit)
 }
 
 /// Shows how much of a component has been read.

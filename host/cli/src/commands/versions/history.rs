@@ -17,7 +17,7 @@ pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
     if arguments.json {
         print(serde_json::to_string(&history)?);
     } else if history.entries.is_empty() {
-        print(format!("{handler} has no versions yet; upload one with `pumphouse deploy`"));
+        print(format!("{handler} has no versions yet; create one with `pumphouse deploy`"));
     } else {
         let columns = [
             Right("NUMBER"),

@@ -1,0 +1,89 @@
+//! Keeps a project's entry point in its configuration, as `build.entry`.
+//!
+//! Reads any TOML instead of a valid configuration, because this program may lack its brokers.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+
+use super::{NEW_FILE_MODE, replace};
+
+const POINTER: &str = "/build/entry";
+
+pub(super) fn read(path: &Path) -> Result<Option<String>> {
+    let entry = read_text(path).and_then(|text| parse(&text));
+    entry.with_context(|| format!("can't read {}; `pumphouse check` shows where", path.display()))
+}
+
+/// Changes nothing else in the file.
+pub(super) fn save(path: &Path, entry: &str) -> Result<()> {
+    let mut text = read_text(path)?;
+    if parse(&text)?.as_deref() == Some(entry) {
+        return Ok(());
+    }
+    // A stranger's project must not get a copy of the link's target.
+    ensure!(!path.is_symlink(), "it is a symbolic link");
+
+    let old = toml_span::parse(&text)?.pointer(POINTER).map(|value| value.span);
+    if let Some(span) = old {
+        text.replace_range(span.start..span.end, entry);
+    } else {
+        let gap = if text.is_empty() { "" } else { "\n" };
+        text = format!("{text}{gap}[build]\nentry = \"{entry}\"\n");
+    }
+    ensure!(parse(&text)?.as_deref() == Some(entry), "the entry point needs escaping");
+
+    let mode = path.metadata().map_or(NEW_FILE_MODE, |file| file.mode() & 0o777);
+    Ok(replace(path, text.as_bytes(), mode)?)
+}
+
+fn read_text(path: &Path) -> Result<String> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
+        result => Ok(result?),
+    }
+}
+
+/// Refuses a misspelled key, because the build would then choose another function.
+fn parse(text: &str) -> Result<Option<String>> {
+    let toml = toml_span::parse(text)?;
+    let Some(build) = toml.pointer("/build") else { return Ok(None) };
+    if build.as_table().is_some_and(|table| table.is_empty()) {
+        return Ok(None);
+    }
+    let entry = toml.pointer(POINTER).and_then(|entry| entry.as_str());
+    Ok(Some(entry.context("[build] needs `entry = \"MODULE.FUNCTION\"`")?.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn saving_changes_only_the_entry_point() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (before, after) in [
+            ("", "[build]\nentry = \"app.main\"\n"),
+            ("[host] # ours\n", "[host] # ours\n\n[build]\nentry = \"app.main\"\n"),
+            ("build.entry = 'ä.b' # why\n[host]", "build.entry = 'app.main' # why\n[host]"),
+            ("[build]\nentry = \"a.b\"", "[build]\nentry = \"app.main\""),
+        ] {
+            fs::write(file.path(), before).unwrap();
+            save(file.path(), "app.main").unwrap();
+            assert_eq!(fs::read_to_string(file.path()).unwrap(), after);
+            assert_eq!(file.path().metadata().unwrap().mode() & 0o777, 0o600);
+        }
+    }
+
+    #[test]
+    fn a_link_and_a_misspelled_key_are_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("link");
+        std::os::unix::fs::symlink("target", &link).unwrap();
+        assert!(save(&link, "app.main").is_err());
+        assert!(parse("build.entyr = 'app.main'").is_err());
+    }
+}
