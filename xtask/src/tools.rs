@@ -215,6 +215,8 @@ pub(crate) const JAVASCRIPT: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::javascript::" },
         Tests { program: EMBEDDED, filter: "a_new_javascript_project" },
         Tests { program: EMBEDDED, filter: "a_new_typescript_project" },
+        Tests { program: EMBEDDED, filter: "pages::the_tutorial_works_in_typescript" },
+        Tests { program: EMBEDDED, filter: "pages::a_tenant_deploys" },
         Tests { program: LIBRARIES, filter: "javascript::" },
     ],
 };
@@ -227,7 +229,7 @@ pub(crate) const PYTHON: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::in_python" },
         Tests { program: LANGUAGES, filter: "::python::" },
         Tests { program: EMBEDDED, filter: "a_new_python_project" },
-        Tests { program: EMBEDDED, filter: "story::" },
+        Tests { program: EMBEDDED, filter: "_works_in_python" },
         Tests { program: LIBRARIES, filter: "python::" },
     ],
 };

@@ -34,19 +34,19 @@ mod openapi;
 // These need a program with SQS and PostgreSQL.
 #[cfg(feature = "cloud")]
 mod packages;
+mod pages;
 mod reload;
 mod sandbox;
 mod secrets;
-mod session;
 mod shutdown;
 mod sign_in;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
 mod status;
 mod stored_logs;
-mod story;
 mod tenant_data;
 mod tenants;
+mod terminal;
 mod test_cases;
 mod tls;
 mod tokens;
@@ -63,7 +63,7 @@ fn main() -> std::process::ExitCode {
         5,
         &[
             new_project::TESTS,
-            story::TESTS,
+            pages::TESTS,
             leaks::TESTS,
             #[cfg(feature = "cloud")]
             sql_compiled::TESTS,
@@ -93,7 +93,6 @@ fn main() -> std::process::ExitCode {
             reload::TESTS,
             sandbox::TESTS,
             secrets::TESTS,
-            session::TESTS,
             shutdown::TESTS,
             sign_in::TESTS,
             status::TESTS,

@@ -1,4 +1,4 @@
-//! Follows `docs/guides/handlers.md` and the README that `pumphouse new` writes, in every language.
+//! Follows the README that `pumphouse new` writes, in every language.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -6,11 +6,10 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, binary, digest, root, run_within};
-use serde_json::Value;
+use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, root, run_within};
 
 pumphouse_e2e::tests! {
-    the_guide_leads_from_a_new_project_to_a_replaced_handler,
+    a_new_rust_project_builds_and_runs,
     a_new_c_project_builds_and_runs,
     a_new_go_project_builds_and_runs,
     a_new_javascript_project_builds_and_runs,
@@ -20,7 +19,7 @@ pumphouse_e2e::tests! {
 
 /// Time for one command on a busy machine: it may download a compiler or compile Python's
 /// interpreter.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
 
 const LAMBDA_FUNCTION: &str = r#"
 import csv
@@ -31,34 +30,11 @@ def main(event, context):
     return {"batchItemFailures": [{"itemIdentifier": record["messageId"]} for record in failed]}
 "#;
 
-fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
+fn a_new_rust_project_builds_and_runs() {
     let env = TestEnv::new("");
     build(&env, "rust", "4 passed");
-    let config = fs::read_to_string(env.path("orders/pumphouse.toml")).unwrap();
-    let (_host_section, config) = config.split_once("\n\n").unwrap();
-    let config = config.replace("max_deliveries = 20", code_blocks("toml")[0].trim());
-    env.configure(&config.replace("component = \"", "component = \"orders/"));
-    let commands = code_blocks("sh").concat();
-    let run = |command: &str| {
-        let commands = commands.lines().filter(|line| line.starts_with(command));
-        commands.map(|line| shell(&env, env.path(""), line)).collect::<Vec<Output>>()
-    };
-    assert!(run("pumphouse check")[0].stdout.contains("0 errors, 0 warnings"));
-    let host = env.start();
-    assert_eq!(run("pumphouse publish").len(), 3);
-    host.wait_until(TIMEOUT, "one message in each destination", || {
-        let waiting = |queue| env.peek(queue).len();
-        waiting("orders") == 0
-            && waiting("orders-invalid") == 1
-            && waiting("orders-dead-letter") == 1
-    });
-    assert_eq!(run("pumphouse dead-letters").len(), 2);
-    let id = env.peek("orders-invalid")[0]["headers"]["originalMessageId"].clone();
-    let find = |queue| env.command("peek", &[queue, "--id", id.as_str().unwrap()]).code;
-    assert_eq!((find("orders-invalid"), find("orders-dead-letter")), (0, 1));
-    assert_eq!(acknowledged(&host), 1.0);
-    replace(&env, &host);
-    assert_eq!(host.stop(), 0);
+    let checked = shell(&env, env.path("orders"), "pumphouse check");
+    assert!(checked.stdout.contains("0 errors, 0 warnings"), "{checked:#?}");
 }
 
 fn a_new_c_project_builds_and_runs() {
@@ -128,36 +104,8 @@ fn a_new_python_project_builds_and_runs() {
     assert_eq!(outcomes, ["ack", "defer"]);
 }
 
-/// The code blocks of `docs/guides/handlers.md` in this language.
-fn code_blocks(language: &str) -> Vec<String> {
-    let page = fs::read_to_string(root().join("docs/guides/handlers.md")).unwrap();
-    let start = format!("```{language}\n");
-    let blocks = page.split(&start).skip(1);
-    blocks.map(|rest| rest.split("```").next().unwrap().to_owned()).collect()
-}
-
 fn component(env: &TestEnv) -> PathBuf {
     env.path("orders/orders.wasm")
-}
-
-fn acknowledged(host: &Host) -> f64 {
-    host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")])
-}
-
-/// Changes the handler and builds it again.
-fn replace(env: &TestEnv, host: &Host) {
-    let source = env.path("orders/src/lib.rs");
-    let text = fs::read_to_string(&source).unwrap();
-    assert!(text.contains("1..=100"), "{text}");
-    fs::write(&source, text.replace("1..=100", "1..=1000")).unwrap();
-    shell(env, env.path("orders"), "pumphouse build");
-    let expected = digest(&component(env));
-    host.wait_until(TIMEOUT, "the new version", || {
-        host.status_of("handlers", "acme/orders")["digest"] == expected.as_str()
-    });
-    assert!(env.command("status", &[]).ok().stdout.contains(&expected[..12]));
-    env.publish("orders", &Value::from(r#"{"quantity": 500}"#));
-    host.wait_until(TIMEOUT, "an answer of the new version", || acknowledged(host) == 2.0);
 }
 
 fn build_with(language: &str, tool: &str, test_summary: &str) {
@@ -199,8 +147,13 @@ fn steps(readme: &str) -> Vec<String> {
     steps.map(|line| line.replace("pumphouse dev", "echo @message.json | pumphouse dev")).collect()
 }
 
-/// Runs a command in a shell without Cargo's variables.
+/// Runs a command that must succeed.
 pub(crate) fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
+    run_within(COMMAND_TIMEOUT, &mut shell_command(env, folder, command), "").ok()
+}
+
+/// A shell with `pumphouse` on its path, and without Cargo's variables.
+pub(crate) fn shell_command(env: &TestEnv, folder: PathBuf, command: &str) -> Command {
     let programs = env.path("bin");
     fs::create_dir_all(&programs).unwrap();
     let _ = symlink(binary(), programs.join("pumphouse"));
@@ -216,5 +169,7 @@ pub(crate) fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
     // All tests share the compilers, and their compiled standard libraries.
     shell.env("XDG_CACHE_HOME", root().join("target/test-servers/user-cache"));
     shell.env("NO_COLOR", "1").env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
-    run_within(COMMAND_TIMEOUT, &mut shell, "").ok()
+    shell.env("XDG_STATE_HOME", env.path("user-state"));
+    shell.env_remove("PUMPHOUSE_URL").env_remove("PUMPHOUSE_TOKEN");
+    shell
 }

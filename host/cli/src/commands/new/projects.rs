@@ -188,18 +188,6 @@ mod tests {
     }
 
     #[test]
-    fn the_documentation_shows_the_handler_in_python() {
-        let (_, function) = template!("python/handler.py.in").split_once("\n\n\n").unwrap();
-        assert!(include_str!("../../../../../docs/guides/handlers.md").contains(function));
-    }
-
-    #[test]
-    fn the_readme_shows_the_handler_of_the_ledger() {
-        let (_, function) = guests!("examples/ledger/src/lib.rs").split_once("fn handle").unwrap();
-        assert!(include_str!("../../../../../README.md").contains(function));
-    }
-
-    #[test]
     fn the_libraries_are_copied_unchanged() {
         for language in ALL {
             let project = Project::of(language);
@@ -214,19 +202,19 @@ mod tests {
 
     #[test]
     fn the_documentation_shows_the_examples_that_call_a_service() {
+        let guides = concat!(
+            include_str!("../../../../../docs/guides/handlers.md"),
+            include_str!("../../../../../docs/guides/compiled.md"),
+        );
         for (example, start) in [
             (guests!("python/orders/pricing.py"), "import"),
             (guests!("js/probe/pricing.js"), "export"),
             (guests!("go/orders/pricing.go"), "func"),
             (guests!("c/probe/pricing.c"), "const"),
             (template!("rust/pricing.rs.in"), "use"),
-            (include_str!("../../../../../tests/libraries/rust/others/src/lib.rs"), "fn post"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
-            assert!(
-                include_str!("../../../../../docs/guides/handlers.md").contains(code),
-                "{code}"
-            );
+            assert!(guides.contains(code), "{code}");
         }
     }
 

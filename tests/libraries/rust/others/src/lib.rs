@@ -1,4 +1,4 @@
-//! Lets `wstd` do its job. `docs/guides/handlers.md` shows the function `post`.
+//! Lets `wstd` do its job. `docs/guides/compiled.md` links to this example.
 
 use pumphouse_sdk::{Failure, Message, Outcome};
 
