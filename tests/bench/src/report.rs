@@ -142,13 +142,11 @@ impl Line {
         row("name", "measured", "baseline", "ratio (95 %)", "target", "met?")
     }
 
-    /// A row of a table in `docs/results/benchmarks.md`.
+    /// A row of a table in `docs/results/benchmarks.md`. That page is for users, and has no targets.
     pub(crate) fn markdown(&self) -> String {
         let measured = self.with_unit(self.measured);
         let baseline = self.baseline.map(|value| self.with_unit(value)).unwrap_or_default();
-        let met = self.met().map_or("", |met| if met { ", met" } else { ", missed" });
-        let (ratio, target) = (self.ratio_text(), self.target_text());
-        format!("| {} | {measured} | {baseline} | {ratio} | {}{met} |", self.name, target.trim())
+        format!("| {} | {measured} | {baseline} | {} |", self.name, self.ratio_text())
     }
 
     fn with_unit(&self, value: f64) -> String {

@@ -82,6 +82,8 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
             lines.iter().for_each(|line| println!("{line}"));
         }
     }
+
+    let results: Vec<_> = results.into_iter().map(Line::without_target).collect();
     if writes_page {
         page::write(results.iter().chain(&details))?;
     }

@@ -28,6 +28,14 @@ impl Line {
         Self { label, cells }
     }
 
+    /// Removes the last cell of a result. The page is for users, and has no targets.
+    pub(crate) fn without_target(mut self) -> Self {
+        if let Some(cells) = &mut self.cells {
+            cells.pop();
+        }
+        self
+    }
+
     pub(crate) fn has_failed(&self) -> bool {
         self.cells.is_none()
     }

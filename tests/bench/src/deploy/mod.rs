@@ -21,7 +21,7 @@ use crate::runtime;
 use crate::sqs::Server;
 
 /// The heading above this group's table in `docs/results/benchmarks.md`.
-pub(crate) const HEADING: &str = "## Deployments";
+pub(crate) const HEADING: &str = "### Deployments";
 
 const QUEUE: &str = "deploy";
 const HANDLER: &str = "bench/deploy";

@@ -25,7 +25,7 @@ use crate::report::Line;
 use crate::runtime::{self, clock};
 
 /// The heading above this group's table in `docs/results/benchmarks.md`.
-pub(crate) const HEADING: &str = "## Publishing and SQL";
+pub(crate) const HEADING: &str = "### Publishing and SQL";
 
 /// Our estimate for a request to SQS from the same region.
 const SQS_DELAY: Duration = Duration::from_millis(10);

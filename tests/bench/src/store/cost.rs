@@ -137,7 +137,7 @@ impl Costs {
         lines
     }
 
-    /// `docs/results/benchmarks.md` explains the formulas.
+    /// Each message also pays for purging its mark.
     fn estimates(&self) -> [Line; 6] {
         let per_core = |work: Work| 1e6 / (work.cpu + self.removal.cpu);
         let wal = |work: Work| 1_000.0 * (work.wal_bytes + self.removal.wal_bytes) / 1e6;

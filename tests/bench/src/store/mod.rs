@@ -15,7 +15,7 @@ use crate::report::Line;
 use crate::runtime;
 
 /// The heading above this group's table in `docs/results/benchmarks.md`.
-pub(crate) const HEADING: &str = "## Shared store";
+pub(crate) const HEADING: &str = "### Shared store";
 
 /// The number of messages in progress on a busy host.
 const HIGH_CONCURRENCY: usize = 256;
