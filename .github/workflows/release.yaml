@@ -41,7 +41,7 @@ jobs:
       - name: Pack
         run: |
           mkdir "$ARCHIVE"
-          cp target/release/pumphouse README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT "$ARCHIVE"
+          cp -R target/release/pumphouse docs examples README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT "$ARCHIVE"
           tar -czf "$ARCHIVE.tar.gz" "$ARCHIVE"
       - uses: actions/upload-artifact@v4
         with:

@@ -202,7 +202,7 @@ groups:
           description: "The queue was renamed or its subscription was removed. Add a subscription for it."
 
       - alert: PumphouseTenantSlowed
-        expr: min by (tenant) (pumphouse_tenant_throttled) == 1 and on (tenant) sum by (tenant) (rate(pumphouse_guest_calls_total[10m])) > 0
+        expr: min by (tenant) (pumphouse_tenant_throttled) == 1 and on (tenant) sum by (tenant) (rate(pumphouse_handler_calls_total[10m])) > 0
         for: 15m
         labels:
           severity: warning
@@ -211,7 +211,7 @@ groups:
           description: "It uses more than its share of the processors. `pumphouse tenants` shows which handlers do. If that is intended, raise limits.weight or limits.max_running."
 
       - alert: PumphouseTenantLogDropped
-        expr: sum by (tenant) (increase(pumphouse_guest_log_dropped_total[10m])) > 0
+        expr: sum by (tenant) (increase(pumphouse_handler_log_dropped_total[10m])) > 0
         for: 10m
         labels:
           severity: warning

@@ -42,7 +42,7 @@ declare module "pumphouse" {
 
   /** Returns a secret of `grants.secrets`. Throws if there is none. */
   export function secret(name: string): string;
-  /** Returns a setting of `grants.config`, or the fallback. Throws if there is neither. */
+  /** Returns a setting of `grants.settings`, or the fallback. Throws if there is neither. */
   export function setting(name: string, fallback?: string): string;
 
   /**

@@ -147,7 +147,7 @@ _Noreturn void ph_crash(const char *file, int line, const char *cause) {
 const char *ph_setting_at(const char *file, int line, const char *name) {
     const char *value = ph_find_setting(name);
     if (value != NULL) return value;
-    ph_crash(file, line, ph_format("no setting \"%s\"; " ADVICE("grants.config.%s = \"VALUE\""), name, name));
+    ph_crash(file, line, ph_format("no setting \"%s\"; " ADVICE("grants.settings.%s = \"VALUE\""), name, name));
 }
 
 const char *ph_secret_at(const char *file, int line, const char *name) {

@@ -92,7 +92,7 @@ typedef enum { PH_TRACE, PH_DEBUG, PH_INFO, PH_WARN, PH_ERROR, PH_CRITICAL } ph_
 /* Writes a line to the host's log. It is formatted like printf. */
 void ph_log(ph_level level, const char *format, ...) PH_PRINTF(2);
 
-/* Return a setting from `grants.config` or a secret from `grants.secrets`. If there is none, the handler fails.
+/* Return a setting from `grants.settings` or a secret from `grants.secrets`. If there is none, the handler fails.
  * In tests, they return the environment variable with this name. */
 #define ph_setting(name) ph_setting_at(__FILE__, __LINE__, name)
 #define ph_secret(name) ph_secret_at(__FILE__, __LINE__, name)

@@ -39,7 +39,7 @@ export function secret(key) {
 export function setting(key, fallback) {
   throwIfBuilding();
   const value = settings.get(String(key).toWellFormed()) ?? fallback;
-  return value === undefined ? missing(`setting "${key}"`, `grants.config.${key} = "VALUE"`) : value;
+  return value === undefined ? missing(`setting "${key}"`, `grants.settings.${key} = "VALUE"`) : value;
 }
 
 function missing(what, line) {

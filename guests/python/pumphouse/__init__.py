@@ -143,10 +143,10 @@ def secret(name: str, default: Any = _REQUIRED) -> str:
 
 
 def setting(name: str, default: Any = _REQUIRED) -> str:
-    """Returns a setting from `grants.config`. In tests, returns the environment variable with this name."""
+    """Returns a setting from `grants.settings`. In tests, returns the environment variable with this name."""
     value = _host.setting(str(name))
     if value is None and default is _REQUIRED:
-        advice = _host.advice(name, 'grants.config.%s = "VALUE"' % name)
+        advice = _host.advice(name, 'grants.settings.%s = "VALUE"' % name)
         raise LookupError(f"no setting {name!r}; {advice}")
     return default if value is None else value
 

@@ -82,7 +82,7 @@ def advice(error: BaseException, frames) -> str:
     if explanation := imports.explain_native(error):
         return f"; {explanation}"
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
-        return f'; add `grants.config.{error.args[0]} = "VALUE"` to the handler\'s configuration, or a secret'
+        return f'; add `grants.settings.{error.args[0]} = "VALUE"` to the handler\'s configuration, or a secret'
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):
         return "; it has " + ", ".join(name for name in dir(error.obj) if not name.startswith("_"))
     if isinstance(error, FileNotFoundError) and not str(error.filename).startswith("/tmp/"):

@@ -1,4 +1,4 @@
-//! Reads the handler's settings. Needs `grants.config = { NAME = "value" }`.
+//! Reads the handler's settings. Needs `grants.settings = { NAME = "value" }`.
 //!
 //! In tests, set them with `config::set_for_test`.
 
@@ -15,7 +15,7 @@ use crate::Failure;
 pub fn setting(key: &str) -> Result<String, Failure> {
     let missing = || {
         if cfg!(target_family = "wasm") {
-            format!("the setting is missing; add `grants.config.{key} = \"value\"`")
+            format!("the setting is missing; add `grants.settings.{key} = \"value\"`")
         } else {
             format!("the setting is missing; call `config::set_for_test({key:?}, \"value\")`")
         }

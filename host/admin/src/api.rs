@@ -50,7 +50,7 @@ pub enum Readiness {
     /// The host is shutting down.
     Stopping,
     /// The state store can't be read or written.
-    StateStoreFailed,
+    StoreFailed,
     /// The embedded broker has stopped after a disk error. Only a restart helps.
     EmbeddedBrokerFailed,
 }

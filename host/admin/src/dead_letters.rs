@@ -139,7 +139,7 @@ pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> A
 async fn in_time<T>(request: IndexResult<'_, T>) -> ApiResult<T> {
     let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
     let Ok(result) = timeout(limit, request).await else {
-        let error = "the state store didn't answer in time; it may be busy, locked or away";
+        let error = "the store didn't answer in time; it may be busy, locked or away";
         return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.to_owned()));
     };
     Ok(result?)

@@ -79,7 +79,7 @@ impl Reports {
             None if is_local => Ok(Vec::new()),
             None => match timeout(STORE_TIMEOUT, hosts.other_hosts()).await {
                 Ok(answer) => answer.map_err(|error| error.to_string()),
-                Err(_) => Err(format!("state store: no answer within {STORE_TIMEOUT:?}")),
+                Err(_) => Err(format!("store: no answer within {STORE_TIMEOUT:?}")),
             },
         };
 

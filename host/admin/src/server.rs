@@ -63,9 +63,9 @@ pub async fn serve(
     shutdown: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
-    tracing::info!(%address, tls = tls.is_some(), "admin listener started");
+    tracing::info!(%address, tls = tls.is_some(), "admin API started");
     serve_routes(listener, tls, routes::router(ports), shutdown).await;
-    tracing::info!(%address, "admin listener closed");
+    tracing::info!(%address, "admin API closed");
     Ok(())
 }
 

@@ -50,7 +50,7 @@ pub(crate) async fn readiness(Extension(check): Extension<ReadinessCheck>) -> Re
         Readiness::Ready => StatusCode::OK,
         Readiness::Starting
         | Readiness::Stopping
-        | Readiness::StateStoreFailed
+        | Readiness::StoreFailed
         | Readiness::EmbeddedBrokerFailed => StatusCode::SERVICE_UNAVAILABLE,
     };
     json_response(code, ReadinessStatus { status })

@@ -11,7 +11,7 @@ pub(crate) const NO_SUCH_QUEUE: &str = "no queue has that name";
 pub enum BrokerError {
     /// Another host uses the directory.
     #[error(
-        "state directory {} is in use by another host{}: stop it, or use another directory",
+        "state folder {} is in use by another host{}: stop it, or use another folder",
         directory.display(),
         pid.map(|pid| format!(" (process {pid})")).unwrap_or_default()
     )]
@@ -22,7 +22,7 @@ pub enum BrokerError {
         pid: Option<u32>,
     },
     /// The directory can't be created, read or written.
-    #[error("state directory {} can't be used", directory.display())]
+    #[error("state folder {} can't be used", directory.display())]
     Directory {
         /// The directory.
         directory: PathBuf,
@@ -31,8 +31,8 @@ pub enum BrokerError {
     },
     /// A newer version of Pumphouse wrote the store.
     #[error(
-        "broker store {} has schema version {found}, but the newest supported is {supported}; \
-         use a newer version of pumphouse, or another directory",
+        "broker file {} has schema version {found}, but the newest supported is {supported}; \
+         use a newer version of pumphouse, or another folder",
         path.display()
     )]
     Newer {
@@ -44,7 +44,7 @@ pub enum BrokerError {
         supported: i64,
     },
     /// The store can't be opened or read.
-    #[error("broker store {} can't be opened", path.display())]
+    #[error("broker file {} can't be opened", path.display())]
     Open {
         /// The database.
         path: PathBuf,
@@ -63,7 +63,7 @@ pub enum BrokerError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The disk is full. Callers can try again when there is space.
-    #[error("the disk of broker store {0} is full: free some space; no confirmed message is lost")]
+    #[error("the disk of broker file {0} is full: free some space; no confirmed message is lost")]
     DiskFull(Arc<str>),
     /// A queue has used its share of the disk.
     #[error("the queue and its dead letters have used their share of the broker's disk")]
@@ -76,7 +76,7 @@ pub enum StoreError {
     MemoryShareUsed(usize),
     /// A write failed, so the state of the disk is unknown. The store must be opened again to read
     /// it.
-    #[error("broker store {0} failed and is unavailable until the host is restarted: {1}")]
+    #[error("broker file {0} failed and is unavailable until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
     /// The broker is closed.
     #[error("the broker is closed")]

@@ -49,7 +49,7 @@ impl Transport for EmbeddedTransport {
     }
 
     fn read_section(&self, section: &Table<'_>) -> Section {
-        let is_volatile = section.optional("store", one_of([("durable", false), ("memory", true)]));
+        let is_volatile = section.optional("mode", one_of([("durable", false), ("memory", true)]));
         Section { is_volatile: is_volatile.unwrap_or(false), ..Section::default() }
     }
 

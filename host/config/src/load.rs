@@ -98,7 +98,7 @@ pub fn check(
 fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
     let Grants { config, secrets, .. } = &handler.grants;
     let settings =
-        config.iter().map(|(name, value)| (join("grants.config", name), value.resolve()));
+        config.iter().map(|(name, value)| (join("grants.settings", name), value.resolve()));
     let secrets =
         secrets.iter().map(|(name, value)| (join("grants.secrets", name), value.resolve()));
     for (key, value) in settings.chain(secrets) {
@@ -143,7 +143,7 @@ fn check_database_url(
 fn check_grants(handler: &HandlerConfig, used: &BTreeSet<&str>, report: &Report<'_>) {
     let Grants { config, secrets, http, publish, database, .. } = &handler.grants;
     for (key, is_missing) in [
-        ("config", config.is_empty()),
+        ("settings", config.is_empty()),
         ("secrets", secrets.is_empty()),
         ("http", http.is_empty()),
         ("publish", publish.is_empty()),

@@ -33,7 +33,7 @@ pub struct EffectiveHandler {
     pub instances: &'static str,
     /// The limits for one call.
     pub limits: Vec<Limit>,
-    /// What the handler may use, by the keys below `grants`: `logging`, `config.currency`,
+    /// What the handler may use, by the keys below `grants`: `logging`, `settings.currency`,
     /// `secrets.token`, `http GET https://api.example.com`.
     pub grants: Vec<String>,
 }

@@ -52,7 +52,7 @@ pub struct Store {
 
 /// The store failed. A write may still have been applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("state store {location}: {text}")]
+#[error("store {location}: {text}")]
 pub struct StateError {
     /// The store's file, or its address without credentials.
     pub location: String,

@@ -12,7 +12,7 @@ use tokio_postgres::Config;
 use tokio_postgres::config::{Host, SslMode};
 
 const INVALID: &str = "invalid URL; expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with \
-    special characters percent-encoded and only the parameters that the documentation lists";
+    special characters percent-encoded; of the parameters, try only `sslmode` and `sslrootcert`";
 const UNSAFE_SSL_MODE: &str = "unsupported sslmode; use `verify-full` for TLS with a verified \
     certificate, or `disable` for none";
 const DEFAULT_PORT: u16 = 5432;

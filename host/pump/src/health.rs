@@ -157,7 +157,7 @@ impl Health {
         let handler = dependency.handler();
         match dependency {
             Dependency::StateStore | Dependency::BindingStates => {
-                error!(subscription, problem, "state store failed; receiving stops until it works");
+                error!(subscription, problem, "store failed; receiving stops until it works");
             }
             Dependency::Database { .. } => {
                 error!(
@@ -182,7 +182,7 @@ impl Health {
         let handler = dependency.handler();
         match dependency {
             Dependency::StateStore | Dependency::BindingStates => {
-                info!(subscription, "state store works again")
+                info!(subscription, "store works again")
             }
             Dependency::Database { .. } => info!(subscription, handler, "database works again"),
             Dependency::Destination { name, .. } => {

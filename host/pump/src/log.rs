@@ -191,7 +191,7 @@ pub(crate) fn unmarked(subscription: &str, message: &Message) {
     tracing::warn!(
         subscription,
         message_id = short_id(message),
-        "message handled but not marked, because the state store failed; it may be handled again"
+        "message handled but not marked, because the store failed; it may be handled again"
     );
 }
 

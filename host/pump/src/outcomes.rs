@@ -150,7 +150,7 @@ impl Outcomes {
             Ok(Ok(())) => {}
             Ok(Err(error)) => self.record_unsettled(message, action, error.failure, &error.text),
             Err(_) => {
-                let text = "the pump ended before it was settled";
+                let text = "the subscription stopped before it was settled";
                 self.record_unsettled(message, action, SettleFailure::Retry, text);
             }
         }

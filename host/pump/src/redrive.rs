@@ -63,18 +63,18 @@ const ABORTED: RedriveError = RedriveError::Unknown(
     "the subscription stopped after the handler had started; it may have done its work, and another redrive calls it again",
 );
 const TIMED_OUT: RedriveError = RedriveError::Unknown(
-    "the handler or the state store is busy; the handler may have done its work, and another redrive calls it again",
+    "the handler or the store is busy; the handler may have done its work, and another redrive calls it again",
 );
 const OUTAGE: RedriveError = RedriveError::Unknown(
     "the subscription waits for a store, database or destination; the handler may have done its work; try again when `pumphouse status` shows no problem",
 );
-const BUSY: RedriveError = RedriveError::Host("the handler or the state store is busy; try again");
+const BUSY: RedriveError = RedriveError::Host("the handler or the store is busy; try again");
 const REMOVED: RedriveError = RedriveError::Host("its handler was removed from the subscription");
 const UNMATCHED: RedriveError = RedriveError::Host(
     "it matches the `when` of no handler; change the configuration, or discard it",
 );
 const STORE_FAILED: RedriveError = RedriveError::Unknown(
-    "the state store failed; some handlers may have done their work, and another redrive may call them again",
+    "the store failed; some handlers may have done their work, and another redrive may call them again",
 );
 
 /// How a binding has finished with a redriven message.

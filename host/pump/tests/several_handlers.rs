@@ -164,7 +164,7 @@ async fn a_store_that_fails_stops_receiving_and_repeats_no_call() {
     setup.source.publish("2", None);
     sleep(S(600)).await;
     assert_eq!((a.calls().len(), b.calls().len()), (1, 0));
-    assert_eq!(pump.status().problem.unwrap(), "state store state: disk full");
+    assert_eq!(pump.status().problem.unwrap(), "store state: disk full");
 
     states.is_failing.store(false, Ordering::Relaxed);
     wait_until_empty(&setup).await;

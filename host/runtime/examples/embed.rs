@@ -10,7 +10,7 @@ use pumphouse_runtime::{EmbeddedTransport, Host, Transports, WorkerProgram, run_
 
 const CONFIG: &str = r#"
     host = { state = "../../target/embed", admin.listen = "off" }
-    embedded.store = "memory"
+    embedded.mode = "memory"
     tenants.acme.handlers.greeter.component = "../../guests/target/wasm32-wasip2/release/greeter.wasm"
     subscriptions.names = { source.embedded.queue = "names", handler = "acme/greeter" }
 "#;

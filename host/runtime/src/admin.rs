@@ -127,7 +127,7 @@ impl AdminListener {
         if let Err(error) =
             pumphouse_admin::serve(self.listener, self.tls, ports, stop.cancelled()).await
         {
-            tracing::error!(%error, "admin listener ended");
+            tracing::error!(%error, "admin API ended");
         }
     }
 }

@@ -44,7 +44,7 @@ pub enum Error {
     SecretsKey,
     /// Another host has locked this state directory.
     #[error(
-        "another host is using host.state {}: stop it, or give this one another directory; on \
+        "another host is using host.state {}: stop it, or give this one another folder; on \
          Kubernetes, use a StatefulSet or `strategy: Recreate`",
         .0.display()
     )]

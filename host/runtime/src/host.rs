@@ -149,7 +149,7 @@ impl Host {
         while self.lock.is_held() {
             sleep(LOCK_CHECK_INTERVAL).await;
         }
-        tracing::error!("state directory removed or replaced: stopping");
+        tracing::error!("state folder removed or replaced: stopping");
     }
 
     /// Stops receiving, waits up to `host.shutdown_timeout` for running calls and jobs, and closes

@@ -41,7 +41,7 @@ pub(super) fn watch(
         if registry.closing.is_cancelled() {
             Readiness::Stopping
         } else if has_store_failed() {
-            Readiness::StateStoreFailed
+            Readiness::StoreFailed
         } else if registry.active().connections.has_embedded_failed() {
             Readiness::EmbeddedBrokerFailed
         } else if first_loads.is_waiting(&registry) {

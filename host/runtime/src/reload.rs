@@ -162,6 +162,6 @@ fn log_changes(changes: &Changes) {
         "configuration reloaded"
     );
     if !changes.at_restart.is_empty() {
-        tracing::warn!(keys = changes.at_restart.join(", "), "restart needed for changed settings");
+        tracing::warn!(keys = changes.at_restart.join(", "), "restart needed for changed keys");
     }
 }

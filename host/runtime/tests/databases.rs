@@ -71,7 +71,7 @@ impl Fixture {
             r#"
             host.admin.listen = "off"
             host.max_instances = 8
-            embedded.store = "memory"
+            embedded.mode = "memory"
             tenants.shop.handlers.ledger.grants = {{ {grants} }}
             tenants.shop.handlers.other = {{}}
 

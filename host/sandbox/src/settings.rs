@@ -196,7 +196,7 @@ pub enum InstancePolicy {
 pub struct Grants {
     /// `grants.logging`: writing to the operator's log.
     pub logging: bool,
-    /// `grants.config`: settings by name.
+    /// `grants.settings`: settings by name.
     pub config: Option<BTreeMap<String, String>>,
     /// The names in `config` whose values came from references. The host redacts them like secrets.
     pub config_references: BTreeSet<String>,

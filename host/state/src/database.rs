@@ -85,7 +85,7 @@ const VERSION_4: &str = "
 #[derive(Debug, thiserror::Error)]
 pub enum StateOpenError {
     /// The directory can't be created or written.
-    #[error("state directory {} can't be used", path.display())]
+    #[error("state folder {} can't be used", path.display())]
     Directory {
         /// The directory.
         path: PathBuf,
@@ -93,7 +93,7 @@ pub enum StateOpenError {
         source: std::io::Error,
     },
     /// The file can't be opened or is damaged.
-    #[error("state store {} can't be opened{}", path.display(), remedy(source))]
+    #[error("store {} can't be opened{}", path.display(), remedy(source))]
     Database {
         /// The file.
         path: PathBuf,
@@ -101,14 +101,14 @@ pub enum StateOpenError {
         source: rusqlite::Error,
     },
     /// The file belongs to another program.
-    #[error("{} belongs to another program; use another state directory", path.display())]
+    #[error("{} belongs to another program; use another state folder", path.display())]
     Foreign {
         /// The file.
         path: PathBuf,
     },
     /// A newer version of Pumphouse wrote the file.
     #[error(
-        "state store {} has schema version {found}, but the newest supported is {supported}; upgrade pumphouse, or use another state directory",
+        "store {} has schema version {found}, but the newest supported is {supported}; upgrade pumphouse, or use another state folder",
         path.display()
     )]
     Newer {
@@ -120,7 +120,7 @@ pub enum StateOpenError {
         supported: i64,
     },
     /// The writer thread can't be started.
-    #[error("the thread of state store {} can't be started", path.display())]
+    #[error("the thread of store {} can't be started", path.display())]
     Thread {
         /// The file.
         path: PathBuf,
@@ -203,7 +203,7 @@ impl Database {
         if !is_expected || previous.is_some_and(|previous| previous.file != file) {
             tracing::warn!(
                 path = %path.display(),
-                "state store was deleted, emptied or replaced: messages that were handled before may be handled again"
+                "store was deleted, emptied or replaced: messages that were handled before may be handled again"
             );
         }
 

@@ -78,7 +78,7 @@ impl SqliteState {
             }
         };
         if tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.is_err() {
-            tracing::warn!(path = %self.path, "state store not closed in time");
+            tracing::warn!(path = %self.path, "store not closed in time");
         }
     }
 

@@ -103,7 +103,7 @@ impl Store {
                 if is_rolled_back(&source) || is_corruption(&source) =>
             {
                 let problem = describe(&source);
-                tracing::warn!(path = %path.display(), problem, "state store not available");
+                tracing::warn!(path = %path.display(), problem, "store not available");
                 None
             }
             Err(error) => return Err(error),

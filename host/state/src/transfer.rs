@@ -78,7 +78,7 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
     if !path.exists() && !directory.join(tenants::FILE).exists() {
         return Ok(());
     }
-    tracing::info!(directory = %directory.display(), "moving state to the shared store");
+    tracing::info!(folder = %directory.display(), "moving state to the shared store");
 
     copy_pauses(directory, &*shared.pauses).await?;
     copy_tenants(directory, shared).await?;

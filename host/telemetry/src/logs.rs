@@ -92,7 +92,7 @@ fn install(
 ) -> Result<(), LogError> {
     let from_env = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
     let (text, origin) = from_env
-        .map_or_else(|| (settings.filter.clone(), "the settings"), |text| (text, "RUST_LOG"));
+        .map_or_else(|| (settings.filter.clone(), "the configuration"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
     subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)?;

@@ -96,7 +96,7 @@ async fn measure_durable(options: &Options, wasip2: Arc<LoadedHandler>) -> Resul
 async fn drain_durable(handler: Arc<dyn Handler>, messages: usize) -> Result<Sample> {
     let executable = std::env::current_exe()?;
     let disk = executable.parent().unwrap_or(Path::new("."));
-    let folder = tempfile::tempdir_in(disk).context("creating a state directory")?;
+    let folder = tempfile::tempdir_in(disk).context("creating a state folder")?;
     drain(Broker::open(folder.path(), clock()).await?, handler, messages).await
 }
 

@@ -79,7 +79,7 @@ export class Host {
   /** `config` follows the table `[host]`. `store` is the URL of a database. */
   constructor(config, { store } = {}) {
     const head = [
-      'embedded.store = "memory"',
+      'embedded.mode = "memory"',
       "[host]",
       `admin.listen = "${this.#address}"`,
       'admin.token = { env = "PUMPHOUSE_TOKEN" }',

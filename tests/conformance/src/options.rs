@@ -183,7 +183,7 @@ impl HostOptions {
             return self.handler_section(queues, &queues.subscription(self.reads));
         }
         let sections = self.bindings.iter().map(|Binding { name, role, .. }| {
-            format!("{}\ngrants.config.ROLE = '{role}'", self.handler_section(queues, name))
+            format!("{}\ngrants.settings.ROLE = '{role}'", self.handler_section(queues, name))
         });
         sections.collect::<Vec<_>>().join("\n")
     }
@@ -196,7 +196,7 @@ impl HostOptions {
             format!("[tenants.test.handlers.{name}]"),
             format!("component = {:?}", self.guest.component()),
             format!("limits.deadline = '{deadline}ms'"),
-            "grants.config.greeting = 'Hello'".to_owned(),
+            "grants.settings.greeting = 'Hello'".to_owned(),
             self.publish_keys(queues),
         ];
         lines.join("\n")

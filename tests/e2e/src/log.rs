@@ -108,7 +108,7 @@ impl Line {
     /// Whether a guest logged the line.
     #[must_use]
     pub fn is_from_guest(&self) -> bool {
-        self.field("target") == "pumphouse::guest"
+        self.field("target") == "pumphouse::handler"
     }
 
     fn call(&self) -> Option<Call> {

@@ -56,7 +56,7 @@ impl TestEnv {
 
     /// Deletes the state directory, as if the machine was replaced. Compiled guests stay.
     pub fn wipe_state(&self) {
-        fs::remove_dir_all(self.path("state")).expect("a state directory");
+        fs::remove_dir_all(self.path("state")).expect("a state folder");
         self.share_compile_cache();
     }
 

@@ -255,7 +255,7 @@ func Log(level Level, text string) {
 
 const (
 	secretAdvice  = "add `grants.secrets.%s = { env = \"VARIABLE\" }` to the handler's configuration"
-	settingAdvice = "add `grants.config.%s = \"VALUE\"` to the handler's configuration"
+	settingAdvice = "add `grants.settings.%s = \"VALUE\"` to the handler's configuration"
 )
 
 type abiSetting struct {
@@ -269,7 +269,7 @@ type abiSetting struct {
 //go:wasmimport wasi:config/store@0.2.0-rc.1 get
 func abiConfig(name unsafe.Pointer, len uint32, to unsafe.Pointer)
 
-// LookupSetting returns the setting with this name, and whether it exists. It needs `grants.config`.
+// LookupSetting returns the setting with this name, and whether it exists. It needs `grants.settings`.
 func LookupSetting(name string) (string, bool) {
 	setting := new(abiSetting)
 	abiConfig(unsafe.Pointer(unsafe.StringData(name)), uint32(len(name)), unsafe.Pointer(setting))

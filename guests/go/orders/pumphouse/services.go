@@ -16,7 +16,7 @@ func Secret(name string) string {
 	return value
 }
 
-// Setting returns a setting from `grants.config`. It panics if there is none; LookupSetting doesn't.
+// Setting returns a setting from `grants.settings`. It panics if there is none; LookupSetting doesn't.
 func Setting(name string) string {
 	value, found := LookupSetting(name)
 	if !found {

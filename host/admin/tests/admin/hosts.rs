@@ -266,8 +266,8 @@ async fn reports_of_other_versions_do_not_break_the_status() {
 async fn without_the_store_a_host_answers_for_itself() {
     let error = StateError { location: "db".into(), text: "refused".into() };
     for (error, query, problem) in [
-        (Some(error), "", json!("state store db: refused")),
-        (None, "", json!("state store: no answer within 2s")),
+        (Some(error), "", json!("store db: refused")),
+        (None, "", json!("store: no answer within 2s")),
         (None, "local=true", Value::Null),
     ] {
         let status = get_status(FakeHosts { error, ..FakeHosts::default() }, query).await;

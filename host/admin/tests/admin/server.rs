@@ -69,7 +69,7 @@ async fn readiness_is_one_word_and_ignores_what_tenants_break() {
         (None, 200, "ready"),
         (Some(Readiness::Starting), 503, "starting"),
         (Some(Readiness::Stopping), 503, "stopping"),
-        (Some(Readiness::StateStoreFailed), 503, "state-store-failed"),
+        (Some(Readiness::StoreFailed), 503, "store-failed"),
         (Some(Readiness::EmbeddedBrokerFailed), 503, "embedded-broker-failed"),
     ] {
         *admin.host.not_ready.lock().unwrap() = not_ready;

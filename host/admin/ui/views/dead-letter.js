@@ -124,7 +124,7 @@ function Details({ entry, message }) {
     ["Version", entry.version && html`<${Version} digest=${entry.version} />`],
     ["Rejected", html`<${Time} value=${entry.rejected_at} />`],
     ["Reason", entry.reason],
-    ["Attempts", entry.attempts],
+    ["Deliveries", entry.deliveries],
     ["Redrives", entry.redrives],
     ["Destination", entry.destination],
     ["Moved from", entry.moved_from],

@@ -54,7 +54,7 @@ impl Disk {
         let queues = load_queues(&store, clock.as_ref(), quota)
             .map_err(|source| BrokerError::Open { path: store.path().to_owned(), source })?;
         let writer = Writer::start(store, lock, Arc::clone(&clock)).map_err(unusable)?;
-        tracing::info!(directory = %directory.display(), "embedded broker started");
+        tracing::info!(folder = %directory.display(), "embedded broker started");
         Ok((Self { writer, clock }, queues))
     }
 

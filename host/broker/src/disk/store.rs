@@ -120,7 +120,7 @@ impl Store {
             .map_err(open_error)?;
         if is_lost {
             let path = path.display();
-            tracing::warn!(%path, "embedded queues are empty: the broker's store was deleted or emptied");
+            tracing::warn!(%path, "embedded queues are empty: the broker's file was deleted or emptied");
         }
 
         let file = read_file_id(&path);
@@ -380,7 +380,7 @@ impl Transaction<'_> {
             .query_row([to_sql(sequence)], |row| {
                 let headers = codec::decode(row.get_ref(4)?.as_blob()?);
                 let undecodable =
-                    headers.is_none().then(|| "its headers in the store are damaged".to_owned());
+                    headers.is_none().then(|| "its headers on the disk are damaged".to_owned());
                 let message = Message {
                     published_at: Some(Timestamp(from_sql(row.get(0)?))),
                     ordering_key: row.get(1)?,

@@ -187,7 +187,7 @@ impl WriterThread {
         if self.failure.get().is_none()
             && let Err(error) = self.store.truncate_wal()
         {
-            tracing::warn!(%error, "broker store not closed cleanly");
+            tracing::warn!(%error, "broker file not closed cleanly");
         }
     }
 

@@ -61,7 +61,7 @@ pub(super) fn result(entry: &Value) -> String {
 
 /// If an error advises granting a setting or a secret, returns the text before that advice.
 pub(super) fn before_value_advice(error: &str) -> Option<&str> {
-    let advice = ["add `grants.secrets.", "add `grants.config."];
+    let advice = ["add `grants.secrets.", "add `grants.settings."];
     let (problem, _) = advice.iter().find_map(|start| error.split_once(start))?;
     Some(problem.trim_end_matches([';', ' ']))
 }

@@ -61,7 +61,7 @@ impl Config {
         let mut tenants = [tenants.started, tenants.stopped, tenants.restarted].concat();
         tenants.sort();
         let mut keys = old.host.compare(&new.host);
-        keys.push(("embedded.store", embedded(old) != embedded(new)));
+        keys.push(("embedded.mode", embedded(old) != embedded(new)));
         keys.push(("limits.memory", new.max_memory() > old.max_memory()));
         keys.retain(|(_, is_changed)| *is_changed);
         Changes {

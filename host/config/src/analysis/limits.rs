@@ -67,7 +67,7 @@ fn list_limits(handler: &HandlerConfig) -> Vec<Limit> {
 fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     let grants = &handler.grants;
     let mut names: Vec<String> = grants.logging.then(|| "logging".to_owned()).into_iter().collect();
-    names.extend(grants.config.keys().map(|name| format!("config.{name}")));
+    names.extend(grants.config.keys().map(|name| format!("settings.{name}")));
     names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
     names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
     names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));

@@ -91,7 +91,7 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
     let in_memory = subscription.endpoints().find(|it| it.connection.section.is_volatile);
     if let (Some(_), Some(endpoint)) = (semantics, in_memory) {
         let message = format!(
-            "{endpoint} is in memory, and loses its messages when the host stops; remove `semantics`, or set `embedded.store = \"durable\"`"
+            "{endpoint} is in memory, and loses its messages when the host stops; remove `semantics`, or set `embedded.mode = \"durable\"`"
         );
         report.error(&subscription.key_path("semantics"), Problem::new(Code::S1, message));
     }

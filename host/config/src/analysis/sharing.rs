@@ -79,7 +79,7 @@ fn check_destinations(
             writers.get(&addresses.resolve_source(&reader.source)).into_iter().flatten();
         if let Some(writer) = writers.find(|writer| writer.tenant != reader.tenant) {
             let message = format!(
-                "tenant {} would read the failed messages of tenant {} (subscription `{}`); use another source, or set `reads_dead_letters = true` to allow it",
+                "tenant {} would read the dead letters of tenant {} (subscription `{}`); use another source, or set `reads_dead_letters = true` to allow it",
                 reader.tenant, writer.tenant, writer.name
             );
             report.error(&reader.key_path("source"), Problem::new(Code::Shared, message));
@@ -106,7 +106,7 @@ fn check_publish_grants(
     for (key, destination) in grants {
         if let Some(owner) = owners.get(&addresses.resolve(destination)) {
             let message = format!(
-                "{destination} has the failed messages of subscription `{owner}`, so handlers can't publish to it; use another destination"
+                "{destination} has the dead letters of subscription `{owner}`, so handlers can't publish to it; use another destination"
             );
             report.error(&key, Problem::new(Code::Shared, message));
         }

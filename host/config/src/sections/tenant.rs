@@ -157,7 +157,7 @@ impl Grants {
     fn read(table: &Table<'_>, brokers: &[Broker<'_>]) -> Self {
         let grants = Self {
             logging: table.optional("logging", boolean()).unwrap_or(true),
-            config: table.named_values("config", Setting::parser(table.directory())),
+            config: table.named_values("settings", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
             publish: read_publish_grants(table, brokers),

@@ -98,7 +98,7 @@ fn keys_that_need_a_restart_are_listed() {
         ["host.max_instances", "host.http.ca_file"]
     );
     assert_eq!(at_restart("[host]\nstore.env = \"URL\"\n"), ["host.store"]);
-    assert_eq!(at_restart("[embedded]\nstore = \"memory\"\n"), ["embedded.store"]);
+    assert_eq!(at_restart("[embedded]\nmode = \"memory\"\n"), ["embedded.mode"]);
     assert_eq!(at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\" }\n"), ["limits.memory"]);
     assert!(at_restart("[tenants.acme]\nlimits = { memory = \"1MiB\" }\n").is_empty());
 }

@@ -59,16 +59,16 @@ fn all_errors_are_reported_together_in_file_order() {
 
 #[test]
 fn an_error_displays_as_one_line() {
-    let report = parse_invalid("[embedded]\nstor = 1\n");
+    let report = parse_invalid("[embedded]\nmod = 1\n");
     assert_eq!(
         report.to_string(),
-        "conf/pumphouse.toml:2:1: error[unknown-key]: embedded.stor: unknown key `stor` in `embedded`; did you mean `store`? allowed: `store`"
+        "conf/pumphouse.toml:2:1: error[unknown-key]: embedded.mod: unknown key `mod` in `embedded`; did you mean `mode`? allowed: `mode`"
     );
 }
 
 #[test]
 fn an_error_has_fields_for_json() {
-    let report = parse_invalid("[embedded]\nstor = 1\n");
+    let report = parse_invalid("[embedded]\nmod = 1\n");
     let fields = report.iter().next().expect("an error").fields();
     let names: Vec<&str> = fields.iter().map(|(name, _)| *name).collect();
     assert_eq!(

@@ -53,7 +53,7 @@ reuse_instances = true
 [tenants.acme.handlers.orders.grants]
 logging = true
 aws_role = "arn:aws:iam::123456789012:role/team/orders"
-config = { currency = "EUR", "api.key" = { env = "API_KEY" } }
+settings = { currency = "EUR", "api.key" = { env = "API_KEY" } }
 secrets = { token = { env = "TOKEN" }, "signing key" = { file = "keys/sign" } }
 http = [
   { host = "API.example.com", methods = ["GET", "POST"] },
@@ -254,12 +254,12 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
         grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }]"#;
     std::fs::write(&path, text).expect("a file");
     let build = crate::transports();
-    let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["config", "http"].into()));
+    let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["settings", "http"].into()));
     let warnings: Vec<_> =
         loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
     assert_eq!(warnings.len(), 4, "{warnings:#?}");
     for part in [
-        "no `grants.config`",
+        "no `grants.settings`",
         "PUMPHOUSE_TEST_UNSET",
         "localhost will be denied",
         "no subscriptions",

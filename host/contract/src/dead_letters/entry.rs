@@ -46,6 +46,7 @@ pub struct Entry {
     /// Why it was rejected.
     pub error: String,
     /// The number of deliveries before it was rejected.
+    #[serde(rename = "deliveries")]
     pub attempts: Option<u32>,
     /// When it was rejected, or else when it was published.
     pub rejected_at: Timestamp,

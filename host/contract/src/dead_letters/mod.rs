@@ -34,7 +34,7 @@ use crate::ports::{BoxFuture, StateError};
 use crate::store::KeyLease;
 
 /// Why a job stops if another one may have taken over its destination.
-pub const LEASE_LOST: &str = "the job lost its lease, because its host was frozen or couldn't \
+pub const LEASE_LOST: &str = "the job lost its lock, because its host was frozen or couldn't \
     reach the store; repeat the command";
 
 /// The result of a request to the [`Index`].

@@ -21,7 +21,7 @@ pub enum PublishError {
     #[error("destination {0} is full: {1}; try again later")]
     Full(String, String),
     /// The broker refused a dead letter. It may accept the copy with less metadata.
-    #[error("destination {0} refused the copy: {1}")]
+    #[error("destination {0} refused the dead letter: {1}")]
     CopyRefused(String, String),
 }
 

@@ -85,7 +85,7 @@ async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
         if status.is_success() {
             break;
         }
-        assert!(status.errors[0].starts_with("dead: the job lost its lease"), "{status:?}");
+        assert!(status.errors[0].starts_with("dead: the job lost its lock"), "{status:?}");
 
         let state = host.index.page(None, None, 1).await.unwrap().pop().map(|entry| entry.state);
         let redrives = host.handler.calls().len() as u64 + host.depth("work");

@@ -74,7 +74,8 @@ impl Roles {
         let refuse_role = |reason: String| {
             let text = format!(
                 "refused the role \"{}\", because it {reason}; give the handler its own role with \
-                 only the privileges that it needs, as docs/guides/sql.md shows",
+                 only the privileges that it needs: `CREATE ROLE name LOGIN PASSWORD '…'`, \
+                 `CREATE SCHEMA AUTHORIZATION name`, and `GRANT` for each other table",
                 backend.identity.role
             );
             if is_superuser {

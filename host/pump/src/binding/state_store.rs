@@ -217,7 +217,7 @@ impl StateStore {
         let mut shown = self.suspect_problem.lock();
         if shown.strong_count() == 0 {
             let subscription = &*self.subscription;
-            tracing::error!(subscription, problem = %error, "state store failed; suspect messages wait");
+            tracing::error!(subscription, problem = %error, "store failed; suspect messages wait");
         }
         let problem = Arc::new(format!("messages that may have crashed a host wait: {error}"));
         *shown = Arc::downgrade(&problem);

@@ -173,7 +173,7 @@ impl<'a> Report<'a> {
     pub fn check_file(&self, key: &str, path: &Path) {
         if !path.is_file() && self.is_set(key) && !self.has_error(key) {
             let message = format!(
-                "there is no file {}; a relative path begins at the configuration's directory",
+                "there is no file {}; a relative path begins at the configuration's folder",
                 path.display()
             );
             self.error(key, Problem::new(Code::MissingFile, message));

@@ -17,7 +17,7 @@ pub(super) const CAPABILITY: Capability = Capability {
             store::add_to_linker_instance::<_, HasSelf<_>>(instance, Guest::count_host_call)
         },
     },
-    grant: Some("config"),
+    grant: Some("settings"),
     link: |linker| store::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
 
@@ -43,7 +43,7 @@ impl Guest {
     fn settings(&self, name: &str) -> Option<&BTreeMap<String, String>> {
         let settings = self.services().spec.grants.config.as_ref();
         if settings.is_none() {
-            let line = format!("grants.config.{} = \"value\"", toml_key(name));
+            let line = format!("grants.settings.{} = \"value\"", toml_key(name));
             self.log.warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
         }
         settings

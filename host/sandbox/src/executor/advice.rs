@@ -14,7 +14,7 @@ const MISSING_FILE: &str = "a handler has only /tmp and its bundled files, which
                             are the project's folder `assets`, as /assets";
 const READ_ONLY: &str = "a handler can write only to /tmp";
 const MISSING_VARIABLE: &str =
-    "add `grants.config.NAME` or `grants.secrets.NAME` to the handler's configuration";
+    "add `grants.settings.NAME` or `grants.secrets.NAME` to the handler's configuration";
 const MISSING_VARIABLE_OF_UPLOAD: &str =
     "run `pumphouse settings set NAME VALUE` or `pumphouse secrets set NAME`";
 const NO_SOCKETS_IN_GO: &str =
@@ -68,7 +68,7 @@ fn replace_grant(text: &str) -> Option<String> {
     let (before, rest) = text.split_once("add `grants.")?;
     let (line, after) = rest.split_once('`')?;
     let command = match line.split_once(" = ")?.0.split_once('.')? {
-        ("config", name) => format!("settings set {name} VALUE"),
+        ("settings", name) => format!("settings set {name} VALUE"),
         ("secrets", name) => format!("secrets set {name}"),
         _ => return None,
     };
@@ -88,7 +88,7 @@ pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
 }
 
 fn find_advice(text: &str, grants: &Grants) -> Option<String> {
-    if text.contains("add `grants.secrets.") || text.contains("add `grants.config.") {
+    if text.contains("add `grants.secrets.") || text.contains("add `grants.settings.") {
         return granted_names(grants);
     }
     if text.contains(MISSING_FILE_ELSEWHERE) {
@@ -102,7 +102,7 @@ fn find_advice(text: &str, grants: &Grants) -> Option<String> {
 /// Lists both secrets and settings, because they are easy to confuse.
 fn granted_names(grants: &Grants) -> Option<String> {
     let secrets = grants.secrets.keys().map(|name| format!("secrets.{name}"));
-    let settings = grants.config.iter().flatten().map(|(name, _)| format!("config.{name}"));
+    let settings = grants.config.iter().flatten().map(|(name, _)| format!("settings.{name}"));
     let names = secrets.chain(settings).collect::<Vec<_>>().join(", ");
     (!names.is_empty()).then(|| format!("granted: {}", escape(&names, MAX_NAMES_BYTES)))
 }
@@ -142,7 +142,7 @@ mod tests {
         for (text, expected) in [
             (MISSING_VARIABLE, MISSING_VARIABLE_OF_UPLOAD),
             (
-                "add `grants.config.a.b = \"VALUE\"` to the handler's configuration (at a.py:3)",
+                "add `grants.settings.a.b = \"VALUE\"` to the handler's configuration (at a.py:3)",
                 "run `pumphouse settings set a.b VALUE` (at a.py:3)",
             ),
             (http, http),

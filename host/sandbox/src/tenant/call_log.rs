@@ -15,7 +15,7 @@ use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
 use crate::util::escape;
 
-const TARGET: &str = "pumphouse::guest";
+const TARGET: &str = "pumphouse::handler";
 const HTTP_TARGET: &str = "pumphouse_http";
 
 pub(crate) const MAX_LINE_BYTES: usize = 4 * 1024;
@@ -247,7 +247,7 @@ impl CallLog {
                     target: TARGET,
                     Level::$severity,
                     handler, version, message_id, critical, context, text,
-                    "guest log"
+                    "handler log"
                 )
             };
         }

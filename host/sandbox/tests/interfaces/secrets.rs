@@ -66,7 +66,7 @@ async fn a_missing_grant_is_denied_and_logged_once() {
         assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
     }
     let lines = log.lines_with("test/no-grants").concat();
-    for grant in ["`grants.secrets.token = ", "`grants.config.greeting = "] {
+    for grant in ["`grants.secrets.token = ", "`grants.settings.greeting = "] {
         assert_eq!(lines.matches(grant).count(), 1, "{lines}");
     }
 }

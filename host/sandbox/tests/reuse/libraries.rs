@@ -196,7 +196,7 @@ async fn a_handler_calls_a_service_with_a_secret(language: &'static str) {
 async fn the_error_names_a_missing_grant(language: &'static str) {
     let all = pricing_service().await;
     for (grants, advice) in [
-        (Grants { config: Default::default(), ..all.clone() }, "grants.config.pricing_url = "),
+        (Grants { config: Default::default(), ..all.clone() }, "grants.settings.pricing_url = "),
         (Grants { secrets: Default::default(), ..all.clone() }, "grants.secrets.pricing = "),
         (Grants { secrets: Default::default(), ..all.clone() }, "; granted: config.pricing_url"),
         (Grants { http: Default::default(), ..all }, "grants.http"),

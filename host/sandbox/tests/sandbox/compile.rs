@@ -402,6 +402,6 @@ async fn imports_are_checked_before_compiling() {
     }
     assert_eq!(
         pumphouse_sandbox::check_component(&guest("greeter"), false, u64::MAX).unwrap(),
-        ["config"].into()
+        ["settings"].into()
     );
 }

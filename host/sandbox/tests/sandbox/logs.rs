@@ -16,8 +16,8 @@ async fn a_line_names_its_handler_and_message() {
     let lines = log.lines_with("greet-1");
     let line = lines.first().expect("a line");
     for part in [
-        r#""message":"guest log""#,
-        r#""target":"pumphouse::guest""#,
+        r#""message":"handler log""#,
+        r#""target":"pumphouse::handler""#,
         r#""handler":"test/greeter""#,
         r#""text":"Hi, Ada!""#,
         r#""level":"INFO""#,
@@ -37,7 +37,7 @@ async fn no_line_can_be_forged() {
     let lines = log.lines_with("FORGED");
     assert!(lines.len() >= 12, "{}", lines.len());
     for line in lines {
-        assert!(line.starts_with('{') && line.contains("guest log"), "{line}");
+        assert!(line.starts_with('{') && line.contains("handler log"), "{line}");
         let is_control = |c: char| c.is_control() || "\u{85}\u{2028}\u{202e}".contains(c);
         assert!(!line.contains(is_control), "{line}");
         // JSON escapes control characters too, but a reader of the fields would get them back. So
@@ -61,7 +61,7 @@ async fn printed_lines_are_in_the_fault_and_in_the_log_unless_logging_is_off() {
     }
     let is_info = |line: &String| line.contains("as told") && line.contains(r#""level":"INFO""#);
     assert!(log.lines_with("test/loud-panic").iter().any(is_info));
-    assert!(!log.lines_with("test/quiet-panic").iter().any(|line| line.contains("guest log")));
+    assert!(!log.lines_with("test/quiet-panic").iter().any(|line| line.contains("handler log")));
 }
 
 #[tokio::test]

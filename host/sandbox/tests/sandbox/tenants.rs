@@ -73,7 +73,7 @@ async fn a_tenants_log_is_rate_limited() {
     // Each call logs two lines.
     assert_eq!(usage.log_lines + usage.log_dropped, 200, "{usage:?}");
     assert!((30..60).contains(&usage.log_lines), "{usage:?}");
-    let logged = log.lines_with("talker/log").iter().filter(|l| l.contains("guest log")).count();
+    let logged = log.lines_with("talker/log").iter().filter(|l| l.contains("handler log")).count();
     assert_eq!(logged as u64, usage.log_lines);
     let dropped = || {
         let reported = log.lines_with("log lines dropped");
@@ -98,7 +98,7 @@ async fn a_flood_of_log_lines_is_limited_by_default() {
     assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
     let allowed = (30 + start.elapsed().as_secs() + 1) * 256 * 1024;
     let lines = log.lines_with("flooder/flood");
-    let lines = lines.iter().filter(|line| line.contains("guest log")).count() as u64;
+    let lines = lines.iter().filter(|line| line.contains("handler log")).count() as u64;
     let usage = tenant(&sandbox, "flooder").usage;
     assert_eq!((usage.log_lines, usage.log_dropped), (lines, 100_000 - lines));
     assert!(lines > 10_000, "a burst passes: {lines} lines");

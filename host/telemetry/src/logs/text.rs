@@ -81,7 +81,7 @@ impl FormatEvent<Registry, EscapedFields> for Brief {
         let mut text = TextField(None);
         event.record(&mut text);
         match text.0 {
-            Some(text) if metadata.target() == "pumphouse::guest" => {
+            Some(text) if metadata.target() == "pumphouse::handler" => {
                 write!(writer, "{}", Escaped(&text))?
             }
             _ => EscapedFields.format_fields(writer.by_ref(), event)?,

@@ -111,13 +111,13 @@ impl Sampler {
         let depths = Rows(depths.collect());
         scrape.gauge(
             "pumphouse_dead_letter_depth",
-            "Messages in a dead-letter or invalid-message destination, from the broker or else the index",
+            "Dead letters in a destination, from the broker or else the index",
             depths.filter_map(|depth| Some(depth.messages? as f64)),
         );
 
         scrape.gauge(
             "pumphouse_dead_letter_oldest_age_seconds",
-            "Age of the oldest rejected message in a destination, from the broker or else the index",
+            "Age of the oldest dead letter in a destination, from the broker or else the index",
             depths.filter_map(|depth| Some(depth.oldest_age?.as_secs_f64())),
         );
     }
@@ -157,7 +157,7 @@ impl Sampler {
         });
         let handlers = Rows(handlers.collect());
         scrape.counter(
-            "pumphouse_guest_calls_total",
+            "pumphouse_handler_calls_total",
             "Handler calls by outcome. Handlers without their own series are counted as _other",
             handlers.split_by("outcome", call_outcomes),
         );
@@ -165,7 +165,7 @@ impl Sampler {
         // Includes only faults that have occurred. All kinds for 1,000 handlers would be too many
         // series.
         scrape.counter(
-            "pumphouse_guest_faults_total",
+            "pumphouse_handler_faults_total",
             "Handler calls that failed, by kind of fault",
             handlers.split_by("kind", |usage| {
                 usage.fault_kinds().map(|(kind, count)| (kind.label(), count))
@@ -173,49 +173,49 @@ impl Sampler {
         );
 
         scrape.counter(
-            "pumphouse_guest_limit_trips_total",
+            "pumphouse_handler_limit_trips_total",
             "Handler calls that exceeded a limit",
             handlers.split_by("limit", Usage::limit_trips),
         );
 
         scrape.counter(
-            "pumphouse_guest_host_calls_total",
+            "pumphouse_handler_host_calls_total",
             "Calls from handlers to the host",
             handlers.map(|usage| usage.host_calls),
         );
 
         scrape.counter(
-            "pumphouse_guest_received_bytes_total",
+            "pumphouse_handler_received_bytes_total",
             "Data passed to handlers: messages and responses",
             handlers.map(|usage| usage.bytes_in),
         );
 
         scrape.counter(
-            "pumphouse_guest_sent_bytes_total",
-            "Data passed by handlers: answers, log lines and requests",
+            "pumphouse_handler_sent_bytes_total",
+            "Data passed by handlers: outcomes, log lines and requests",
             handlers.map(|usage| usage.bytes_out),
         );
 
         scrape.counter(
-            "pumphouse_guest_log_dropped_total",
+            "pumphouse_handler_log_dropped_total",
             "Log lines dropped because a tenant exceeded its log_rate",
             handlers.map(|usage| usage.log_dropped),
         );
 
         scrape.counter(
-            "pumphouse_guest_cpu_seconds_total",
+            "pumphouse_handler_cpu_seconds_total",
             "Processor time of handler calls",
             handlers.map(|usage| usage.cpu.as_secs_f64()),
         );
 
         scrape.counter(
-            "pumphouse_guest_wait_seconds_total",
+            "pumphouse_handler_wait_seconds_total",
             "Time that handler calls waited for an instance or a processor",
             handlers.map(|usage| usage.waited.as_secs_f64()),
         );
 
         scrape.gauge(
-            "pumphouse_guest_memory_recent_peak_bytes",
+            "pumphouse_handler_memory_recent_peak_bytes",
             "Peak memory of a handler call in the last one to two minutes",
             handlers.map(|usage| usage.memory_recent_peak as f64),
         );

@@ -241,10 +241,10 @@ fn unmeasured_usage_is_not_recorded() {
     });
     let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
     for (name, labels) in [
-        ("pumphouse_guest_cpu_time_seconds_count", ""),
-        ("pumphouse_guest_memory_peak_bytes_count", ""),
-        ("pumphouse_guest_memory_peak_bytes_bucket", r#"le="1048576.0""#),
-        ("pumphouse_guest_instantiation_duration_seconds_bucket", r#"le="0.00001""#),
+        ("pumphouse_handler_cpu_time_seconds_count", ""),
+        ("pumphouse_handler_memory_peak_bytes_count", ""),
+        ("pumphouse_handler_memory_peak_bytes_bucket", r#"le="1048576.0""#),
+        ("pumphouse_handler_instantiation_duration_seconds_bucket", r#"le="0.00001""#),
     ] {
         assert_eq!(scrape.value(name, labels), Some(1.0), "{name} {labels}");
     }
@@ -384,13 +384,13 @@ fn usage_is_shown_by_tenant_and_handler() {
     let scrape = Scrape::parse(&encode_all_metrics());
     let handler_labels = r#"tenant="acme",handler="acme/orders""#;
     for (name, labels, value) in [
-        ("pumphouse_guest_calls_total", r#"outcome="ack""#, Some(1.0)),
-        ("pumphouse_guest_calls_total", r#"outcome="fault""#, Some(1.0)),
-        ("pumphouse_guest_calls_total", r#"outcome="defer""#, Some(0.0)),
-        ("pumphouse_guest_faults_total", r#"kind="memory""#, Some(1.0)),
-        ("pumphouse_guest_faults_total", r#"kind="trap""#, None),
-        ("pumphouse_guest_limit_trips_total", r#"limit="memory""#, Some(1.0)),
-        ("pumphouse_guest_cpu_seconds_total", "", Some(0.0)),
+        ("pumphouse_handler_calls_total", r#"outcome="ack""#, Some(1.0)),
+        ("pumphouse_handler_calls_total", r#"outcome="fault""#, Some(1.0)),
+        ("pumphouse_handler_calls_total", r#"outcome="defer""#, Some(0.0)),
+        ("pumphouse_handler_faults_total", r#"kind="memory""#, Some(1.0)),
+        ("pumphouse_handler_faults_total", r#"kind="trap""#, None),
+        ("pumphouse_handler_limit_trips_total", r#"limit="memory""#, Some(1.0)),
+        ("pumphouse_handler_cpu_seconds_total", "", Some(0.0)),
     ] {
         assert_eq!(
             scrape.value(name, &format!("{handler_labels},{labels}")),

@@ -139,7 +139,7 @@ pub(crate) fn read_publish_grant(
     let topic = topic?;
     if let Some((_, group)) = split_group_topic(&topic) {
         let message =
-            format!("{topic} has the failed messages of group {group}; use another topic");
+            format!("{topic} has the retries or dead letters of group {group}; use another topic");
         table.error("topic", Problem::wrong_value(message));
         return None;
     }

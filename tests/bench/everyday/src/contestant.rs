@@ -199,7 +199,7 @@ limits = {{ concurrency = {concurrency}, memory = "128MiB" }}
 
 [tenants.tenant{index}.handlers.orders]
 component = {component:?}
-grants.config = {{ {config} }}
+grants.settings = {{ {config} }}
 grants.secrets = {{ {secrets} }}
 grants.http = [{{ host = {service:?}, methods = ["POST", "PUT"], private = true }}]
 

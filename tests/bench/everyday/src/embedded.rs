@@ -12,7 +12,7 @@ use crate::throughput::median;
 
 const CONFIGURATION: &str = r#"
 [embedded]
-store = "memory"
+mode = "memory"
 
 [tenants.bench]
 limits.concurrency = 64

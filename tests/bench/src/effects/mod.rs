@@ -40,7 +40,7 @@ async fn measure(options: &Options) -> Result<Vec<Line>> {
     // Uses the disk of the build directory, because a temporary folder may be in memory.
     let executable = std::env::current_exe()?;
     let folder = tempfile::tempdir_in(executable.parent().unwrap_or(Path::new(".")));
-    let folder = folder.context("creating a state directory")?;
+    let folder = folder.context("creating a state folder")?;
     let folder = folder.path();
 
     let mut lines = forward::on_sqs(folder, SQS_DELAY, options).await?;

@@ -167,8 +167,8 @@ fn a_literal_secret_is_refused_and_not_repeated() {
 fn the_password_in_a_url_is_never_repeated() {
     let url = "postgres://me:hunter2@db/shop";
     for text in [
-        format!("[tenants.a.handlers.b]\ngrants.config.db = \"{url}\"\ncomponnt = 1\n"),
-        format!("[tenants.a.handlers.b]\ngrants.config.db = \"{url}\n"),
+        format!("[tenants.a.handlers.b]\ngrants.settings.db = \"{url}\"\ncomponnt = 1\n"),
+        format!("[tenants.a.handlers.b]\ngrants.settings.db = \"{url}\n"),
         format!("[tenants.a.handlers.b]\ngrants.http = [{{ host = \"{url}\" }}]\n"),
         format!("[sqs]\nendpoint = \"{url}\"\n"),
     ] {

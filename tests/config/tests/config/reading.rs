@@ -33,7 +33,7 @@ fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
         host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", secrets_key.env = "KEY", admin = { listen = "off", metrics_listen = "0.0.0.0:9181", tls = { cert_file = "cert.pem", key_file = "key.pem" } }, shutdown_timeout = "1m30s", max_instances = 7, isolation = "none", http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
-        embedded.store = "memory"
+        embedded.mode = "memory"
         "#,
     );
     assert_eq!(config.host.state, PathBuf::from("/var/lib/pumphouse"));
@@ -62,7 +62,7 @@ fn a_handler_inherits_its_tenants_limits() {
         [tenants.acme.handlers.orders]
         component = "orders.wasm"
         limits = { deadline = "5s", concurrency = 4 }
-        grants = { logging = false, config = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
+        grants = { logging = false, settings = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
         "#,
     );
     let tenant = &config.tenants["acme"];

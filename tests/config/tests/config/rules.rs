@@ -32,7 +32,7 @@ fn s_1_unsupported_semantics_are_refused() {
 
 #[test]
 fn s_1_a_queue_in_memory_gives_no_guarantee() {
-    let in_memory = |text: String| errors(&format!("embedded.store = \"memory\"\n{text}"));
+    let in_memory = |text: String| errors(&format!("embedded.mode = \"memory\"\n{text}"));
     let (declared, refused) = ("semantics = \"at-least-once\"\n", at_key("semantics", Code::S1));
     assert_eq!(in_memory(with_subscription(declared)), refused);
     assert_eq!(in_memory(with_subscription("")), []);

@@ -42,7 +42,7 @@ pub(super) const CASES: &[Case] = &[
     case!("S-5", "no key", no_key, "a message without the key's header is identified by its id"),
 ];
 
-const STATE_FAILED: &str = "state store failed; receiving stops until it works";
+const STATE_FAILED: &str = "store failed; receiving stops until it works";
 
 struct Store {
     state: Arc<FaultyState>,

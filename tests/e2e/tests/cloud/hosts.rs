@@ -165,7 +165,7 @@ fn only_work_that_needs_postgres_waits_for_it() {
     cluster.postgres.crash();
     let waiting = cluster.sqs.send(DEDUPLICATING, "a", &done());
     let status = wait_for_condition(&host, DEDUPLICATING, "waiting");
-    assert!(status["problem"].as_str().unwrap().contains("state store postgres://"), "{status}");
+    assert!(status["problem"].as_str().unwrap().contains("store postgres://"), "{status}");
     host.wait_until_done(TIMEOUT, &[cluster.sqs.send(PLAIN, "a", &done())]);
     assert_eq!(host.readiness(), 200);
 

@@ -380,8 +380,8 @@ fn d_3_a_message_that_sqs_moved_goes_only_to_the_named_handler() {
     let config = format!(
         r#"
 [tenants.acme.handlers]
-a = {{ component = "{{guests}}/conformance.wasm", grants.config.ROLE = "a" }}
-b = {{ component = "{{guests}}/conformance.wasm", grants.config.ROLE = "failing" }}
+a = {{ component = "{{guests}}/conformance.wasm", grants.settings.ROLE = "a" }}
+b = {{ component = "{{guests}}/conformance.wasm", grants.settings.ROLE = "failing" }}
 
 [subscriptions.s]
 source.sqs.queue = "{queue}"
@@ -436,7 +436,7 @@ fn a_shared_dead_letter_queue_is_checked_once() {
 }
 
 fn a_host_that_started_in_memory_asks_for_a_restart() {
-    let in_memory = format!("[embedded]\nstore = \"memory\"\n{}", handler("30s"));
+    let in_memory = format!("[embedded]\nmode = \"memory\"\n{}", handler("30s"));
     let subscription = |broker| {
         format!("[subscriptions.a]\nhandler = \"acme/work\"\nsource.{broker}.queue = \"late\"\n")
     };

@@ -176,7 +176,7 @@ fn errors_in_the_configuration_quote_no_lines_of_it() {
     let host = env.start();
     let unknown_keys: String = (0..300).map(|n| format!("key_{n} = 1\n")).collect();
     env.configure(&format!(
-        "[tenants.a.handlers.b]\ngrants.config.password = \"hunter2\"\n{unknown_keys}"
+        "[tenants.a.handlers.b]\ngrants.settings.password = \"hunter2\"\n{unknown_keys}"
     ));
     let line = host.wait_for_line("configuration rejected");
     assert!(line.field("problem").contains("key_0") && line.text.len() < 16_000, "{line:?}");

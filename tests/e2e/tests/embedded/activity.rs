@@ -100,7 +100,7 @@ fn the_command_shows_more_subscriptions_than_one_request_may_name() {
         format!("[subscriptions.{name}]\nhandler = 'acme/work'\nsource.embedded.queue = '{name}'\n")
     };
     let others: String = names.iter().map(subscription).collect();
-    let env = TestEnv::new(&format!("[embedded]\nstore = 'memory'\n{}{others}", work("")));
+    let env = TestEnv::new(&format!("[embedded]\nmode = 'memory'\n{}{others}", work("")));
     let _host = env.start();
 
     let refused =

@@ -80,10 +80,10 @@ fn a_log_flood_hides_no_rejection() {
     host.wait_until(TIMEOUT, "a report of every dropped line", || {
         let reports = host.log.with_message("log lines dropped");
         let reported = reports.iter().filter_map(|line| line.number("lines")).sum::<u64>();
-        let dropped = host.metrics().sum("pumphouse_guest_log_dropped_total", &[]);
+        let dropped = host.metrics().sum("pumphouse_handler_log_dropped_total", &[]);
         reported > 500 && reported as f64 == dropped
     });
-    assert!((1..100).contains(&count("guest log")));
+    assert!((1..100).contains(&count("handler log")));
     assert!((1..100).contains(&count("handler failed")));
     assert_eq!(host.stop(), 0);
     let size = env.logs()[0].text().len();
@@ -99,7 +99,7 @@ fn log_lines_have_the_trace_id() {
     let reject = json!({ "do": "reject", "text": "no" });
     env.publish_with("work", &["--header", &header], &reject);
     let rejection = host.wait_for_line("message rejected");
-    for line in [rejection, host.wait_for_line("guest log")] {
+    for line in [rejection, host.wait_for_line("handler log")] {
         assert_eq!(line.field("trace_id"), trace, "{line:?}");
     }
     assert_eq!(host.stop(), 0);

@@ -86,7 +86,7 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
 }
 
 fn unreadable_files_keep_their_values_while_another_secret_is_rotated() {
-    let more = "grants.secrets.other.file = '{here}/other'\ngrants.config.url.file = '{here}/url'";
+    let more = "grants.secrets.other.file = '{here}/other'\ngrants.settings.url.file = '{here}/url'";
     let env = TestEnv::new(&(work("") + &BETA.replace("reuse_instances = true", more)));
     rotate(&env, "ten bytes.");
     fs::write(env.path("other"), "the other secret").unwrap();
@@ -98,14 +98,14 @@ fn unreadable_files_keep_their_values_while_another_secret_is_rotated() {
             keys.iter().all(|key| problem.contains(key))
         });
     };
-    wait_for_problem(&["grants.config.url"]);
+    wait_for_problem(&["grants.settings.url"]);
     fs::write(env.path("url"), "https://example.com").unwrap();
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10"]);
 
     fs::remove_file(env.path("other")).unwrap();
     fs::remove_file(env.path("url")).unwrap();
-    wait_for_problem(&["grants.config.url", "grants.secrets.other"]);
+    wait_for_problem(&["grants.settings.url", "grants.secrets.other"]);
 
     rotate(&env, "twelve bytes");
     host.wait_until(TIMEOUT, "the rotation", || {

@@ -102,11 +102,11 @@ fn usage_is_reported_for_each_tenant() {
     let metrics = host.metrics();
     let calls = |tenant, handler, outcome| {
         let labels = [("tenant", tenant), ("handler", handler), ("outcome", outcome)];
-        metrics.sum("pumphouse_guest_calls_total", &labels)
+        metrics.sum("pumphouse_handler_calls_total", &labels)
     };
     assert_eq!(calls("acme", "acme/orders", "ack"), 100.0);
     assert_eq!(calls("globex", "globex/greeter", "fault"), total as f64);
-    let cpu = metrics.sum("pumphouse_guest_cpu_seconds_total", &[("tenant", "globex")]);
+    let cpu = metrics.sum("pumphouse_handler_cpu_seconds_total", &[("tenant", "globex")]);
     assert!(cpu > 0.5, "{cpu}");
 
     let output = env.command("tenants", &[]).ok();
@@ -167,7 +167,7 @@ component = "{guests}/secrets.wasm"
 
 [tenants.acme.handlers.work.grants]
 logging = true
-config = { url = { env = "ACME_TOKEN" } }
+settings = { url = { env = "ACME_TOKEN" } }
 secrets = { token = { env = "ACME_TOKEN" } }
 
 [subscriptions.work]

@@ -25,8 +25,8 @@ pumphouse_e2e::tests! {
 const HTTP_HANDLER: &str = r#"
 [tenants.acme.handlers.client]
 component = "{guests}/http.wasm"
-grants.config.REGION = "eu"
-grants.config.COLOR = "red"
+grants.settings.REGION = "eu"
+grants.settings.COLOR = "red"
 grants.secrets.TOKEN = { env = "A_VARIABLE_THAT_IS_NOT_SET" }
 grants.aws_role = "arn:aws:iam::123456789012:role/client"
 grants.http = [

@@ -185,7 +185,7 @@ fn start_with_uploads() -> (TestEnv, Host) {
     let mut env = TestEnv::with_host(r#"secrets_key.env = "KEY""#, &config);
     env.set_var("KEY", &"k".repeat(64));
     let host = env.spawn();
-    host.wait_for_line("admin listener started");
+    host.wait_for_line("admin API started");
 
     for (kind, name) in [("settings", "victim_setting"), ("secrets", "victim_name")] {
         let (path, value) =

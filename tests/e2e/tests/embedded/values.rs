@@ -21,7 +21,7 @@ const SECRET: &str = "the-tenants-secret";
 const CONFIG: &str = r#"
 [tenants.acme.handlers.orders]
 component = "{guests}/secrets.wasm"
-grants.config.fixed = "the operator's"
+grants.settings.fixed = "the operator's"
 
 [subscriptions.orders]
 source.embedded.queue = "orders"

@@ -100,7 +100,7 @@ fn build(env: &TestEnv, folder: &Path) -> Output {
 fn configuration(moto: &Moto) -> String {
     let httpbin = ("HTTPBIN_URL", moto.tls_endpoint() + "/httpbin");
     let variables = moto.variables().into_iter().chain([httpbin]);
-    let variables = variables.map(|(name, value)| format!("grants.config.{name} = {value:?}\n"));
+    let variables = variables.map(|(name, value)| format!("grants.settings.{name} = {value:?}\n"));
     let rules = [moto.endpoint(), moto.tls_endpoint()]
         .map(|host| format!(r#"{{ host = "{host}", methods = ["*"], private = true }}"#));
 

@@ -125,27 +125,27 @@ impl File<'_> {
 
         let reuses = self.plan.is_large() || self.random.random_bool(0.5);
         self.add(format!("reuse_instances = {reuses}"));
-        self.add(format!("grants.config.HANDLER = '{handler}'"));
-        self.add(format!("grants.config.CURRENT_NAME = '{}'", self.revision.name_of(handler)));
-        self.add(format!("grants.config.HOST = '{}'", self.host));
+        self.add(format!("grants.settings.HANDLER = '{handler}'"));
+        self.add(format!("grants.settings.CURRENT_NAME = '{}'", self.revision.name_of(handler)));
+        self.add(format!("grants.settings.HOST = '{}'", self.host));
         self.add("grants.secrets.OPERATOR_SECRET = { file = '{here}/secret' }");
     }
 
     fn add_grants(&mut self, handler: &str) {
         let features = &self.plan.features;
         if features.handlers_with_database.contains(&handler) {
-            self.add("grants.config.HAS_DATABASE = 'yes'");
+            self.add("grants.settings.HAS_DATABASE = 'yes'");
             self.add(format!("grants.database.url = {{ file = '{{here}}/{handler}.url' }}"));
             self.add(format!("grants.database.allow_store_server = {}", features.shares_store));
         }
         if features.publishes {
-            self.add("grants.config.PUBLISHES = 'yes'");
+            self.add("grants.settings.PUBLISHES = 'yes'");
             self.add(format!("grants.publish.events.{}", self.broker.destination(Queue::Events)));
         }
         if features.deletes && handler == features.handlers[0] {
             let url = self.broker.orders_url();
             let host = url.rsplitn(3, '/').last().unwrap();
-            self.add(format!("grants.config.DELETES_FROM = '{url}'"));
+            self.add(format!("grants.settings.DELETES_FROM = '{url}'"));
             self.add(format!(
                 "grants.http = [{{ host = '{host}', methods = ['POST'], private = true }}]"
             ));

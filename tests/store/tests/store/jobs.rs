@@ -235,7 +235,7 @@ async fn a_job_whose_lease_has_expired_removes_nothing_and_can_be_repeated_on_an
     hosts.open_destination();
 
     let status = finish(&hosts.a, &frozen).await;
-    assert!(status.errors.concat().contains("the job lost its lease"), "{status:?}");
+    assert!(status.errors.concat().contains("the job lost its lock"), "{status:?}");
     assert_eq!(hosts.depth().await, 3);
 
     let status = finish(&hosts.b, &start(&hosts.b, Operation::Discard).await).await;

@@ -114,7 +114,7 @@ fn local_config(
 ) -> Result<Config> {
     let text = format!(
         r#"
-        embedded.store = "memory"
+        embedded.mode = "memory"
         tenants.{tables} = {{}}
 
         [subscriptions.{QUEUE}]

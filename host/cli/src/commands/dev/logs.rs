@@ -12,7 +12,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use super::screen;
 
-const GUEST: &str = "pumphouse::guest";
+const GUEST: &str = "pumphouse::handler";
 
 pub(super) fn init() -> Result<()> {
     let filter = Targets::new()

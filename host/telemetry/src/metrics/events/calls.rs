@@ -55,17 +55,17 @@ impl CallMetrics {
                 FaultKind::ALL.map(|kind| [kind.label()]),
             ),
             cpu_time: scope.histogram(
-                "pumphouse_guest_cpu_time_seconds",
+                "pumphouse_handler_cpu_time_seconds",
                 "Processor time of handler calls",
                 &SHORT_LATENCY,
             ),
             memory_peak: scope.histogram(
-                "pumphouse_guest_memory_peak_bytes",
+                "pumphouse_handler_memory_peak_bytes",
                 "Peak memory of handler calls",
                 &MEMORY,
             ),
             instantiation: scope.histogram(
-                "pumphouse_guest_instantiation_duration_seconds",
+                "pumphouse_handler_instantiation_duration_seconds",
                 "Time to create a handler instance",
                 &SHORT_LATENCY,
             ),
@@ -76,7 +76,7 @@ impl CallMetrics {
             ),
             publish_failures: scope.counter(
                 "pumphouse_publish_failures_total",
-                "Failed attempts to publish a message of the handler",
+                "Failures to publish a message of the handler",
             ),
             transactions: scope.counter_vec(
                 "pumphouse_transactions_total",

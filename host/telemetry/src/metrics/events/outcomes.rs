@@ -60,14 +60,14 @@ impl OutcomeMetrics {
             ),
             dead_letters: scope.counter_vec(
                 "pumphouse_dead_letter_messages_total",
-                "Messages published to a rejection destination, or left to the broker's own policy",
+                "Dead letters published to a destination, or left to the broker's own policy",
                 ["destination", "reason"],
                 rejection_routes().chain(native_limit.map(|_| native_route())),
             ),
             native_limit,
             dead_letter_failures: scope.counter_vec(
                 "pumphouse_dead_letter_publish_failures_total",
-                "Rejected messages that could not be published. They were released",
+                "Dead letters that could not be published. They were released",
                 ["destination", "reason"],
                 rejection_routes(),
             ),

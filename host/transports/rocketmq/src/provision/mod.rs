@@ -83,7 +83,7 @@ async fn warn_about_unread_topics(rocketmq: &Rocketmq, spec: &SourceSpec) {
             Ok(messages) => tracing::warn!(
                 topic,
                 messages,
-                "earlier consumers left messages that nothing reads: see \"Take over a consumer group\" in docs/reference/rocketmq.md"
+                "earlier consumers left messages that nothing reads: add a subscription with the same group for a %RETRY% topic, and name a %DLQ% topic in `dead_letter`"
             ),
             Err(error) => {
                 tracing::info!(topic, %error, "messages of earlier consumers not counted")

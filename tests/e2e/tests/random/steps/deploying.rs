@@ -331,7 +331,7 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
 
     if output.code != 0 {
         // On a busy machine, requests to the store can time out.
-        if !std::ptr::eq(victim, tenant.machine) && !output.stderr.contains("state store") {
+        if !std::ptr::eq(victim, tenant.machine) && !output.stderr.contains("store") {
             let what = "the death of another host made a deployment fail";
             run.report(Promise::Deploying, what, output.stderr);
         }
