@@ -24,6 +24,7 @@ use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 use crate::activity::ActivityPort;
 use crate::hosts::Hosts;
 use crate::removal::RemovedTenants;
+use crate::test_messages::TestMessages;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
 
@@ -84,6 +85,8 @@ pub struct AdminPorts {
     pub hosts: Option<Arc<dyn Hosts>>,
     /// The metrics.
     pub metrics: Metrics,
+    /// Publishes to the sources of subscriptions.
+    pub test_messages: Arc<dyn TestMessages>,
     /// The queues of the embedded broker, if there is one.
     pub queues: Option<Arc<dyn Queues>>,
     /// Says whether the host can work.

@@ -45,6 +45,7 @@ mod stages;
 mod status;
 mod tenant_view;
 mod tenants;
+mod test_messages;
 mod tls;
 mod token_cache;
 mod tokens;
@@ -69,6 +70,7 @@ pub use server::{
     CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
 };
 pub use sign_in::NewSignInCode;
+pub use test_messages::{Published, TestMessageError, TestMessages};
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use values::{

@@ -18,7 +18,7 @@ use crate::openapi::{self, Description};
 use crate::sign_in::{self, Codes};
 use crate::{
     access, activity, caller, dead_letters, deliveries, jobs, logs, queues, removal, status,
-    tenants, tokens, ui, values, versions,
+    tenants, test_messages, tokens, ui, values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -30,6 +30,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(status::metrics))
         .routes(routes!(status::status))
         .routes(routes!(status::pause, status::resume))
+        .routes(routes!(test_messages::publish_test_message))
         .routes(routes!(activity::read_activity))
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant))

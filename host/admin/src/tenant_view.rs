@@ -43,6 +43,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         values: all.values.clone(),
         logs: all.logs.clone(),
         deployments: all.deployments.clone(),
+        test_messages: all.test_messages.clone(),
 
         // Only for `Caller::operator_ports`.
         metrics: Arc::new(String::new),

@@ -15,7 +15,7 @@ use crate::store::StoreResult;
 pub enum Role {
     /// See the status, usage, history, logs and dead letters.
     Read,
-    /// Also deploy, roll back, and change settings and secrets.
+    /// Also deploy, roll back, change settings and secrets, and publish test messages.
     Deploy,
     /// Also pause and resume subscriptions, and scan, redrive and discard dead letters.
     Operate,

@@ -61,7 +61,7 @@ mod window;
 pub use binding::commit_within;
 pub use clock::SystemClock;
 pub use handover::Handover;
-pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};
+pub use outbox::{AddressedMessage, CallOutbox, NamedSinks, is_host_metadata};
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
 pub use redrive::{Recipients, RedriveError};

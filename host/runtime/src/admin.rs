@@ -19,6 +19,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::removal::TenantRemoval;
 use crate::report;
+use crate::test_messages::TestPublisher;
 use crate::timeline::ActivityApi;
 use crate::token::AdminToken;
 use crate::values::ValuesApi;
@@ -121,6 +122,7 @@ impl AdminListener {
             logs: services.store.logs.clone(),
             hosts: report::hosts(services, &registry),
             metrics,
+            test_messages: Arc::new(TestPublisher::new(registry.clone())),
             queues: Some(registry),
             version: env!("CARGO_PKG_VERSION"),
         };

@@ -92,7 +92,9 @@ impl Catalog for Registry {
     }
 }
 
-fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing {
+/// Whether only this subscription gets what the host publishes to its source, as far as the
+/// configuration shows.
+pub(crate) fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing {
     let source = active.facts_of(&subscription.name).map(|facts| &facts.source);
     if active.facts.iter().filter(|other| Some(&other.source) == source).count() > 1 {
         return Publishing::Unsafe("another subscription reads it too");

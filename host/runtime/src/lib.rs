@@ -51,6 +51,7 @@ mod report;
 mod rotation;
 mod starter;
 mod subscription;
+mod test_messages;
 mod timeline;
 pub mod token;
 mod usage;

@@ -180,7 +180,8 @@ impl Host {
 
     /// Returns the texts that a handler logged.
     pub(crate) fn guest_log(&self, handler: &str) -> Result<Vec<String>> {
-        let lines = self.logged("handler log")?.into_iter().filter(|line| line["handler"] == handler);
+        let lines =
+            self.logged("handler log")?.into_iter().filter(|line| line["handler"] == handler);
         Ok(lines.map(|line| line["text"].as_str().unwrap_or_default().to_owned()).collect())
     }
 

@@ -15,9 +15,10 @@ use std::time::Duration;
 
 use pumphouse_admin::{
     ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
-    Metrics, Readiness, RemovalResult, RemovedTenants, Upload, ValueInfo, ValueKey, ValueKind,
-    ValueResult, ValuesPort, serve,
+    Metrics, Published, Readiness, RemovalResult, RemovedTenants, TestMessageError, TestMessages,
+    Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
@@ -285,6 +286,17 @@ impl RemovedTenants for FakeHost {
     }
 }
 
+impl TestMessages for FakeHost {
+    fn publish<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        _: &'a str,
+        _: Outgoing,
+    ) -> BoxFuture<'a, Result<Published, TestMessageError>> {
+        Box::pin(pending())
+    }
+}
+
 /// The end-to-end tests deploy real components.
 impl Deployments for FakeHost {
     fn history<'a>(&'a self, _: &'a str) -> DeploymentResult<'a, History> {
@@ -353,6 +365,7 @@ impl Admin {
             logs: host.clone(),
             hosts,
             metrics,
+            test_messages: host.clone(),
             queues: None,
             readiness: Arc::new({
                 let host = host.clone();

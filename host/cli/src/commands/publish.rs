@@ -6,9 +6,9 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pumphouse_admin::JsonMessage;
+use pumphouse_admin::{JsonMessage, Published};
 use pumphouse_broker::{Limits, message_size};
-use pumphouse_config::{Config, SourceConfig, format_size};
+use pumphouse_config::{Config, Endpoint, SourceConfig, format_size};
 use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Message, is_content_type};
 use pumphouse_runtime::Connections;
@@ -16,32 +16,33 @@ use serde_json::Value;
 
 use crate::args::{HostOptions, Publish};
 use crate::commands::client::Client;
-use crate::commands::{messages, read, split_pair};
+use crate::commands::{messages, read, split_pair, target};
 use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
-    let config = host::load(arguments.host.config.path())?.config;
-    let source = find_source(&config, &arguments.subscription)?;
+    let publisher = Publisher::new(&arguments.subscription, &arguments.host)?;
     let messages = input(arguments)?;
-    let mut publisher = Publisher::new(&config, source, &arguments.host)?;
+    let mut target = arguments.subscription.clone();
     let mut published = 0u64;
     for message in messages {
         let mut message = with_options(message?, arguments)?;
         for _ in 0..arguments.count {
-            message.id = publisher.publish(&message).map_err(|error| match published {
-                0 => error,
-                _ => error.context(format!("publishing failed after {published} messages")),
-            })?;
+            let Published { id, source, label } =
+                publisher.publish(&message).map_err(|error| match published {
+                    0 => error,
+                    _ => error.context(format!("publishing failed after {published} messages")),
+                })?;
+            (message.id, target) = (id, label);
             published += 1;
             if arguments.json {
-                print(serde_json::to_string(&JsonMessage::new(&message, &source.endpoint.name))?);
+                print(serde_json::to_string(&JsonMessage::new(&message, &source))?);
             }
         }
     }
 
     if !arguments.json {
-        print(format!("published {published} to {}", source.endpoint));
+        print(format!("published {published} to {target}"));
     }
     Ok(Exit::Done)
 }
@@ -75,7 +76,7 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
     let headers = own.chain(added.into_iter().map(|(name, value)| (name, value.into()))).collect();
     let reserved = reserved_names(&headers);
     if !reserved.is_empty() {
-        bail!("these header names are reserved for rejected messages: {}", reserved.join(", "));
+        bail!("these header names are reserved for dead letters: {}", reserved.join(", "));
     }
 
     Ok(Message {
@@ -123,43 +124,67 @@ pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<Vec<
 }
 
 enum Publisher {
-    /// Through the running host, because only it can open its store.
-    Host { client: Client, queue: String },
+    /// Through a host, which finds the source and checks the token.
+    Subscription { client: Client, name: String },
+    /// Through the running host, because only it can open its embedded broker.
+    Queue { client: Client, endpoint: Endpoint },
     /// Directly to the broker.
     Broker {
         runtime: tokio::runtime::Runtime,
         sink: std::sync::Arc<dyn pumphouse_contract::ports::Sink>,
         connections: Connections,
+        endpoint: Endpoint,
     },
 }
 
 impl Publisher {
-    fn new(config: &Config, source: &SourceConfig, options: &HostOptions) -> Result<Self> {
-        let endpoint = &source.endpoint;
-        if endpoint.connection.is_embedded() {
-            return Ok(Self::Host { client: Client::find(options)?, queue: endpoint.name.clone() });
+    fn new(subscription: &str, options: &HostOptions) -> Result<Self> {
+        let through_host = || {
+            // The name becomes part of a path.
+            let is_name = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+            if !subscription.chars().all(is_name) {
+                bail!("no subscription {subscription:?}; `pumphouse status` lists them");
+            }
+            Ok(Self::Subscription { client: Client::find(options)?, name: subscription.to_owned() })
+        };
+        if target::has_url(options) {
+            return through_host();
         }
-        if options.url.is_some() {
-            bail!("--url works only for embedded queues, not for {endpoint}");
+
+        let config = host::load(options.config.path())?.config;
+        let source = find_source(&config, subscription)?;
+        let endpoint = source.endpoint.clone();
+        if endpoint.connection.is_embedded() {
+            // The token may be a tenant's, which can't name a queue.
+            if target::has_token() {
+                return through_host();
+            }
+            return Ok(Self::Queue { client: Client::find(options)?, endpoint });
         }
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let connections = Connections::new(config);
+        let connections = Connections::new(&config);
         let sink = runtime.block_on(connections.publisher(source))?;
-        Ok(Self::Broker { runtime, sink, connections })
+        Ok(Self::Broker { runtime, sink, connections, endpoint })
     }
 
-    fn publish(&mut self, message: &Message) -> Result<String> {
-        match self {
-            Self::Host { client, queue } => {
-                let response =
-                    client.post(&format!("/v1/queues/{queue}/messages"), &to_request(message)?)?;
-                Ok(response.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
+    fn publish(&self, message: &Message) -> Result<Published> {
+        let (id, endpoint) = match self {
+            Self::Subscription { client, name } => {
+                let path = format!("/v1/subscriptions/{name}/messages");
+                return Ok(serde_json::from_value(client.post(&path, &to_request(message)?)?)?);
             }
-            Self::Broker { runtime, sink, .. } => {
-                Ok(runtime.block_on(sink.publish(message.clone().into()))?)
+            Self::Queue { client, endpoint } => {
+                let path = format!("/v1/queues/{}/messages", endpoint.name);
+                let response = client.post(&path, &to_request(message)?)?;
+                let id = response.get("id").and_then(Value::as_str).unwrap_or_default();
+                (id.to_owned(), endpoint)
             }
-        }
+            Self::Broker { runtime, sink, endpoint, .. } => {
+                (runtime.block_on(sink.publish(message.clone().into()))?, endpoint)
+            }
+        };
+        Ok(Published { id, source: endpoint.name.clone(), label: endpoint.to_string() })
     }
 }
 

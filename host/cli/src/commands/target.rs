@@ -25,6 +25,16 @@ pub(super) struct Target {
     pub(super) is_configured: bool,
 }
 
+/// Whether [`Target::find`] takes the host's address from the command line or the environment.
+pub(super) fn has_url(options: &HostOptions) -> bool {
+    options.url.is_some() || (variable(URL_VARIABLE).is_some() && !options.config.is_given())
+}
+
+/// Whether the environment has a token.
+pub(super) fn has_token() -> bool {
+    variable(TOKEN_VARIABLE).is_some()
+}
+
 impl Target {
     /// The command line comes first, then the environment, then `pumphouse.toml`.
     pub(super) fn find(options: &HostOptions) -> Result<Self> {

@@ -41,6 +41,8 @@ pub struct Subscription {
     pub messages_rate: Option<Rate>,
     /// Whether it starts paused.
     pub paused: bool,
+    /// Whether its tenant may publish to its source through the admin API.
+    pub allow_test_messages: bool,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
     /// The destination of rejected messages.
@@ -81,6 +83,7 @@ impl Subscription {
             concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
             messages_rate: table.optional("messages_rate", rate()),
             paused: table.optional("paused", boolean()).unwrap_or(false),
+            allow_test_messages: table.optional("allow_test_messages", boolean()).unwrap_or(false),
             policy: read_policy(table),
             dead_letter: endpoint::read_sink(table, "dead_letter", source.as_ref(), brokers),
             invalid_message: endpoint::read_sink(

@@ -26,7 +26,8 @@ pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
 }
 
 /// Whether a reader could mistake a header with this name for the host's metadata (P-6).
-fn is_host_metadata(name: &str) -> bool {
+#[must_use]
+pub fn is_host_metadata(name: &str) -> bool {
     let lists: [&[&str]; 4] = [&names::RESERVED, &names::HISTORY, &names::COUNTERS, &OTHER_NAMES];
     let has_prefix = |prefix: &str| {
         name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))

@@ -15,6 +15,7 @@ use pumphouse_contract::ports::{Outbox, Sink};
 use pumphouse_contract::{Message, Outgoing, TraceContext};
 use sha2::{Digest, Sha256};
 
+pub use self::headers::is_host_metadata;
 pub(crate) use self::stored::encode;
 
 const MAX_MESSAGES: usize = 1_000;

@@ -94,6 +94,7 @@ fn every_key_of_a_subscription_is_read() {
         invalid_message = { embedded.queue = "invalid" }
         deduplicate = { key = "header:idempotency-key", ttl = "48h" }
         reads_dead_letters = true
+        allow_test_messages = true
         semantics = "deduplicated"
         ordering = "none"
         native = { max_receive_count = 9, dead_letter.queue = "native-dead" }
@@ -132,6 +133,7 @@ fn every_key_of_a_subscription_is_read() {
     assert_eq!(deduplicate.key, DeduplicationKey::Header("idempotency-key".into()));
     assert_eq!(deduplicate.ttl, SECONDS(48 * 3600));
     assert!(subscription.reads_dead_letters);
+    assert!(subscription.allow_test_messages);
     assert_eq!(
         (subscription.semantics, subscription.ordering),
         (Some(Semantics::Deduplicated), Some(Ordering::None))

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_e2e::script::{done, done_after, handler, hang_once, reject, reject_until_redriven};
-use pumphouse_e2e::{Signal, TIMEOUT};
+use pumphouse_e2e::{Response, Signal, TIMEOUT, TestEnv, request, run};
 use serde_json::{Value, json};
 
 use crate::common::{Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env};
@@ -21,6 +21,7 @@ macro_rules! tests_on {
             a_shutdown_releases_unfinished_messages,
             validate_waits_until_the_queues_exist,
             publish_works_without_a_host,
+            a_tenants_test_message_reaches_its_handler,
             message_bodies_are_never_logged
         )
     };
@@ -200,6 +201,27 @@ pub(crate) fn publish_works_without_a_host<B: Broker>() {
     assert_eq!(report["headers"], json!([["type", "greeting"]]));
 }
 
+fn env_with_test_messages(broker: &impl Broker) -> TestEnv {
+    new_env("shutdown_timeout = \"10s\"", &broker.config("10s", "allow_test_messages = true"))
+}
+
+fn send_test_message(env: &TestEnv, subscription: &str) -> Response {
+    let token =
+        run(&mut env.pumphouse(&["tokens", "create", "acme/a", "--role", "deploy"]), "").ok();
+    let url = format!("{}/v1/subscriptions/{subscription}/messages", env.admin());
+    let message = json!({ "body": done().to_string(), "ordering_key": "a" });
+    request("POST", &url, token.stdout.trim(), &message)
+}
+
+pub(crate) fn a_tenants_test_message_reaches_its_handler<B: Broker>() {
+    let broker = B::new();
+    let env = env_with_test_messages(&broker);
+    let host = env.start();
+    let answer = send_test_message(&env, B::SOURCES.last().unwrap());
+    assert_eq!(answer.status, 201, "{answer:?}");
+    host.wait_until_done(RECOVERY_TIMEOUT, &[answer.json()["id"].as_str().unwrap().to_owned()]);
+}
+
 pub(crate) fn message_bodies_are_never_logged<B: Broker>() {
     const MARKER: &str = "body-marker-5e1c0f77d2a94b13";
     let broker = B::new();
@@ -257,7 +279,7 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
 /// For brokers with topics. `other_source` reads the first source's topic as `other`, on another
 /// host.
 pub(crate) fn assert_no_redrive_to_other_readers<B: Broker>(broker: &B, other_source: &str) {
-    let env = broker.env();
+    let env = env_with_test_messages(broker);
     let host = env.start();
     let id = broker.send(B::SOURCES[0], "", &reject());
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
@@ -272,4 +294,7 @@ pub(crate) fn assert_no_redrive_to_other_readers<B: Broker>(broker: &B, other_so
         let output = redrive();
         output.code == 1 && output.stdout.contains("other reads it too")
     });
+
+    let answer = send_test_message(&env, B::SOURCES[0]);
+    assert!(answer.status == 409 && answer.text.contains("has another reader"), "{answer:?}");
 }

@@ -137,7 +137,8 @@ fn no_route_reads_a_body_before_it_has_checked_the_caller() {
             .map(|(name, role)| create_token(&env, name, role));
 
     for route in routes(&env) {
-        let is_for_deploying = route.line.contains(" /v1/handlers/");
+        let is_for_deploying =
+            [" /v1/handlers/", " /v1/subscriptions/"].iter().any(|path| route.line.contains(path));
         let is_job = route.line.contains(" /v1/dead-letters/");
         for (who, token, is_allowed) in [
             ("nobody", "", false),

@@ -48,6 +48,7 @@ mod tenant_data;
 mod tenants;
 mod terminal;
 mod test_cases;
+mod test_messages;
 mod tls;
 mod tokens;
 // These need a program with the exporter of traces.
@@ -104,6 +105,7 @@ fn main() -> std::process::ExitCode {
             #[cfg(feature = "cloud")]
             traces::TESTS,
             test_cases::TESTS,
+            test_messages::TESTS,
             untrusted::TESTS,
             values::TESTS,
         ],

@@ -86,7 +86,8 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
 }
 
 fn unreadable_files_keep_their_values_while_another_secret_is_rotated() {
-    let more = "grants.secrets.other.file = '{here}/other'\ngrants.settings.url.file = '{here}/url'";
+    let more =
+        "grants.secrets.other.file = '{here}/other'\ngrants.settings.url.file = '{here}/url'";
     let env = TestEnv::new(&(work("") + &BETA.replace("reuse_instances = true", more)));
     rotate(&env, "ten bytes.");
     fs::write(env.path("other"), "the other secret").unwrap();

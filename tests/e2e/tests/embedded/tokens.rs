@@ -29,6 +29,7 @@ component = "{guests}/conformance.wasm"
 [subscriptions.victim-subscription]
 source.embedded.queue = "victim-source"
 handler = "victim/victim-handler"
+allow_test_messages = true
 dead_letter.embedded.queue = "victim-dead"
 invalid_message.embedded.queue = "shared"
 
@@ -47,7 +48,7 @@ pub(crate) fn create_token(env: &TestEnv, name: &str, role: &str) -> String {
 }
 
 /// Runs a command as a tenant does: with an address and a token, but no configuration file.
-fn as_tenant(env: &TestEnv, token: &str, arguments: &[&str]) -> Output {
+pub(crate) fn as_tenant(env: &TestEnv, token: &str, arguments: &[&str]) -> Output {
     let mut command = env.pumphouse(arguments);
     command.current_dir("/").env("PUMPHOUSE_URL", env.admin()).env("PUMPHOUSE_TOKEN", token);
     run(&mut command, "")
@@ -127,7 +128,7 @@ impl Names {
             "status" => queries(&["", "waiting=true"]),
             "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
             "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
-            "publish" => bodies(&[json!({ "body": "" })]),
+            "publish" | "publish_test_message" => bodies(&[json!({ "body": "" })]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
             "sign_in" => bodies(&[json!({ "code": tenant })]),

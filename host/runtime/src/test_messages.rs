@@ -1,0 +1,142 @@
+//! Publishes test messages with the host's credentials. A tenant's must reach only its own
+//! subscription. See docs/adr/0064.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use pumphouse_admin::{Published, TestMessageError, TestMessages};
+use pumphouse_config::Subscription;
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::copy::names;
+use pumphouse_contract::ports::{BoxFuture, PublishError};
+use pumphouse_dead_letters::Publishing;
+use pumphouse_pump::is_host_metadata;
+use tokio::time::timeout;
+
+use crate::active::ActiveConfig;
+use crate::catalog::publishing;
+use crate::registry::Registry;
+
+const MAX_PER_MINUTE: usize = 60;
+/// Shorter than the time after which the admin API closes a connection.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(8);
+
+type Result<T> = std::result::Result<T, TestMessageError>;
+
+pub(crate) struct TestPublisher {
+    registry: Arc<Registry>,
+    recent: Mutex<RecentMessages>,
+}
+
+impl TestPublisher {
+    pub(crate) fn new(registry: Arc<Registry>) -> Self {
+        Self { registry, recent: Mutex::default() }
+    }
+
+    async fn admit_tenant(&self, subscription: &Subscription, active: &ActiveConfig) -> Result<()> {
+        if !subscription.allow_test_messages {
+            return Err(TestMessageError::NotAllowed(subscription.name.clone()));
+        }
+        // A redrive could take the message from there to another subscription.
+        if subscription.reads_dead_letters {
+            return Err(TestMessageError::Unsuitable("it holds dead letters"));
+        }
+        if let Publishing::Unsafe(why) = publishing(subscription, active) {
+            return Err(TestMessageError::Unsuitable(why));
+        }
+
+        // Counted first, so that refused messages can't flood the broker with questions.
+        self.recent.lock().count(&subscription.tenant, Instant::now())?;
+        match active.connections.other_reader(&subscription.source).await {
+            Ok(None) => Ok(()),
+            // The reader's name may be another tenant's.
+            Ok(Some(_)) => Err(TestMessageError::Unsuitable("its topic has another reader")),
+            Err(error) => {
+                Err(unavailable(subscription, format!("its other readers are unknown: {error}")))
+            }
+        }
+    }
+}
+
+impl TestMessages for TestPublisher {
+    fn publish<'a>(
+        &'a self,
+        tenant: Option<&'a str>,
+        name: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<Published>> {
+        Box::pin(async move {
+            // A reload may have given the name to another tenant while the request arrived.
+            let active = self.registry.active();
+            let subscription = active
+                .subscription(name)
+                .filter(|subscription| tenant.is_none_or(|tenant| tenant == subscription.tenant))
+                .ok_or_else(|| TestMessageError::Unknown(name.to_owned()))?;
+
+            let is_reserved = |name: &str| match tenant {
+                Some(_) => is_host_metadata(name),
+                None => names::RESERVED.contains(&name),
+            };
+            if let Some((name, _)) = message.headers.iter().find(|(name, _)| is_reserved(name)) {
+                return Err(TestMessageError::ReservedHeader(name.to_owned()));
+            }
+
+            let sending = async {
+                if tenant.is_some() {
+                    self.admit_tenant(subscription, &active).await?;
+                }
+                send(message, subscription, &active).await
+            };
+            let silence = "no confirmation in time; the message may have been published";
+            timeout(BROKER_TIMEOUT, sending)
+                .await
+                .map_err(|_| unavailable(subscription, silence.into()))?
+        })
+    }
+}
+
+async fn send(message: Outgoing, to: &Subscription, active: &ActiveConfig) -> Result<Published> {
+    let sink = active.connections.publisher(&to.source).await;
+    let sink = sink.map_err(|error| unavailable(to, error.to_string()))?;
+    let id = sink.publish(message).await?;
+
+    let endpoint = &to.source.endpoint;
+    Ok(Published { id, source: endpoint.name.clone(), label: endpoint.to_string() })
+}
+
+fn unavailable(subscription: &Subscription, why: String) -> TestMessageError {
+    PublishError::Unavailable(subscription.source.endpoint.name.clone(), why).into()
+}
+
+/// When each tenant sent its messages of the last minute.
+#[derive(Default)]
+struct RecentMessages(HashMap<String, Vec<Instant>>);
+
+impl RecentMessages {
+    fn count(&mut self, tenant: &str, now: Instant) -> Result<()> {
+        let times = self.0.entry(tenant.to_owned()).or_default();
+        times.retain(|time| now.duration_since(*time) < Duration::from_mins(1));
+        if times.len() >= MAX_PER_MINUTE {
+            return Err(TestMessageError::TooFrequent(MAX_PER_MINUTE));
+        }
+        times.push(now);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_at_its_limit_can_send_again_after_a_minute() {
+        let (mut recent, start) = (RecentMessages::default(), Instant::now());
+        let accepted = [0, 59, 60].map(|seconds| {
+            let now = start + Duration::from_secs(seconds);
+            (0..100).filter(|_| recent.count("acme", now).is_ok()).count()
+        });
+        assert_eq!(accepted, [60, 0, 60]);
+    }
+}
