@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Condition;
 use pumphouse_contract::store::{HOST_TIMEOUT, Heartbeat, StateError, StoreResult};
+use pumphouse_contract::versions::short_digest;
 use serde::Serialize;
 use tokio::time::timeout;
 use utoipa::ToSchema;
@@ -195,7 +196,7 @@ fn find_problems(host: &HostReport, living: &[&HostReport]) -> Vec<HostProblem> 
         if let Some((other, usual)) =
             differs(host, living, |it| Some(&it.handlers.get(name)?.digest))
         {
-            let digest = &handler.digest;
+            let (digest, usual) = (short_digest(&handler.digest), short_digest(usual));
             add(Some(name), format!("{name} has version {digest}, but {usual} on {other}"));
         }
         if let Some(problem) = &handler.problem {

@@ -49,6 +49,7 @@ pub mod lambda;
 pub mod lease;
 pub mod logs;
 pub mod message;
+pub mod network;
 pub mod observe;
 pub mod ordering_key;
 pub mod outcome;

@@ -64,6 +64,7 @@ impl ReservedServers {
 
         let is_target = |server: &Target| server.host == target.host && server.port == target.port;
         if addresses.iter().any(|ip| address::is_metadata(*ip))
+            || address::is_metadata_host(&target.host)
             || self.credential_servers.iter().any(is_target)
         {
             return Err(Refusal::Metadata);

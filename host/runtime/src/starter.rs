@@ -179,7 +179,14 @@ impl Starter {
         if !problems.is_empty() {
             self.state.set_problem(problems.join("; "));
         } else if undeployed.len() == self.subscription.bindings.len() {
-            self.state.set_undeployed();
+            if self.state.set_undeployed() {
+                let (subscription, handler) = (self.name(), undeployed.join(", "));
+                tracing::info!(
+                    subscription,
+                    handler,
+                    "no version yet; messages wait for `pumphouse deploy`"
+                );
+            }
         } else {
             self.report(&format!(
                 "no handler gets messages until all are deployed; deploy {}, or change `handlers`",

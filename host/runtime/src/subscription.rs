@@ -86,12 +86,15 @@ impl SubscriptionState {
         is_new
     }
 
-    /// Records that the subscription waits only for its handlers' first deployments.
-    pub(crate) fn set_undeployed(&self) {
+    /// Records that the subscription waits only for its handlers' first deployments. Returns
+    /// whether that is new.
+    pub(crate) fn set_undeployed(&self) -> bool {
         let mut phase = self.phase();
-        if matches!(*phase, Phase::Waiting(_)) {
+        let is_new = matches!(*phase, Phase::Waiting(_));
+        if is_new {
             *phase = Phase::Undeployed;
         }
+        is_new
     }
 
     /// Records the result of checking the source and destinations again. Returns whether it has

@@ -126,7 +126,8 @@ where
     match (format, is_terminal) {
         (LogFormat::Text, _) | (LogFormat::Auto, true) => {
             let layer = tracing_subscriber::fmt::layer();
-            layer.fmt_fields(text::EscapedFields).with_ansi(colors).with_writer(writer).boxed()
+            let layer = layer.with_ansi(colors).with_writer(writer);
+            layer.fmt_fields(text::EscapedFields).event_format(text::Full).boxed()
         }
         (LogFormat::Json, _) | (LogFormat::Auto, false) => json::JsonLayer { writer }.boxed(),
     }

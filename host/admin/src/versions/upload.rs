@@ -47,7 +47,7 @@ pub enum UploadError {
     #[error("the upload was cut off; try again")]
     CutOff,
     /// The body has this digest, and not the one in the request.
-    #[error("the upload is incomplete or damaged: its digest is {0}, not the one in the request")]
+    #[error("the upload is incomplete or damaged: its digest begins with {}, unlike the one in the request", .0.short())]
     WrongDigest(Digest),
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use pumphouse_contract::http_rule::HttpRule;
+use pumphouse_contract::network::is_metadata_host;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
 use pumphouse_reader::parser::{as_strings, boolean, duration, integer, path, rate, size, string};
 use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, format_duration};
@@ -111,11 +112,15 @@ impl HandlerConfig {
 
     /// Warns about rules that can never allow a request.
     pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
-        for rule in self.grants.http.iter().filter(|rule| rule.host.is_private() && !rule.private) {
-            let message = format!(
-                "every request to {} will be denied, because its address is private; add `private = true`, and for plain HTTP write the host as `http://NAME:PORT`",
-                rule.host
-            );
+        for HttpRule { host, private, .. } in &self.grants.http {
+            let why = if is_metadata_host(&host.to_string()) {
+                "it is a cloud's metadata service; remove the rule, and for AWS keys use `grants.aws_role`"
+            } else if host.is_private() && !private {
+                "its address is private; add `private = true`, and for plain HTTP write the host as `http://NAME:PORT`"
+            } else {
+                continue;
+            };
+            let message = format!("every request to {host} will be denied, because {why}");
             report.warn(&self.key_path("grants.http"), Problem::new(Code::Grant, message));
         }
     }

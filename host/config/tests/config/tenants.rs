@@ -251,17 +251,18 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
     let text = r#"[tenants.a.handlers.b]
         component = "p.toml"
         grants.secrets.token.env = "PUMPHOUSE_TEST_UNSET"
-        grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }]"#;
+        grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }, { host = "169.254.169.254" }]"#;
     std::fs::write(&path, text).expect("a file");
     let build = crate::transports();
     let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["settings", "http"].into()));
     let warnings: Vec<_> =
         loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
-    assert_eq!(warnings.len(), 4, "{warnings:#?}");
+    assert_eq!(warnings.len(), 5, "{warnings:#?}");
     for part in [
         "no `grants.settings`",
         "PUMPHOUSE_TEST_UNSET",
         "localhost will be denied",
+        "metadata service; remove the rule",
         "no subscriptions",
     ] {
         assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");

@@ -38,6 +38,14 @@ async fn no_rule_allows_a_metadata_service() {
 }
 
 #[tokio::test]
+async fn no_rule_is_advised_for_a_metadata_service() {
+    let handler = Handler::new(&HttpClients::default(), "acme/orders", &[]);
+    for url in ["http://169.254.169.254", "http://metadata.google.internal"] {
+        assert!(handler.explain("GET", url).await.contains("which no rule can allow"), "{url}");
+    }
+}
+
+#[tokio::test]
 async fn no_rule_allows_the_server_that_has_the_hosts_credentials() {
     let (credentials, other) = (Server::start(), Server::start());
     let port = credentials.port;

@@ -229,7 +229,8 @@ pub(super) fn log_change(handler: &str, entry: &HistoryEntry, author: &Author) {
         handler,
         change = entry.kind.label(),
         number = entry.number,
-        version = entry.digest.as_str(),
+        version = entry.digest.short(),
+            digest = entry.digest.as_str(),
         error = entry.error.as_deref().and_then(|error| error.lines().next()),
         caller = author.description,
         "handler version changed"

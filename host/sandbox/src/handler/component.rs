@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Fault, FaultKind};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
@@ -141,7 +142,7 @@ impl LazyComponent {
         let this = self.clone();
         let task = self.handler.resources.guest_runtime.spawn(async move {
             let (handler, path) = (&this.handler.spec.name, &*this.path);
-            let version = &*this.digest;
+            let version = short_digest(&this.digest);
             let result = this.load().await.map_err(|error| error.with_path(path).to_string());
             match &result {
                 Ok(_) => tracing::debug!(handler, version, "component loaded"),
@@ -208,8 +209,7 @@ impl LazyComponent {
                 let seconds = code_size.div_ceil(COMPILED_BYTES_PER_SECOND);
                 tracing::info!(
                     handler = spec.name,
-                    component = %self.path.display(),
-                    version = &*self.digest,
+                    version = short_digest(&self.digest),
                     estimate = format!("up to {}s if a processor is free", seconds.max(2)),
                     "compiling"
                 );

@@ -16,6 +16,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
+use pumphouse_contract::versions::short_digest;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -174,10 +175,12 @@ impl LoadedHandler {
         drop(grants);
         self.set_problem(None);
 
-        let (handler, to) = (self.name(), new.digest());
+        let (handler, to) = (self.name(), short_digest(new.digest()));
         match old {
             _ if self.is_unloaded() => {}
-            Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
+            Some(old) => {
+                tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced")
+            }
             None => tracing::info!(handler, version = to, "handler loaded"),
         }
         Ok(())
@@ -363,7 +366,7 @@ impl LoadedHandler {
     fn log_rejection(&self, problem: &str, is_first: bool) {
         let handler = self.name();
         let current = self.current();
-        let version = current.as_ref().map(|version| version.digest());
+        let version = current.as_ref().map(|version| short_digest(version.digest()));
         if !is_first {
             tracing::info!(handler, version, problem, "new handler version still rejected");
         } else if version.is_some() {

@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Count, Fault, Message, TraceContext};
 use pumphouse_http::LoggedRequest;
 use serde::{Deserialize, Serialize};
@@ -236,7 +237,7 @@ impl CallLog {
 
     fn emit(&self, level: LogLevel, context: &str, text: &str) {
         let handler = &*self.version.spec.name;
-        let version = &*self.version.digest;
+        let version = short_digest(&self.version.digest);
         let message_id = escape(&self.call.message.id, MAX_FIELD_BYTES);
         // The log has no level above `ERROR`.
         let critical = (level == LogLevel::Critical).then_some(true);

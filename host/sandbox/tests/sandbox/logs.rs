@@ -21,7 +21,7 @@ async fn a_line_names_its_handler_and_message() {
         r#""handler":"test/greeter""#,
         r#""text":"Hi, Ada!""#,
         r#""level":"INFO""#,
-        handler.version().digest(),
+        &format!(r#""version":"{}""#, &handler.version().digest()[..12]),
     ] {
         assert!(line.contains(part), "{part} in {line}");
     }

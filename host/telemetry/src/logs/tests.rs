@@ -108,11 +108,21 @@ fn a_line_of_text_is_readable() {
     });
     let (time, rest) = line.split_once(' ').unwrap();
     assert!(time.ends_with('Z'), "{line}");
-    let expected = format!(
-        "INFO process{{subscription=orders attempt=2}}: {}: message acknowledged message_id=m-1 took=1.5 text=\"two words\" empty=\"\"",
-        module_path!()
-    );
+    let expected = r#"INFO process{subscription=orders attempt=2}: message acknowledged message_id=m-1 took=1.5 text="two words" empty="""#;
     assert_eq!(rest.trim_start(), expected);
+}
+
+#[test]
+fn json_in_a_line_of_text_is_escaped_only_if_it_could_forge_a_field() {
+    for (text, expected) in [
+        (r#"{"id": "A-1"}"#, r#"'{"id": "A-1"}'"#),
+        (r#"add `host = "a"`"#, r#"'add `host = "a"`'"#),
+        (r#"{"a": "it's"}\"#, r#"'{"a": "it\'s"}\\'"#),
+        (r#""a" outcome=ack"#, r#""\"a\" outcome=ack""#),
+    ] {
+        let line = one_line(LogFormat::Text, || tracing::info!(text));
+        assert_eq!(line.split_once("text=").unwrap().1, expected);
+    }
 }
 
 #[test]

@@ -35,8 +35,8 @@ impl Visitor<'_> {
     fn write(&mut self, field: &Field, value: &str) {
         let name = field.name();
         // Records from the `log` crate have these fields. The line already shows their target and
-        // level.
-        if name.starts_with("log.") || self.result.is_err() {
+        // level. The whole digest next to a `version` is for programs, which read JSON.
+        if name.starts_with("log.") || name == "digest" || self.result.is_err() {
             return;
         }
 
@@ -44,7 +44,7 @@ impl Visitor<'_> {
         self.result = match name {
             "message" => write!(self.writer, "{separator}{}", Escaped(value)),
             _ if is_plain(value) => write!(self.writer, "{separator}{name}={value}"),
-            _ => write!(self.writer, "{separator}{name}=\"{}\"", Quoted(value)),
+            _ => write!(self.writer, "{separator}{name}={}", Quoted(value)),
         };
     }
 }
@@ -60,6 +60,25 @@ impl Visit for Visitor<'_> {
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         self.write(field, &format!("{value:?}"));
+    }
+}
+
+/// Formats a line of a host's log. The names of our modules appear only in lines for debugging.
+pub(crate) struct Full;
+
+impl FormatEvent<Registry, EscapedFields> for Full {
+    fn format_event(
+        &self,
+        context: &FmtContext<'_, Registry, EscapedFields>,
+        writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        let metadata = event.metadata();
+        let has_target =
+            *metadata.level() > Level::INFO || !metadata.target().starts_with("pumphouse_");
+        tracing_subscriber::fmt::format()
+            .with_target(has_target)
+            .format_event(context, writer, event)
     }
 }
 
@@ -147,15 +166,24 @@ pub fn escape_invisible(text: &str) -> Cow<'_, str> {
     escaped.into()
 }
 
-/// Escapes text for use between quotation marks.
+/// Puts text between the quotation marks that need fewer escapes, so that JSON stays readable.
 struct Quoted<'a>(&'a str);
 
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.chars().try_for_each(|c| match c {
-            '"' | '\\' => write!(f, "\\{c}"),
-            _ => write_char(f, c),
-        })
+        let count = |part: &str| self.0.matches(part).count();
+        // Parsers of logfmt know only double quotes, and would take `name=value` for a field.
+        let could_forge_field = count("=") > count(" = ");
+        let quote = if count("\"") > count("'") && !could_forge_field { '\'' } else { '"' };
+
+        f.write_char(quote)?;
+        for c in self.0.chars() {
+            if c == quote || c == '\\' {
+                f.write_char('\\')?;
+            }
+            write_char(f, c)?;
+        }
+        f.write_char(quote)
     }
 }
 
