@@ -99,6 +99,7 @@ pub(crate) struct Subscription {
     pub(crate) handler: String,
     /// Each handler, in the order of the calls. The subscription's counts are the sum of these, of
     /// `unmatched`, and of the handlers that a reload has removed.
+    #[serde(rename = "handlers")]
     pub(crate) bindings: Vec<BindingCounts>,
     /// The messages that no handler got. They also count as `handled` or `rejected`.
     pub(crate) unmatched: u64,

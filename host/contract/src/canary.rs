@@ -62,7 +62,7 @@ pub struct CanaryCounts {
     pub failed: u64,
     /// The canary didn't acknowledge them, but may not be the cause, as in an outage.
     pub inconclusive: u64,
-    /// The first of the failed messages on one of the hosts.
+    /// The canary's first failure on one of the hosts.
     pub first_failure: Option<CanaryFailure>,
 }
 

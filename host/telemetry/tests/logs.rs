@@ -60,7 +60,7 @@ fn an_invalid_filter_is_reported_with_its_origin() {
     }
     let test = "an_invalid_filter_is_reported_with_its_origin";
     for (filter, rust_log, expected) in [
-        ("info,x=loud", None, r#"log filter "info,x=loud" from the settings is not valid"#),
+        ("info,x=loud", None, r#"log filter "info,x=loud" from the configuration is not valid"#),
         ("info", Some("x=loud"), r#"log filter "x=loud" from RUST_LOG is not valid"#),
     ] {
         let output = run_child(test, filter, rust_log);

@@ -140,7 +140,7 @@ async fn each_handlers_counts_add_up_while_hosts_have_different_handlers() {
         { "handler": "t0000/a", "handled": 30, "deferred": 0, "failed": 0, "rejected": 0 },
         { "handler": "t0000/c", "handled": 2, "deferred": 4, "failed": 6, "rejected": 8 },
     ]);
-    assert_eq!(orders["bindings"], expected);
+    assert_eq!(orders["handlers"], expected);
     assert_eq!(orders["handler"], "t0000/*");
     assert_eq!(orders["unmatched"], 10);
 }

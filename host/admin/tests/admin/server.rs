@@ -129,7 +129,7 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "handler": "t0000/a",
             "messages_per_second": 0.1,
             "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,
-            "bindings": [{ "handler": "t0000/a", "handled": 7, "deferred": 6, "failed": 5, "rejected": 4 }],
+            "handlers": [{ "handler": "t0000/a", "handled": 7, "deferred": 6, "failed": 5, "rejected": 4 }],
             "unmatched": 0,
         }],
         "workers": { "warnings": [], "failures": [] },

@@ -12,7 +12,7 @@ export function tenantOf(name) {
   return name.split("/")[0];
 }
 
-/** The names of a subscription's handlers. An older host reports no `bindings`. */
-export function handlersOf({ handler, bindings = [] }) {
-  return isAllHandlers(handler) ? bindings.map((it) => it.handler) : [handler];
+/** The names of a subscription's handlers. An older host reports no `handlers`. */
+export function handlersOf({ handler, handlers = [] }) {
+  return isAllHandlers(handler) ? handlers.map((it) => it.handler) : [handler];
 }

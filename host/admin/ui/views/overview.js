@@ -50,7 +50,7 @@ export function Overview({ status, summary }) {
   const now = html`<span class="muted">${count(liveHosts, "host")} · ${rate(perSecond)}</span>`;
 
   return html`
-    <${Verdict}
+    <${Headline}
       total=${items.length}
       level=${items[0]?.level}
       sources=${[status, summary, activity]}
@@ -73,14 +73,14 @@ export function Overview({ status, summary }) {
   `;
 }
 
-function Verdict({ total, level, sources, isCertain }) {
+function Headline({ total, level, sources, isCertain }) {
   useClock();
-  const verdict = decide(total, level, sources, isCertain);
+  const headline = decide(total, level, sources, isCertain);
   useTitle(total > 0 ? `(${number(total)}) Overview` : "Overview");
 
-  return html`<div class="verdict ${verdict.level}" aria-live="polite">
-    <${Icon} level=${verdict.level} />
-    <h1 tabindex="-1">${verdict.text}</h1>
+  return html`<div class="headline ${headline.level}" aria-live="polite">
+    <${Icon} level=${headline.level} />
+    <h1 tabindex="-1">${headline.text}</h1>
   </div>`;
 }
 

@@ -71,10 +71,10 @@ export function Subscriptions({ subscriptions }) {
 
 /** Splits a subscription's counts by handler, unless one handler gets all messages. */
 function nestedRows(subscription) {
-  const { name, handler, bindings = [], unmatched } = subscription;
+  const { name, handler, handlers = [], unmatched } = subscription;
   if (!isAllHandlers(handler)) return [];
 
-  const rows = unmatched > 0 ? [...bindings, { unmatched }] : bindings;
+  const rows = unmatched > 0 ? [...handlers, { unmatched }] : handlers;
   const nest = (row) => ({ ...row, name: `${name}/${row.handler ?? ""}`, isNested: true });
   return rows.map(nest);
 }

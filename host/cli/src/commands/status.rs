@@ -165,8 +165,8 @@ pub(super) fn find_subscription<'a>(status: &'a Value, name: &str) -> Result<&'a
 /// The part of the status that is about one subscription and its handlers.
 fn only_subscription(status: &Value, name: &str) -> Result<Value> {
     let subscription = find_subscription(status, name)?;
-    // An older host has `handler`, but no `bindings`.
-    let bindings = list(subscription, "bindings").iter().chain([subscription]);
+    // An older host has `handler`, but no `handlers`.
+    let bindings = list(subscription, "handlers").iter().chain([subscription]);
     let names: Vec<_> = bindings.map(|binding| text(binding, "handler")).collect();
     let handlers = list(status, "handlers").iter().filter(|it| names.contains(&text(it, "name")));
 
@@ -268,7 +268,7 @@ fn subscription_rows(subscription: &Value) -> Vec<Value> {
         return vec![subscription.clone()];
     }
 
-    let bindings = list(subscription, "bindings");
+    let bindings = list(subscription, "handlers");
     let mut total = subscription.clone();
     if let Some(handler) = total.get_mut("handler") {
         *handler = count(bindings.len() as u64, "handler").into();

@@ -198,7 +198,7 @@ async fn the_error_names_a_missing_grant(language: &'static str) {
     for (grants, advice) in [
         (Grants { config: Default::default(), ..all.clone() }, "grants.settings.pricing_url = "),
         (Grants { secrets: Default::default(), ..all.clone() }, "grants.secrets.pricing = "),
-        (Grants { secrets: Default::default(), ..all.clone() }, "; granted: config.pricing_url"),
+        (Grants { secrets: Default::default(), ..all.clone() }, "; granted: settings.pricing_url"),
         (Grants { http: Default::default(), ..all }, "grants.http"),
     ] {
         let probe = Probe::load(language, grants, InstancePolicy::Reused).await;

@@ -57,6 +57,7 @@ mod traces;
 mod untrusted;
 mod values;
 mod versions;
+mod words;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -108,6 +109,7 @@ fn main() -> std::process::ExitCode {
             test_messages::TESTS,
             untrusted::TESTS,
             values::TESTS,
+            words::TESTS,
         ],
     )
 }

@@ -93,7 +93,7 @@ fn usage_is_reported_for_each_tenant() {
     assert!(globex["usage"]["cpu_seconds"].as_f64() > Some(0.5), "{globex:#}");
     let handlers = api(&env, "/v1/handlers?tenant=globex");
     let greeter = &handlers["handlers"][0];
-    assert_eq!(greeter["grants"], json!(["logging", "config.greeting"]));
+    assert_eq!(greeter["grants"], json!(["logging", "settings.greeting"]));
     assert_eq!(
         (&greeter["limits"]["cpu"], &greeter["usage"]["acks"]),
         (&json!("200ms"), &json!(0))
@@ -312,7 +312,7 @@ fn check_prints_limits_and_grants() {
         "tenant acme",
         "limits.weight",
         "handler globex/greeter",
-        "config.greeting",
+        "settings.greeting",
         "0 errors, 0 warnings",
     ] {
         assert!(output.stdout.contains(printed), "{printed} in {}", output.stdout);
@@ -321,7 +321,7 @@ fn check_prints_limits_and_grants() {
     let output = env.command("check", &["--json"]).ok();
     let printed: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(printed["tenants"][0]["limits"]["messages_rate"], "500/s");
-    assert_eq!(printed["handlers"][1]["grants"], json!(["logging", "config.greeting"]));
+    assert_eq!(printed["handlers"][1]["grants"], json!(["logging", "settings.greeting"]));
 }
 
 fn invoke_takes_grants_from_the_command_line() {
