@@ -32,7 +32,7 @@ pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
 /// Like [`resolve`], but leaves out the values that can't be read, and adds a problem for each.
 pub(crate) fn resolve_readable(handler: &HandlerConfig, problems: &mut Vec<String>) -> Grants {
     let grants = &handler.grants;
-    let settings = read_values("config", &grants.settings, Setting::resolve, problems);
+    let settings = read_values("settings", &grants.config, Setting::resolve, problems);
     Grants {
         config: (!settings.is_empty()).then_some(settings),
         secrets: read_secrets(&grants.secrets, problems),
