@@ -15,7 +15,8 @@ pub(crate) fn read_rows() -> Vec<Row> {
     let mut section = "";
     let mut rows = Vec::new();
     for line in REFERENCE.lines() {
-        if let Some(heading) = line.strip_prefix("## ") {
+        // Only a subheading that names a TOML table starts a new section.
+        if let Some(heading) = line.strip_prefix("## ").or_else(|| line.strip_prefix("### `")) {
             section = heading.trim_matches(['`', '[', ']']);
         } else if let Some(row) = line.strip_prefix("| `") {
             let cells: Vec<&str> = row.split(" | ").collect();
@@ -28,16 +29,20 @@ pub(crate) fn read_rows() -> Vec<Row> {
     rows
 }
 
-/// The row that describes a key. Named connections have the keys of their broker's section, and
-/// `connection` is the same for all brokers.
+/// The row that describes a key. Named connections have the keys of their broker's section, all
+/// destinations share one table, and `connection` is the same for all brokers.
 pub(crate) fn row_path(key: &str) -> String {
     match *key.split('.').collect::<Vec<_>>() {
-        ["subscriptions", name, table, _, "connection"] => {
-            format!("subscriptions.{name}.{table}.{ANY_NAME}.connection")
+        ["subscriptions", name, "source", _, "connection"] => {
+            format!("subscriptions.{name}.source.{ANY_NAME}.connection")
         }
-        ["tenants", .., "publish", _, _, "connection"] => {
-            format!("{GRANTS}.publish.{ANY_NAME}.{ANY_NAME}.connection")
-        }
+        ["subscriptions", _, "dead_letter" | "invalid_message", broker, last]
+        | ["tenants", .., "publish", _, broker, last] => match last {
+            "connection" => format!("Destinations.{ANY_NAME}.connection"),
+            // Only grants have this key.
+            "kind" => key.to_owned(),
+            _ => format!("Destinations.{broker}.{last}"),
+        },
         _ => key.replace(&format!(".connections.{ANY_NAME}"), ""),
     }
 }

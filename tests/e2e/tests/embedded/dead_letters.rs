@@ -505,13 +505,14 @@ fn d_8_the_description_the_documentation_and_the_api_agree() {
 
 /// Compares the documentation's tables of requests and results with the description.
 fn assert_documented(api: &Value) {
-    let page = fs::read_to_string(root().join("docs/guides/dead-letters.md")).unwrap();
-    let first_column = |heading: &str| -> BTreeSet<String> {
+    let [guide, page] = ["docs/guides/dead-letters.md", "docs/reference/admin-api.md"]
+        .map(|path| fs::read_to_string(root().join(path)).unwrap());
+    let first_column = |page: &str, heading: &str| -> BTreeSet<String> {
         let rows = page.split_once(heading).unwrap().1.lines().skip(2);
         rows.map_while(|row| Some(row.split('`').nth(1)?.to_owned())).collect()
     };
     let results = api["components"]["schemas"]["DeadLetterResult"]["enum"].clone();
-    assert_eq!(first_column("| result |"), serde_json::from_value(results).unwrap());
+    assert_eq!(first_column(&guide, "| result |"), serde_json::from_value(results).unwrap());
     let mut requests = BTreeSet::new();
     for (path, methods) in api["paths"].as_object().unwrap() {
         if ["dead-letters", "jobs", "pause"].iter().any(|part| path.contains(part)) {
@@ -519,7 +520,7 @@ fn assert_documented(api: &Value) {
             requests.extend(methods.map(|method| format!("{} {path}", method.to_uppercase())));
         }
     }
-    assert_eq!(first_column("| request |"), requests);
+    assert_eq!(first_column(&page, "| request |"), requests);
     let promise = api["paths"]["/v1/dead-letters/redrive"]["post"]["description"].as_str();
     assert!(page.contains(promise.unwrap()), "{promise:?}");
     for reference in api.to_string().split("\"$ref\":\"#").skip(1) {
