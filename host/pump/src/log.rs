@@ -43,7 +43,7 @@ pub(crate) fn span(
         "process",
         subscription,
         message_id = short_id(message),
-        attempt = count.deliveries(),
+        delivery = count.deliveries(),
         trace_id = trace.map(|trace| display(trace.trace())),
         parent_id = trace.map(|trace| display(trace.parent())),
     )

@@ -143,7 +143,7 @@ async fn each_fault_gets_a_short_line_and_a_repeated_one_gets_one_warning() {
     let (failed, repeated) = (lines("handler failed"), lines("handler keeps failing"));
     assert_eq!((failed.len(), repeated.len()), (120, 1));
     assert!(failed.iter().all(|line| line.len() < 16_000));
-    for part in ["WARN", r#""message_id":"0""#, r#""attempt":1"#, "no Records", "last words"] {
+    for part in ["WARN", r#""message_id":"0""#, r#""delivery":1"#, "no Records", "last words"] {
         assert!(failed[0].contains(part), "{part}");
     }
     assert!(repeated[0].contains("no Records") && repeated[0].contains(r#""message_id":"40""#));

@@ -37,7 +37,7 @@ impl StateLock {
             match file.try_lock() {
                 Ok(()) => return Ok(Self { file, path }),
                 Err(TryLockError::WouldBlock) if attempt == 0 => {
-                    tracing::warn!(directory = %state.display(), "another host is using host.state; waiting up to a minute");
+                    tracing::warn!(folder = %state.display(), "another host is using host.state; waiting up to a minute");
                 }
                 Err(TryLockError::WouldBlock) => {}
                 Err(TryLockError::Error(error)) => {

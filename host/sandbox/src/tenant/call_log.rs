@@ -91,7 +91,7 @@ impl LogContext {
             "process",
             subscription = &*self.subscription,
             message_id = escape(&self.message.id, MAX_FIELD_BYTES),
-            attempt = self.count.deliveries(),
+            delivery = self.count.deliveries(),
             trace_id = trace.map(|trace| display(trace.trace())),
             parent_id = trace.map(|trace| display(trace.parent())),
         )

@@ -123,6 +123,8 @@ fn the_help_has_no_synonyms() {
 fn the_web_ui_and_the_api_have_no_synonyms() {
     let files =
         ["host/admin/ui/public/app.js", "host/admin/ui/public/index.html", "docs/openapi.json"];
-    let found = files.map(|file| find_synonyms(file, &read(file))).concat();
+    // That is an option of the library for charts.
+    let text = |file| read(file).replace(".plugins", "");
+    let found = files.map(|file| find_synonyms(file, &text(file))).concat();
     assert!(found.is_empty(), "{found:#?}");
 }
