@@ -30,8 +30,8 @@ fn suggested_commands_lead_from_new_to_a_rollback_and_a_redrive() {
     let text = fs::read_to_string(&config).unwrap();
     fs::write(config, env.text(text.split_once("\n\n").unwrap().1)).unwrap();
     follow(&created, "dev");
-    let mut host = env.spawn_command(&env.pumphouse(&["run", "-C", "orders"]));
-    host.wait_ready();
+    let host = env.spawn_command(&env.pumphouse(&["run", "-C", "orders"]));
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
 
     let first = follow(&created, "deploy");
     assert!(first.stderr.contains(&env.admin()) && !first.stderr.contains("rollback"), "{first:?}");
