@@ -217,6 +217,7 @@ pub(crate) const JAVASCRIPT: Tool = Tool {
         Tests { program: EMBEDDED, filter: "a_new_typescript_project" },
         Tests { program: EMBEDDED, filter: "pages::the_tutorial_works_in_typescript" },
         Tests { program: EMBEDDED, filter: "pages::a_tenant_deploys" },
+        Tests { program: EMBEDDED, filter: "pages::the_readme_runs_a_lambda" },
         Tests { program: LIBRARIES, filter: "javascript::" },
     ],
 };

@@ -15,15 +15,16 @@ pumphouse_e2e::tests! {
     the_readme_works_in_python,
     the_tutorial_works_in_python,
     the_tutorial_works_in_typescript,
+    the_readme_runs_a_lambda_function,
     a_tenant_deploys_and_sees_a_bad_canary_rolled_back,
     the_guide_repairs_dead_letters,
     the_guides_use_only_commands_and_flags_that_exist,
 }
 
-const LAMBDA_FUNCTION: &str = r#"# archive/consumer.py
-def main(event, context):
-    print("archived", event["Records"][0]["body"])
-"#;
+const LAMBDA_HEADING: &str = "## Bring a Lambda function";
+
+const LAMBDA_FUNCTION: &str =
+    r#"exports.main = async (event) => console.log("archived", event.Records[0].body);"#;
 
 const ORDERS: &str = r#"
 admin.tls = { cert_file = "cert.pem", key_file = "key.pem" }
@@ -54,7 +55,7 @@ dead_letter = { embedded.queue = "billing-dead-letter" }
 fn the_readme_works_in_python() {
     let env = TestEnv::new("");
     let page = read_page("README.md");
-    let (orders, lambda) = page.split_once("## Bring a Lambda function").unwrap();
+    let (orders, _) = page.split_once(LAMBDA_HEADING).unwrap();
 
     let mut terminal = Terminal::new(&env);
     for block in code_blocks(orders).filter(|(_, text)| !text.starts_with("cargo ")) {
@@ -68,9 +69,16 @@ fn the_readme_works_in_python() {
     let id = env.peek("orders-dead-letter")[0]["headers"]["originalMessageId"].clone();
     let find = |queue| env.command("peek", &[queue, "--id", id.as_str().unwrap()]).code;
     assert_eq!((find("orders-dead-letter"), find("orders")), (0, 1));
+}
+
+fn the_readme_runs_a_lambda_function() {
+    let env = TestEnv::new("");
+    fs::create_dir(env.path("archive")).unwrap();
+    fs::write(env.path("archive/consumer.js"), LAMBDA_FUNCTION).unwrap();
+    let page = read_page("README.md");
+    let (_, lambda) = page.split_once(LAMBDA_HEADING).unwrap();
 
     let mut terminal = Terminal::new(&env);
-    terminal.follow(("python", LAMBDA_FUNCTION));
     terminal.run("cd archive", "");
     for command in code_blocks(lambda).flat_map(|(_, text)| text.lines()) {
         run_from_readme(&mut terminal, command);
@@ -80,8 +88,12 @@ fn the_readme_works_in_python() {
 /// The README shows no output, so this checks what its text promises.
 fn run_from_readme(terminal: &mut Terminal<'_>, line: &str) {
     let command = line.split(" #").next().unwrap().trim_end();
-    let wait_for_acks = |terminal: &Terminal<'_>, count| {
-        terminal.host().wait_for_metric("pumphouse_deliveries_total", &[("outcome", "ack")], count);
+    let wait_for_acks = |terminal: &Terminal<'_>, count: u64| {
+        let host = terminal.host();
+        // After a slow deployment, the next retry can be a minute away.
+        host.wait_until(3 * TIMEOUT, "the acks", || {
+            host.status_of("subscriptions", "orders")["handled"] == count
+        });
     };
 
     let expected = match command {
