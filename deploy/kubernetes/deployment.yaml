@@ -67,7 +67,7 @@ spec:
               sleep:
                 seconds: 5
           # Two compilers may use 2 GiB each, in addition to the tenants' workers.
-          # At the limit, Kubernetes kills the host too; see docs/guides/containers.md.
+          # After a very fast peak, Kubernetes may kill the host too; see docs/guides/containers.md.
           resources:
             requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 6Gi }

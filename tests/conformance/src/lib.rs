@@ -1,4 +1,4 @@
-//! Tests whether a broker follows the delivery rules of `docs/how-it-works/delivery.md`.
+//! Tests whether a broker follows the delivery rules of `docs/how-it-works/rules.md`.
 //!
 //! Implement [`Backend`] for your broker, describe it with a [`Configuration`], and run the
 //! [`Suite`] in a test with `harness = false`:

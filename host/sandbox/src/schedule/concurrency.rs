@@ -1,5 +1,5 @@
 //! Limits a tenant's unfinished calls. At the limit, its subscriptions stop receiving (C-18 in
-//! docs/how-it-works/delivery.md).
+//! docs/how-it-works/rules.md).
 //!
 //! The limit grows while calls end in time, and shrinks when one has to wait too long. A tenant
 //! whose calls compute endlessly therefore receives few messages in advance, and one with short

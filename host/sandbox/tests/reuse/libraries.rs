@@ -224,7 +224,7 @@ async fn json_of_any_depth_gets_an_answer(language: &'static str) {
     }
 }
 
-/// The table in `docs/guides/handlers.md`.
+/// The parsers differ, as "Messages" in `docs/reference/handlers.md` says.
 async fn unusual_json_is_read_as_documented(language: &'static str) {
     let with_note = |note: &str| format!(r#"{{"id":"A","quantity":2,"note":{note}}}"#);
     let documents: [(String, &[&str]); 10] = [

@@ -1,4 +1,4 @@
-//! Reads the files of test cases. `docs/guides/handlers.md` describes their keys.
+//! Reads the files of test cases. `docs/reference/handlers.md` describes their keys.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
