@@ -43,7 +43,7 @@ pub(crate) fn span(
         "process",
         subscription,
         message_id = short_id(message),
-        attempt = count.deliveries(),
+        delivery = count.deliveries(),
         trace_id = trace.map(|trace| display(trace.trace())),
         parent_id = trace.map(|trace| display(trace.parent())),
     )
@@ -191,7 +191,7 @@ pub(crate) fn unmarked(subscription: &str, message: &Message) {
     tracing::warn!(
         subscription,
         message_id = short_id(message),
-        "message handled but not marked, because the state store failed; it may be handled again"
+        "message handled but not marked, because the store failed; it may be handled again"
     );
 }
 

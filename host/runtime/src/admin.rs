@@ -19,6 +19,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::removal::TenantRemoval;
 use crate::report;
+use crate::test_messages::TestPublisher;
 use crate::timeline::ActivityApi;
 use crate::token::AdminToken;
 use crate::values::ValuesApi;
@@ -121,13 +122,14 @@ impl AdminListener {
             logs: services.store.logs.clone(),
             hosts: report::hosts(services, &registry),
             metrics,
+            test_messages: Arc::new(TestPublisher::new(registry.clone())),
             queues: Some(registry),
             version: env!("CARGO_PKG_VERSION"),
         };
         if let Err(error) =
             pumphouse_admin::serve(self.listener, self.tls, ports, stop.cancelled()).await
         {
-            tracing::error!(%error, "admin listener ended");
+            tracing::error!(%error, "admin API ended");
         }
     }
 }

@@ -92,7 +92,7 @@ fn install(
 ) -> Result<(), LogError> {
     let from_env = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
     let (text, origin) = from_env
-        .map_or_else(|| (settings.filter.clone(), "the settings"), |text| (text, "RUST_LOG"));
+        .map_or_else(|| (settings.filter.clone(), "the configuration"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
     subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)?;
@@ -126,7 +126,8 @@ where
     match (format, is_terminal) {
         (LogFormat::Text, _) | (LogFormat::Auto, true) => {
             let layer = tracing_subscriber::fmt::layer();
-            layer.fmt_fields(text::EscapedFields).with_ansi(colors).with_writer(writer).boxed()
+            let layer = layer.with_ansi(colors).with_writer(writer);
+            layer.fmt_fields(text::EscapedFields).event_format(text::Full).boxed()
         }
         (LogFormat::Json, _) | (LogFormat::Auto, false) => json::JsonLayer { writer }.boxed(),
     }

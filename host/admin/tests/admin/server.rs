@@ -69,7 +69,7 @@ async fn readiness_is_one_word_and_ignores_what_tenants_break() {
         (None, 200, "ready"),
         (Some(Readiness::Starting), 503, "starting"),
         (Some(Readiness::Stopping), 503, "stopping"),
-        (Some(Readiness::StateStoreFailed), 503, "state-store-failed"),
+        (Some(Readiness::StoreFailed), 503, "store-failed"),
         (Some(Readiness::EmbeddedBrokerFailed), 503, "embedded-broker-failed"),
     ] {
         *admin.host.not_ready.lock().unwrap() = not_ready;
@@ -129,7 +129,7 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "handler": "t0000/a",
             "messages_per_second": 0.1,
             "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,
-            "bindings": [{ "handler": "t0000/a", "handled": 7, "deferred": 6, "failed": 5, "rejected": 4 }],
+            "handlers": [{ "handler": "t0000/a", "handled": 7, "deferred": 6, "failed": 5, "rejected": 4 }],
             "unmatched": 0,
         }],
         "workers": { "warnings": [], "failures": [] },

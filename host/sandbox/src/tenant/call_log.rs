@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Count, Fault, Message, TraceContext};
 use pumphouse_http::LoggedRequest;
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
 use crate::util::escape;
 
-const TARGET: &str = "pumphouse::guest";
+const TARGET: &str = "pumphouse::handler";
 const HTTP_TARGET: &str = "pumphouse_http";
 
 pub(crate) const MAX_LINE_BYTES: usize = 4 * 1024;
@@ -90,7 +91,7 @@ impl LogContext {
             "process",
             subscription = &*self.subscription,
             message_id = escape(&self.message.id, MAX_FIELD_BYTES),
-            attempt = self.count.deliveries(),
+            delivery = self.count.deliveries(),
             trace_id = trace.map(|trace| display(trace.trace())),
             parent_id = trace.map(|trace| display(trace.parent())),
         )
@@ -236,7 +237,7 @@ impl CallLog {
 
     fn emit(&self, level: LogLevel, context: &str, text: &str) {
         let handler = &*self.version.spec.name;
-        let version = &*self.version.digest;
+        let version = short_digest(&self.version.digest);
         let message_id = escape(&self.call.message.id, MAX_FIELD_BYTES);
         // The log has no level above `ERROR`.
         let critical = (level == LogLevel::Critical).then_some(true);
@@ -247,7 +248,7 @@ impl CallLog {
                     target: TARGET,
                     Level::$severity,
                     handler, version, message_id, critical, context, text,
-                    "guest log"
+                    "handler log"
                 )
             };
         }

@@ -196,9 +196,9 @@ async fn a_handler_calls_a_service_with_a_secret(language: &'static str) {
 async fn the_error_names_a_missing_grant(language: &'static str) {
     let all = pricing_service().await;
     for (grants, advice) in [
-        (Grants { config: Default::default(), ..all.clone() }, "grants.config.pricing_url = "),
+        (Grants { config: Default::default(), ..all.clone() }, "grants.settings.pricing_url = "),
         (Grants { secrets: Default::default(), ..all.clone() }, "grants.secrets.pricing = "),
-        (Grants { secrets: Default::default(), ..all.clone() }, "; granted: config.pricing_url"),
+        (Grants { secrets: Default::default(), ..all.clone() }, "; granted: settings.pricing_url"),
         (Grants { http: Default::default(), ..all }, "grants.http"),
     ] {
         let probe = Probe::load(language, grants, InstancePolicy::Reused).await;
@@ -224,7 +224,7 @@ async fn json_of_any_depth_gets_an_answer(language: &'static str) {
     }
 }
 
-/// The table in `docs/guides/handlers.md`.
+/// The parsers differ, as "Messages" in `docs/reference/handlers.md` says.
 async fn unusual_json_is_read_as_documented(language: &'static str) {
     let with_note = |note: &str| format!(r#"{{"id":"A","quantity":2,"note":{note}}}"#);
     let documents: [(String, &[&str]); 10] = [

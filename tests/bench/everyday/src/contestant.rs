@@ -57,7 +57,7 @@ impl Contestant {
             let config = setup.folder.join(format!("{name}.toml"));
             fs::write(&config, configuration(setup, servers, entrant, &queues)?)?;
             command = Command::new(&setup.pumphouse);
-            command.arg("run").arg(config);
+            command.args(["run", "--config"]).arg(config);
         } else {
             command = setup.worker(handler)?;
             command.arg(servers.sqs_endpoint()).args(&queues).arg(load.concurrency.to_string());
@@ -199,7 +199,7 @@ limits = {{ concurrency = {concurrency}, memory = "128MiB" }}
 
 [tenants.tenant{index}.handlers.orders]
 component = {component:?}
-grants.config = {{ {config} }}
+grants.settings = {{ {config} }}
 grants.secrets = {{ {secrets} }}
 grants.http = [{{ host = {service:?}, methods = ["POST", "PUT"], private = true }}]
 

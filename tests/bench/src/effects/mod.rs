@@ -25,7 +25,7 @@ use crate::report::Line;
 use crate::runtime::{self, clock};
 
 /// The heading above this group's table in `docs/results/benchmarks.md`.
-pub(crate) const HEADING: &str = "## Publishing and SQL";
+pub(crate) const HEADING: &str = "### Publishing and SQL";
 
 /// Our estimate for a request to SQS from the same region.
 const SQS_DELAY: Duration = Duration::from_millis(10);
@@ -40,7 +40,7 @@ async fn measure(options: &Options) -> Result<Vec<Line>> {
     // Uses the disk of the build directory, because a temporary folder may be in memory.
     let executable = std::env::current_exe()?;
     let folder = tempfile::tempdir_in(executable.parent().unwrap_or(Path::new(".")));
-    let folder = folder.context("creating a state directory")?;
+    let folder = folder.context("creating a state folder")?;
     let folder = folder.path();
 
     let mut lines = forward::on_sqs(folder, SQS_DELAY, options).await?;

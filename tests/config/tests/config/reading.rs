@@ -33,7 +33,7 @@ fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
         host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", secrets_key.env = "KEY", admin = { listen = "off", metrics_listen = "0.0.0.0:9181", tls = { cert_file = "cert.pem", key_file = "key.pem" } }, shutdown_timeout = "1m30s", max_instances = 7, isolation = "none", http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
-        embedded.store = "memory"
+        embedded.mode = "memory"
         "#,
     );
     assert_eq!(config.host.state, PathBuf::from("/var/lib/pumphouse"));
@@ -62,7 +62,7 @@ fn a_handler_inherits_its_tenants_limits() {
         [tenants.acme.handlers.orders]
         component = "orders.wasm"
         limits = { deadline = "5s", concurrency = 4 }
-        grants = { logging = false, config = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
+        grants = { logging = false, settings = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
         "#,
     );
     let tenant = &config.tenants["acme"];
@@ -94,6 +94,7 @@ fn every_key_of_a_subscription_is_read() {
         invalid_message = { embedded.queue = "invalid" }
         deduplicate = { key = "header:idempotency-key", ttl = "48h" }
         reads_dead_letters = true
+        allow_test_messages = true
         semantics = "deduplicated"
         ordering = "none"
         native = { max_receive_count = 9, dead_letter.queue = "native-dead" }
@@ -132,6 +133,7 @@ fn every_key_of_a_subscription_is_read() {
     assert_eq!(deduplicate.key, DeduplicationKey::Header("idempotency-key".into()));
     assert_eq!(deduplicate.ttl, SECONDS(48 * 3600));
     assert!(subscription.reads_dead_letters);
+    assert!(subscription.allow_test_messages);
     assert_eq!(
         (subscription.semantics, subscription.ordering),
         (Some(Semantics::Deduplicated), Some(Ordering::None))

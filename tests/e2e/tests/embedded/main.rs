@@ -29,24 +29,26 @@ mod kill;
 mod leaks;
 mod logs;
 mod new_project;
+mod next_steps;
 mod openapi;
 // These need a program with SQS and PostgreSQL.
 #[cfg(feature = "cloud")]
 mod packages;
+mod pages;
 mod reload;
 mod sandbox;
 mod secrets;
-mod session;
 mod shutdown;
 mod sign_in;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
 mod status;
 mod stored_logs;
-mod story;
 mod tenant_data;
 mod tenants;
+mod terminal;
 mod test_cases;
+mod test_messages;
 mod tls;
 mod tokens;
 // These need a program with the exporter of traces.
@@ -55,6 +57,7 @@ mod traces;
 mod untrusted;
 mod values;
 mod versions;
+mod words;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -62,12 +65,13 @@ fn main() -> std::process::ExitCode {
         5,
         &[
             new_project::TESTS,
-            story::TESTS,
+            pages::TESTS,
             leaks::TESTS,
             #[cfg(feature = "cloud")]
             sql_compiled::TESTS,
             versions::TESTS,
             dev::TESTS,
+            next_steps::TESTS,
             canary::TESTS,
             access::TESTS,
             activity::TESTS,
@@ -91,7 +95,6 @@ fn main() -> std::process::ExitCode {
             reload::TESTS,
             sandbox::TESTS,
             secrets::TESTS,
-            session::TESTS,
             shutdown::TESTS,
             sign_in::TESTS,
             status::TESTS,
@@ -103,8 +106,10 @@ fn main() -> std::process::ExitCode {
             #[cfg(feature = "cloud")]
             traces::TESTS,
             test_cases::TESTS,
+            test_messages::TESTS,
             untrusted::TESTS,
             values::TESTS,
+            words::TESTS,
         ],
     )
 }

@@ -93,7 +93,7 @@ fn usage_is_reported_for_each_tenant() {
     assert!(globex["usage"]["cpu_seconds"].as_f64() > Some(0.5), "{globex:#}");
     let handlers = api(&env, "/v1/handlers?tenant=globex");
     let greeter = &handlers["handlers"][0];
-    assert_eq!(greeter["grants"], json!(["logging", "config.greeting"]));
+    assert_eq!(greeter["grants"], json!(["logging", "settings.greeting"]));
     assert_eq!(
         (&greeter["limits"]["cpu"], &greeter["usage"]["acks"]),
         (&json!("200ms"), &json!(0))
@@ -102,16 +102,16 @@ fn usage_is_reported_for_each_tenant() {
     let metrics = host.metrics();
     let calls = |tenant, handler, outcome| {
         let labels = [("tenant", tenant), ("handler", handler), ("outcome", outcome)];
-        metrics.sum("pumphouse_guest_calls_total", &labels)
+        metrics.sum("pumphouse_handler_calls_total", &labels)
     };
     assert_eq!(calls("acme", "acme/orders", "ack"), 100.0);
     assert_eq!(calls("globex", "globex/greeter", "fault"), total as f64);
-    let cpu = metrics.sum("pumphouse_guest_cpu_seconds_total", &[("tenant", "globex")]);
+    let cpu = metrics.sum("pumphouse_handler_cpu_seconds_total", &[("tenant", "globex")]);
     assert!(cpu > 0.5, "{cpu}");
 
     let output = env.command("tenants", &[]).ok();
     assert!(output.stdout.contains("acme") && output.stdout.contains("globex"), "{output:#?}");
-    let output = env.command("tenants", &["--json", "--handlers", "acme"]).ok();
+    let output = env.command("tenants", &["--json", "--tenant", "acme"]).ok();
     let listed: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(listed["handlers"][0]["usage"]["acks"], 100);
 
@@ -167,7 +167,7 @@ component = "{guests}/secrets.wasm"
 
 [tenants.acme.handlers.work.grants]
 logging = true
-config = { url = { env = "ACME_TOKEN" } }
+settings = { url = { env = "ACME_TOKEN" } }
 secrets = { token = { env = "ACME_TOKEN" } }
 
 [subscriptions.work]
@@ -312,7 +312,7 @@ fn check_prints_limits_and_grants() {
         "tenant acme",
         "limits.weight",
         "handler globex/greeter",
-        "config.greeting",
+        "settings.greeting",
         "0 errors, 0 warnings",
     ] {
         assert!(output.stdout.contains(printed), "{printed} in {}", output.stdout);
@@ -321,7 +321,7 @@ fn check_prints_limits_and_grants() {
     let output = env.command("check", &["--json"]).ok();
     let printed: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(printed["tenants"][0]["limits"]["messages_rate"], "500/s");
-    assert_eq!(printed["handlers"][1]["grants"], json!(["logging", "config.greeting"]));
+    assert_eq!(printed["handlers"][1]["grants"], json!(["logging", "settings.greeting"]));
 }
 
 fn invoke_takes_grants_from_the_command_line() {
@@ -343,7 +343,7 @@ fn invoke_takes_grants_from_the_command_line() {
     assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
     let config = "[tenants.a.handlers.b]\ncomponent = 'b.wasm'\ngrants.http = [{ host = 'http://127.0.0.1:9', private = true }]";
     fs::write(env.path("grants.toml"), config).unwrap();
-    let output = invoke("http", &http, &["--grants", "grants.toml"]).ok();
+    let output = invoke("http", &http, &["--config", "grants.toml"]).ok();
     assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
     assert!(
         fs::read_dir(env.path("user-cache/pumphouse")).unwrap().count() > 0,

@@ -88,18 +88,19 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
 }
 
 fn build(env: &TestEnv, folder: &Path) -> Output {
-    let mut build = env.pumphouse(&["build", "--output", "handler.wasm"]);
+    let mut build = env.pumphouse(&["build", "--output"]);
+    build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
     // Shares the compilers with `cargo xtask guests --all`.
     let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
     let downloads = root().join(downloads.unwrap_or_else(|| "target/test-servers".into()));
-    build.arg(folder).env("XDG_CACHE_HOME", downloads.join("user-cache"));
+    build.env("XDG_CACHE_HOME", downloads.join("user-cache"));
     run_within(TIMEOUT, &mut build, "")
 }
 
 fn configuration(moto: &Moto) -> String {
     let httpbin = ("HTTPBIN_URL", moto.tls_endpoint() + "/httpbin");
     let variables = moto.variables().into_iter().chain([httpbin]);
-    let variables = variables.map(|(name, value)| format!("grants.config.{name} = {value:?}\n"));
+    let variables = variables.map(|(name, value)| format!("grants.settings.{name} = {value:?}\n"));
     let rules = [moto.endpoint(), moto.tls_endpoint()]
         .map(|host| format!(r#"{{ host = "{host}", methods = ["*"], private = true }}"#));
 
