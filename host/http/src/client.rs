@@ -136,6 +136,16 @@ impl HttpClients {
         pools.retain(|pool| pool.upgrade().inspect(|pool| pool.close_expired()).is_some());
     }
 
+    /// Closes all connections that no request uses.
+    pub fn close_idle(&self) {
+        self.pools.lock().iter().filter_map(Weak::upgrade).for_each(|pool| pool.close_all());
+    }
+
+    /// Whether all tenants together have as many connections as the host allows.
+    pub fn is_full(&self) -> bool {
+        self.active_limits.is_exhausted() && self.idle_limits.is_exhausted()
+    }
+
     /// The trusted certificate authorities, as DER. Empty until a client has needed them.
     pub fn roots(&self) -> Vec<Bytes> {
         self.tls.get().map(|tls| tls.roots.clone()).unwrap_or_default()

@@ -117,7 +117,7 @@ impl HttpClient {
         let allows_private = allows_private && rule.allows_private();
 
         let deadline = Instant::now().checked_add(timeout).ok_or(DialError(Cause::Timeout))?;
-        // Only the worker knows which of its connections are idle, so both limits apply as one.
+        // The host doesn't know when the connection is idle, so either kind of permit will do.
         let permit = async {
             tokio::select! {
                 permit = self.active_limit.acquire() => permit,

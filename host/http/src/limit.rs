@@ -23,6 +23,10 @@ impl Limits {
         Self { host: Arc::new(Semaphore::new(max)), max_per_tenant, tenants: Mutex::default() }
     }
 
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.host.available_permits() == 0
+    }
+
     pub(crate) fn for_tenant(&self, tenant: &str) -> Limit {
         let new = || Limit {
             host: self.host.clone(),

@@ -67,6 +67,10 @@ impl Pool {
         }
     }
 
+    pub(crate) fn close_all(&self) {
+        self.idle.lock().clear();
+    }
+
     pub(crate) fn close_expired(&self) {
         let now = Instant::now();
         self.idle.lock().retain(|idle| now < idle.expires);

@@ -43,6 +43,8 @@ pub enum Command {
     Cancel(Id),
     /// Answers an `Event::Request`.
     Reply(Id, Reply),
+    /// The host has reached its limit on connections.
+    CloseIdleConnections,
 }
 
 /// Something that many calls use.

@@ -222,10 +222,19 @@ async fn dial(
         };
 
     let socket = Arc::new(WorkerSocket::new(stream, socket_permit));
-    worker.state.lock().sockets.push(Arc::downgrade(&socket));
+    worker.state.lock().sockets.add(&socket);
     worker.send(frame(Reply::Connected { is_private }).with_file(socket.clone()).holding(permit));
     drop(client);
+    let _close_on_drop = CloseGuard(worker, socket);
     pending().await
+}
+
+struct CloseGuard(Arc<Worker>, Arc<WorkerSocket>);
+
+impl Drop for CloseGuard {
+    fn drop(&mut self) {
+        self.0.close_socket(&self.1);
+    }
 }
 
 /// The parent limits the number of its children.

@@ -116,7 +116,13 @@ fn watch(supervisor: &Weak<Supervisor>, mut sharing: Sharing, memory_limit: &Tot
 
         let samples: Vec<_> =
             active.iter().map(|tenant| (&**tenant, tenant.check(elapsed))).collect();
-        memory_limit.enforce(&active.iter().flat_map(|it| it.workers()).collect::<Vec<_>>());
+
+        let workers: Vec<_> = active.iter().flat_map(|tenant| tenant.workers()).collect();
+        memory_limit.enforce(&workers);
+        if supervisor.launcher.http_clients.is_full() {
+            workers.iter().for_each(|worker| worker.close_idle_connections());
+        }
+
         let is_busy = sharing.update(&samples, elapsed);
         interval = if is_busy { BUSY_INTERVAL } else { INTERVAL };
     }

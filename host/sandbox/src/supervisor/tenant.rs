@@ -225,7 +225,9 @@ impl TenantWorkers {
         let is_excused = is_external && !suspects.contains_key(&message);
         suspects.insert(message, if is_excused { NextWorker::Main } else { NextWorker::Separate });
 
-        let is_guilty = assignment.is_separate() || (end.tasks == 1 && !is_external);
+        let is_only_cause = assignment.is_separate() || (end.tasks == 1 && !is_external);
+        // Other tenants may have used up the memory.
+        let is_guilty = is_only_cause && failure != WorkerFailure::OutOfMemory;
         let kind = match failure {
             _ if !is_guilty => FaultKind::Host,
             WorkerFailure::Deadline | WorkerFailure::Unresponsive => FaultKind::Deadline,

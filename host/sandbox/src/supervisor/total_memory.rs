@@ -1,4 +1,4 @@
-//! Limits the memory of all workers together, by killing the largest.
+//! Limits the memory of all workers together. Ends idle workers first, and then the largest.
 //!
 //! Their own limits can add up to more than there is. The kernel would then kill a worker too, but
 //! Kubernetes kills the whole container.
@@ -34,17 +34,17 @@ impl TotalMemoryLimit {
     }
 
     pub(super) fn enforce(&self, workers: &[Arc<Worker>]) {
-        kill_largest_above(self.max_for_sockets, workers, |usage| usage.sockets);
-        kill_largest_above(self.max, workers, MemoryUsage::total);
+        shrink_to(self.max_for_sockets, workers, |usage| usage.sockets);
+        shrink_to(self.max, workers, MemoryUsage::total);
     }
 }
 
-fn kill_largest_above(max: u64, workers: &[Arc<Worker>], part: fn(MemoryUsage) -> u64) {
+fn shrink_to(max: u64, workers: &[Arc<Worker>], part: fn(MemoryUsage) -> u64) {
     let size = |worker: &Arc<Worker>| part(worker.memory());
-    while workers.iter().map(size).sum::<u64>() > max
-        && let Some(largest) = workers.iter().max_by_key(|worker| size(worker))
-    {
-        largest.kill(WorkerFailure::OutOfMemory);
+    while workers.iter().map(size).sum::<u64>() > max {
+        let candidates = workers.iter().filter(|worker| size(worker) > 0);
+        let Some(worker) = candidates.max_by_key(|it| (!it.is_busy(), size(it))) else { return };
+        worker.kill(worker.is_busy().then_some(WorkerFailure::OutOfMemory));
     }
 }
 

@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::pin::pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::connection::{Frame, write_frames};
 use super::events::{self, OpenCall};
 use super::process::{Exit, Launched, ProcessId};
-use super::socket::WorkerSocket;
+use super::socket::{Sockets, WorkerSocket};
 use super::watchdog::{Budget, Watchdog};
 use crate::executor::LoadError;
 use crate::protocol::{Command, Id};
@@ -80,7 +80,7 @@ pub(super) struct State {
     pub(super) memory: MemoryUsage,
     /// When the process's memory was read, and the processor time until then.
     memory_read_at: (Instant, Duration),
-    pub(super) sockets: Vec<Weak<WorkerSocket>>,
+    pub(super) sockets: Sockets,
     sockets_read_at: Instant,
 }
 
@@ -146,7 +146,7 @@ impl Worker {
             cpu: Duration::ZERO,
             memory: MemoryUsage::default(),
             memory_read_at: (Instant::now(), Duration::ZERO),
-            sockets: Vec::new(),
+            sockets: Sockets::default(),
             sockets_read_at: Instant::now(),
         });
         let (stop, exited) = Default::default();
@@ -189,14 +189,14 @@ impl Worker {
 
     /// Like [`Self::end`], but doesn't wait for the task that serves the worker. A worker can keep
     /// that task busy, and grow in the meantime.
-    pub(super) fn kill(&self, failure: WorkerFailure) {
+    pub(super) fn kill(&self, failure: Option<WorkerFailure>) {
         self.kill_locked(&mut self.state.lock(), failure);
     }
 
-    fn kill_locked(&self, state: &mut State, failure: WorkerFailure) {
+    fn kill_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
         if state.end.is_none() {
             self.pid.signal(Signal::KILL);
-            self.end_locked(state, Some(failure));
+            self.end_locked(state, failure);
         }
     }
 
@@ -207,6 +207,23 @@ impl Worker {
 
     pub(super) fn how_it_ended(&self) -> Option<End> {
         self.state.lock().end
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.state.lock().is_busy()
+    }
+
+    pub(super) fn close_socket(&self, socket: &Arc<WorkerSocket>) {
+        let mut state = self.state.lock();
+        if state.end.is_none() {
+            state.sockets.close(socket);
+        }
+    }
+
+    pub(super) fn close_idle_connections(&self) {
+        if !self.state.lock().sockets.is_empty() {
+            self.send(Frame::new(&Command::CloseIdleConnections));
+        }
     }
 
     /// Zero if it has ended.
@@ -231,6 +248,7 @@ impl Worker {
     pub(super) fn abandon_tasks(&self) {
         let mut state = self.state.lock();
         state.calls.clear();
+        state.sockets = Sockets::default();
         let error = LoadError::Host(state.end.unwrap_or_default().to_string());
         for creation in state.objects.drain().filter_map(|(_, object)| object.creation) {
             drop(creation.set(Err(error.clone())));
@@ -359,7 +377,7 @@ impl Worker {
         state.measure_sockets();
         let memory = state.read_memory(self.pid);
         match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
-            Err(failure) => self.kill_locked(&mut state, failure),
+            Err(failure) => self.kill_locked(&mut state, Some(failure)),
             Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
             Ok(()) => {}
         }
@@ -395,15 +413,19 @@ impl State {
     fn measure_sockets(&mut self) {
         if self.sockets_read_at.elapsed() >= SOCKET_INTERVAL {
             self.sockets_read_at = Instant::now();
-            self.sockets.retain(|socket| socket.strong_count() > 0);
-            let sockets = self.sockets.iter().filter_map(Weak::upgrade);
-            self.memory.sockets = sockets.map(|socket| socket.memory()).sum();
+            self.memory.sockets = self.sockets.measure();
         }
+    }
+
+    fn is_busy(&self) -> bool {
+        self.watchdog.tasks() > 0
+            || self.last_used.elapsed() < SHORT_IDLE_TIMEOUT
+            || self.sockets.has_lingering()
     }
 
     fn is_idle(&self, idle_timeout: Duration) -> bool {
         let idle = self.last_used.elapsed();
-        if idle < SHORT_IDLE_TIMEOUT || self.watchdog.tasks() > 0 {
+        if self.is_busy() {
             return false;
         }
 

@@ -109,6 +109,10 @@ impl Server {
                 self.calls.start(id, *data, objects);
             }
             Command::Cancel(id) => self.calls.cancel(id),
+            Command::CloseIdleConnections => {
+                let clients = self.http_clients.clone();
+                drop(self.loader.send(Box::new(move || clients.close_idle())));
+            }
             Command::Reply(id, reply) => {
                 let has_socket = matches!(reply, Reply::Connected { .. });
                 receive_reply(id, reply, has_socket.then(|| input.take_file()).transpose()?);

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::hint::{black_box, spin_loop};
 use std::io::{self, IoSliceMut, Read, Write as _};
-use std::mem::MaybeUninit;
+use std::mem::{ManuallyDrop, MaybeUninit};
 use std::os::fd::{FromRawFd as _, OwnedFd};
 use std::process::ExitCode;
 use std::thread::sleep;
@@ -149,18 +149,17 @@ impl Attacker {
             ["allocate"] => std::mem::forget(black_box(vec![1_u8; 256 * MIB])),
             ["keep", mib] => {
                 std::mem::forget(black_box(vec![1_u8; mib.parse::<usize>().unwrap() * MIB]));
-                self.report(String::new());
             }
             ["fill-sockets", port] => {
                 for id in 1.. {
-                    std::mem::forget(self.fill_socket(id, port));
+                    self.fill_socket(id, port);
                     sleep(Duration::from_millis(50));
                 }
             }
             ["hide-full-socket", port] => {
-                std::mem::forget(self.fill_socket(1, port));
+                let sent = self.fill_socket(1, port);
                 self.send(&Event::Disconnect(1));
-                self.report(String::new());
+                self.report(sent.to_string());
             }
             ["page-tables"] => system_calls::fill_page_tables(),
             ["abort"] => std::process::abort(),
@@ -192,11 +191,11 @@ impl Attacker {
         self.request_with_id(0, request)
     }
 
-    fn fill_socket(&mut self, id: Id, port: &str) -> File {
+    /// Never closes the socket. Returns the number of bytes written.
+    fn fill_socket(&mut self, id: Id, port: &str) -> usize {
         self.request_with_id(id, dial(self.version, "127.0.0.1", port.parse().unwrap()));
-        let mut socket = File::from(self.passed_file.take().unwrap());
-        while socket.write(&vec![0; MIB]).is_ok() {}
-        socket
+        let mut socket = ManuallyDrop::new(File::from(self.passed_file.take().unwrap()));
+        std::iter::from_fn(|| socket.write(&vec![0; MIB]).ok()).sum()
     }
 
     fn request_with_id(&mut self, id: Id, request: Request) -> Reply {

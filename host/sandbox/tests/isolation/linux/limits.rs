@@ -7,7 +7,8 @@ use libtest_mimic::Trial;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::isolation::WorkerFailure;
 use pumphouse_sandbox::{Limits, SandboxSettings, TenantLimits};
-use tokio::time::timeout;
+use tokio::io::{copy, sink};
+use tokio::time::{sleep, timeout};
 
 use super::common::{component, deadline_ms, deploy, eventually, no_deadline};
 use super::compiler::{endless_loop, passive_segments, recursion, uses_its_memory};
@@ -29,9 +30,9 @@ pub(super) fn trials() -> Vec<Trial> {
         computing_between_calls_is_charged_and_stopped,
         short_deadlines_do_not_give_a_larger_share,
         an_honest_worker_survives_many_deployments,
-        the_largest_worker_is_killed_if_memory_runs_short,
+        idle_workers_and_then_the_largest_end_if_memory_runs_short,
         socket_buffers_count_as_memory,
-        a_worker_can_not_keep_a_connection_that_it_reported_closed,
+        a_closed_connection_counts_until_its_data_is_sent,
         a_frozen_worker_is_replaced,
         an_idle_tenant_has_no_process,
         a_shutdown_ends_a_worker_that_ignores_it,
@@ -138,17 +139,21 @@ fn small_machine() -> Host {
 }
 
 /// Each of them stays within its own limit.
-async fn the_largest_worker_is_killed_if_memory_runs_short() {
+async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     let host = small_machine();
+    let idle = host.neighbour().await;
     let large = host.attacker(no_deadline(), &[]).await;
     let small = host.honest("small", no_deadline(), &[]).await.escape().await;
-    large.attack("keep 90").await;
-    eventually("a measurement", || large.status().workers.memory > 90 << 20).await;
-    small.attack("keep 60").await;
+    sleep(Duration::from_secs(1)).await;
 
-    eventually("the worker's end", || large.status().workers.processes.is_empty()).await;
+    tokio::select! {
+        report = large.call("keep 100") => assert_eq!(report.result.unwrap_err().kind, FaultKind::Host),
+        report = small.call("keep 55") => panic!("it ended: {report:?}"),
+    }
     assert_eq!(large.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
-    small.attack("keep 0").await;
+    let idle_end = eventually("its end", || idle.status().workers.processes.is_empty());
+    timeout(MAX_DELAY, idle_end).await.unwrap();
+    assert_eq!(idle.status().workers.failures, []);
 }
 
 async fn socket_buffers_count_as_memory() {
@@ -160,14 +165,19 @@ async fn socket_buffers_count_as_memory() {
     assert_eq!(attacker.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
 }
 
-async fn a_worker_can_not_keep_a_connection_that_it_reported_closed() {
+/// The worker reports it as closed, but keeps its copy.
+async fn a_closed_connection_counts_until_its_data_is_sent() {
     let (listener, port) = listen().await;
     let attacker = Host::new().attacker(no_deadline(), &[local_rule(port)]).await;
-    attacker.attack(&format!("hide-full-socket {port}")).await;
+    let sent = attacker.attack(&format!("hide-full-socket {port}")).await;
+    sleep(Duration::from_secs(1)).await;
+    let with_buffers = attacker.status().workers.memory;
 
-    let (connection, _) = listener.accept().await.unwrap();
-    eventually("a reset", || connection.take_error().unwrap().is_some()).await;
-    attacker.attack("keep 0").await;
+    let (mut connection, _) = listener.accept().await.unwrap();
+    let received = timeout(MAX_DELAY, copy(&mut connection, &mut sink())).await.unwrap();
+    assert_eq!(received.unwrap().to_string(), sent);
+    let freed = eventually("less memory", || attacker.status().workers.memory < with_buffers);
+    timeout(MAX_DELAY, freed).await.unwrap();
 }
 
 async fn a_frozen_worker_is_replaced() {
