@@ -111,11 +111,17 @@ async fn processor_time_is_shared_by_weight() {
     let _running =
         keep_looping(&sandbox, &["light/loop", "heavy/loop"], 16, deadline_ms(200)).await;
     let used = |name| tenant(&sandbox, name).usage.cpu.as_secs_f64();
+    let have_started = || sandbox.tenants().iter().all(|tenant| tenant.usage.calls > 0);
+    common::eventually("calls of both tenants", have_started).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let before = (used("light"), used("heavy"));
     tokio::time::sleep(Duration::from_secs(5)).await;
     let ratio = (used("heavy") - before.1) / (used("light") - before.0);
-    assert!((1.4..2.8).contains(&ratio), "twice the weight had {ratio} times the time");
+    let tenants = sandbox.tenants();
+    assert!(
+        (1.4..2.8).contains(&ratio),
+        "twice the weight had {ratio} times the time: {tenants:?}"
+    );
 }
 
 /// The call must end long before its deadline, with a fault that names the limit.
