@@ -228,7 +228,7 @@ fn http_clients(settings: &SandboxSettings) -> HttpClients {
     let http = HttpSettings {
         ca_files: settings.http_ca_files.clone(),
         admin_addresses: settings.admin_addresses.clone(),
-        max_open_files: getrlimit(Resource::Nofile).current,
+        max_open_files: settings.max_open_files.or(getrlimit(Resource::Nofile).current),
         mock: settings.http_mock.clone(),
     };
     HttpClients::new(http, settings.read_variable)

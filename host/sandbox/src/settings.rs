@@ -39,6 +39,9 @@ pub struct SandboxSettings {
     /// The machine's memory, in bytes. `None` asks the system. All workers together may use three
     /// quarters of it, or of the container's limit if that is lower.
     pub machine_memory: Option<u64>,
+    /// How many files the process may open. `None` asks the system. Handlers' connections may use
+    /// half of them.
+    pub max_open_files: Option<u64>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
     /// The same for handlers that include an interpreter, and for async handlers. Each of the two
@@ -75,6 +78,7 @@ impl Default for SandboxSettings {
             max_loaded: 2_048,
             guest_threads: None,
             machine_memory: None,
+            max_open_files: None,
             max_instances: 512,
             max_heavy_instances: 512,
             idle_timeout: Duration::from_secs(300),

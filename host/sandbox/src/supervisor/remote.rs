@@ -179,7 +179,7 @@ impl RemoteCode {
         };
 
         workers.clear_suspect(message);
-        let instance = instance.filter(|_| answer.keeps_instance && !assignment.is_separate());
+        let instance = instance.filter(|_| answer.keeps_instance && !assignment.is_separate);
         Ok((answer, instance))
     }
 

@@ -36,6 +36,10 @@ impl Sockets {
         self.all.is_empty()
     }
 
+    pub(super) fn is_sending(&self) -> bool {
+        self.all.iter().filter_map(Weak::upgrade).any(|socket| socket.is_sending())
+    }
+
     pub(super) fn has_lingering(&self) -> bool {
         !self.lingering.is_empty()
     }

@@ -67,19 +67,13 @@ enum NextWorker {
 /// The worker for one call. Dropping this ends a separate one.
 pub(super) struct Assignment {
     pub(super) worker: Arc<Worker>,
-    separate: Option<OwnedSemaphorePermit>,
-}
-
-impl Assignment {
-    pub(super) fn is_separate(&self) -> bool {
-        self.separate.is_some()
-    }
+    pub(super) is_separate: bool,
 }
 
 impl Drop for Assignment {
     fn drop(&mut self) {
-        if self.is_separate() {
-            self.worker.end(None);
+        if self.is_separate {
+            self.worker.end_after_uploads();
         }
     }
 }
@@ -101,13 +95,15 @@ impl TenantWorkers {
         message: MessageHash,
     ) -> Result<Assignment, String> {
         if self.state.lock().suspects.get(&message) != Some(&NextWorker::Separate) {
-            return Ok(Assignment { worker: self.main_worker().await?, separate: None });
+            return Ok(Assignment { worker: self.main_worker().await?, is_separate: false });
         }
 
-        let separate = self.separate_workers.clone().acquire_owned().await.ok();
+        let permit = self.separate_workers.clone().acquire_owned().await.ok();
         let this = self.clone();
-        self.on_runtime(async move { Ok(Assignment { worker: this.start(1).await?, separate }) })
-            .await
+        self.on_runtime(async move {
+            Ok(Assignment { worker: this.start(1, permit).await?, is_separate: true })
+        })
+        .await
     }
 
     /// Returns the main worker, and starts it if necessary.
@@ -143,7 +139,7 @@ impl TenantWorkers {
         }
         self.state.lock().next_start = Some(Instant::now() + RESTART_INTERVAL);
 
-        let worker = self.start(self.tenant.limits().max_running).await?;
+        let worker = self.start(self.tenant.limits().max_running, None).await?;
         self.state.lock().main_worker = Some(worker.clone());
         Ok(worker)
     }
@@ -163,7 +159,12 @@ impl TenantWorkers {
         self.launcher.runtime.spawn(work).await.map_err(|_| End::default().to_string())?
     }
 
-    async fn start(self: &Arc<Self>, max_running: usize) -> Result<Arc<Worker>, String> {
+    /// Holds `permit` until the worker has ended.
+    async fn start(
+        self: &Arc<Self>,
+        max_running: usize,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<Arc<Worker>, String> {
         // Boxed, so that this rare path doesn't enlarge every call's future.
         let launched = Box::pin(self.launcher.launch(&self.tenant.name, max_running)).await?;
         let (worker, frames) = Worker::new(self.tenant.clone(), launched.process.pid, max_running);
@@ -174,6 +175,7 @@ impl TenantWorkers {
         self.launcher.runtime.spawn(async move {
             let (exit, used) = guard.worker.serve(launched, frames).await;
             guard.tenant.record_end(&guard.worker, &exit, used);
+            drop(permit);
         });
         Ok(worker)
     }
@@ -225,17 +227,18 @@ impl TenantWorkers {
         let is_excused = is_external && !suspects.contains_key(&message);
         suspects.insert(message, if is_excused { NextWorker::Main } else { NextWorker::Separate });
 
-        let is_only_cause = assignment.is_separate() || (end.tasks == 1 && !is_external);
-        // Other tenants may have used up the memory.
-        let is_guilty = is_only_cause && failure != WorkerFailure::OutOfMemory;
+        let is_only_cause = assignment.is_separate || (end.tasks == 1 && !is_external);
         let kind = match failure {
-            _ if !is_guilty => FaultKind::Host,
+            _ if !is_only_cause => FaultKind::Host,
+            // Other tenants may have used up the memory.
+            WorkerFailure::OutOfMemory => FaultKind::Host,
             WorkerFailure::Deadline | WorkerFailure::Unresponsive => FaultKind::Deadline,
             WorkerFailure::Cpu => FaultKind::Cpu,
-            WorkerFailure::Memory | WorkerFailure::OutOfMemory => FaultKind::Memory,
+            WorkerFailure::Memory => FaultKind::Memory,
             WorkerFailure::Protocol => FaultKind::InvalidResult,
             WorkerFailure::Crashed | WorkerFailure::Killed => FaultKind::Trap,
         };
+        let is_guilty = kind != FaultKind::Host;
         let cause = if is_guilty { "while it ran only this call" } else { "during this call" };
         Fault::new(kind, format!("{end} {cause}"))
     }

@@ -44,7 +44,7 @@ fn shrink_to(max: u64, workers: &[Arc<Worker>], part: fn(MemoryUsage) -> u64) {
     while workers.iter().map(size).sum::<u64>() > max {
         let candidates = workers.iter().filter(|worker| size(worker) > 0);
         let Some(worker) = candidates.max_by_key(|it| (!it.is_busy(), size(it))) else { return };
-        worker.kill(worker.is_busy().then_some(WorkerFailure::OutOfMemory));
+        worker.end(worker.is_busy().then_some(WorkerFailure::OutOfMemory));
     }
 }
 

@@ -168,7 +168,8 @@ impl Worker {
         };
 
         let is_invalid = result.is_err_and(|error| error.kind() == io::ErrorKind::InvalidData);
-        self.end(Some(if is_invalid { WorkerFailure::Protocol } else { WorkerFailure::Killed }));
+        let failure = if is_invalid { WorkerFailure::Protocol } else { WorkerFailure::Killed };
+        self.state.lock().record_end(Some(failure));
         let used = self.state.lock().take_cpu(self.pid);
 
         let exit = process.end().await;
@@ -187,21 +188,22 @@ impl Worker {
         self.end_locked(&mut self.state.lock(), failure);
     }
 
-    /// Like [`Self::end`], but doesn't wait for the task that serves the worker. A worker can keep
-    /// that task busy, and grow in the meantime.
-    pub(super) fn kill(&self, failure: Option<WorkerFailure>) {
-        self.kill_locked(&mut self.state.lock(), failure);
-    }
-
-    fn kill_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
-        if state.end.is_none() {
-            self.pid.signal(Signal::KILL);
-            self.end_locked(state, failure);
+    /// A server may answer before it has read a request, so an upload can outlast its call.
+    pub(super) fn end_after_uploads(&self) {
+        let mut state = self.state.lock();
+        if state.sockets.is_sending() {
+            state.is_retired = true;
+        } else {
+            self.end_locked(&mut state, None);
         }
     }
 
     fn end_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
-        state.end.get_or_insert(End { failure, tasks: state.watchdog.tasks() });
+        if state.end.is_none() {
+            // `serve` kills it too, but a worker can keep that task busy, and grow in the meantime.
+            self.pid.signal(Signal::KILL);
+            state.record_end(failure);
+        }
         self.stop.cancel();
     }
 
@@ -377,7 +379,7 @@ impl Worker {
         state.measure_sockets();
         let memory = state.read_memory(self.pid);
         match memory.and_then(|memory| state.watchdog.check(elapsed, used, memory)) {
-            Err(failure) => self.kill_locked(&mut state, Some(failure)),
+            Err(failure) => self.end_locked(&mut state, Some(failure)),
             Ok(()) if state.is_idle(idle_timeout) => self.end_locked(&mut state, None),
             Ok(()) => {}
         }
@@ -389,6 +391,11 @@ impl State {
     pub(super) fn add_object(&mut self, id: Id, object: ObjectEntry) {
         self.watchdog.reserve_memory(object.memory);
         self.objects.insert(id, object);
+    }
+
+    /// Keeps the first reason.
+    fn record_end(&mut self, failure: Option<WorkerFailure>) {
+        self.end.get_or_insert(End { failure, tasks: self.watchdog.tasks() });
     }
 
     fn take_cpu(&mut self, pid: ProcessId) -> Duration {

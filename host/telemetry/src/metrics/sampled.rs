@@ -255,7 +255,7 @@ impl Sampler {
 
         scrape.gauge(
             "pumphouse_worker_memory_bytes",
-            "Private memory of the tenant's workers",
+            "Private memory of the tenant's workers, including their socket buffers",
             tenants.map(|load| load.worker_memory as f64),
         );
 

@@ -60,11 +60,14 @@ impl Host {
     async fn load_with(&self, name: &str, text: &str, limits: Limits, grants: Grants) -> Handler {
         let file = component(text);
         let limits = Limits { memory: 2 << 20, ..limits };
-        let spec = HandlerSpec { limits, grants, ..HandlerSpec::new(name, &*file) };
+        self.load_spec(HandlerSpec { limits, grants, ..HandlerSpec::new(name, &*file) }).await
+    }
+
+    pub(super) async fn load_spec(&self, spec: HandlerSpec) -> Handler {
         Handler {
+            tenant: spec.name.split_once('/').unwrap().0.to_owned(),
             loaded: self.sandbox.load(spec).await.unwrap(),
             sandbox: self.sandbox.clone(),
-            tenant: name.split_once('/').unwrap().0.to_owned(),
         }
     }
 

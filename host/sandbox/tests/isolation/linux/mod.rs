@@ -1,5 +1,5 @@
-//! The tests are in `confinement`, `events` and `limits`. The code in `escaped`, `system_calls` and
-//! `compiler` runs in workers.
+//! The tests are in `confinement`, `connections`, `events` and `limits`. The code in `escaped`,
+//! `system_calls` and `compiler` runs in workers.
 
 /// Lists async functions as tests.
 macro_rules! trials {
@@ -11,6 +11,7 @@ macro_rules! trials {
 mod common;
 mod compiler;
 mod confinement;
+mod connections;
 mod escaped;
 mod events;
 mod host;
@@ -33,7 +34,7 @@ pub(crate) fn main() -> ExitCode {
 
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(TEST_THREADS);
-    let trials = [limits::trials(), confinement::trials(), events::trials()];
+    let trials = [limits::trials(), confinement::trials(), connections::trials(), events::trials()];
     libtest_mimic::run(&arguments, trials.into_iter().flatten().collect()).exit_code()
 }
 
