@@ -57,6 +57,11 @@ pub enum TestMessageError {
     /// Only the host may set this header.
     #[error("the header {0:?} is reserved for the host; remove it")]
     ReservedHeader(String),
+    /// The subscription recognizes duplicates by this header.
+    #[error(
+        "the header {0:?} is the deduplication key, so a real message with its value would be skipped; remove it"
+    )]
+    DeduplicationKey(String),
     /// The tenant has reached this limit.
     #[error("the tenant has sent {0} test messages in the last minute; try again later")]
     TooFrequent(usize),
@@ -71,7 +76,9 @@ impl From<TestMessageError> for ApiError {
             TestMessageError::Unknown(_) => StatusCode::NOT_FOUND,
             TestMessageError::NotAllowed(_) => StatusCode::FORBIDDEN,
             TestMessageError::Unsuitable(_) => StatusCode::CONFLICT,
-            TestMessageError::ReservedHeader(_) => StatusCode::UNPROCESSABLE_ENTITY,
+            TestMessageError::ReservedHeader(_) | TestMessageError::DeduplicationKey(_) => {
+                StatusCode::UNPROCESSABLE_ENTITY
+            }
             TestMessageError::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
             TestMessageError::Broker(error) => return error.into(),
         };

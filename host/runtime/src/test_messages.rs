@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pumphouse_admin::{Published, TestMessageError, TestMessages};
 use pumphouse_config::Subscription;
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{BoxFuture, PublishError};
+use pumphouse_contract::{DeduplicationKey, Outgoing};
 use pumphouse_dead_letters::Publishing;
 use pumphouse_pump::is_host_metadata;
 use tokio::time::timeout;
@@ -86,6 +86,7 @@ impl TestMessages for TestPublisher {
             let sending = async {
                 if tenant.is_some() {
                     self.admit_tenant(subscription, &active).await?;
+                    refuse_deduplication_key(&message, subscription)?;
                 }
                 send(message, subscription, &active).await
             };
@@ -94,6 +95,16 @@ impl TestMessages for TestPublisher {
                 .await
                 .map_err(|_| unavailable(subscription, silence.into()))?
         })
+    }
+}
+
+/// Without that header, the message's id is its key, which no real message can have.
+fn refuse_deduplication_key(message: &Outgoing, to: &Subscription) -> Result<()> {
+    match to.deduplicate.as_ref().map(|it| &it.key) {
+        Some(DeduplicationKey::Header(name)) if message.headers.get(name).is_some() => {
+            Err(TestMessageError::DeduplicationKey(name.clone()))
+        }
+        _ => Ok(()),
     }
 }
 

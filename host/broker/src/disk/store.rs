@@ -56,7 +56,7 @@ pub(super) struct MessageRow {
     pub(super) queue: i64,
     pub(super) key: Option<Arc<str>>,
     pub(super) headers: Headers,
-    /// The bytes of its body and headers.
+    /// The bytes of its body, headers, ordering key and content type.
     pub(super) size: usize,
     pub(super) published_at: Timestamp,
     pub(super) count: u32,
@@ -173,6 +173,7 @@ impl Store {
             "SELECT m.seq, m.queue, m.ordering_key, m.published_at,
                     d.count, d.first_received_at, d.until, d.length,
                     m.headers, length(m.headers) + length(m.body)
+                        + octet_length(concat(m.ordering_key, m.content_type))
              FROM message AS m LEFT JOIN delivery AS d ON d.seq = m.seq ORDER BY m.seq",
         )?;
 

@@ -131,3 +131,18 @@ fn expired_deduplication_ids_are_purged_in_parts() {
         assert_eq!(store.number("SELECT count(*) FROM recent").unwrap(), remaining);
     }
 }
+
+#[test]
+fn the_size_after_a_restart_includes_the_ordering_key_and_the_content_type() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    let text = Some("ä".repeat(100));
+    let large = Message { ordering_key: text.clone(), content_type: text, ..message() };
+    for message in [message(), large] {
+        store.transaction(|transaction| transaction.insert(1, &message).map(drop)).unwrap();
+    }
+
+    let mut sizes = Vec::new();
+    store.for_each_message(Timestamp(1), |row| sizes.push(row.size)).unwrap();
+    assert_eq!(sizes[1] - sizes[0], 400);
+}

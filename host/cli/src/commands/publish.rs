@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::args::{HostOptions, Publish};
 use crate::commands::client::Client;
 use crate::commands::{messages, read, split_pair, target};
-use crate::exit::{Exit, print};
+use crate::exit::{Exit, note, print};
 use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
@@ -145,9 +145,14 @@ impl Publisher {
             if !subscription.chars().all(is_name) {
                 bail!("no subscription {subscription:?}; `pumphouse status` lists them");
             }
-            Ok(Self::Subscription { client: Client::find(options)?, name: subscription.to_owned() })
+            let client = Client::find(options)?;
+            if !client.is_configured() {
+                note(format!("publishing through {}", client.url()));
+            }
+            Ok(Self::Subscription { client, name: subscription.to_owned() })
         };
-        if target::has_url(options) {
+        // A token may be a tenant's, which must not go around the host's checks.
+        if target::has_url(options) || target::has_token() {
             return through_host();
         }
 
@@ -155,10 +160,6 @@ impl Publisher {
         let source = find_source(&config, subscription)?;
         let endpoint = source.endpoint.clone();
         if endpoint.connection.is_embedded() {
-            // The token may be a tenant's, which can't name a queue.
-            if target::has_token() {
-                return through_host();
-            }
             return Ok(Self::Queue { client: Client::find(options)?, endpoint });
         }
 

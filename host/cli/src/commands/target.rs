@@ -40,9 +40,13 @@ impl Target {
     pub(super) fn find(options: &HostOptions) -> Result<Self> {
         let configured = || Self::from_config(&load_config(options.config.path())?);
         let mut target = match (&options.url, variable(URL_VARIABLE)) {
-            (Some(url), _) => Self::at_url(url, options)?,
             // The token in the environment belongs to the host in the environment.
+            (Some(url), Some(other)) if parse_url(&other).as_ref() != Ok(url) => {
+                return Self::at_url(url, options);
+            }
             (None, Some(_)) if options.config.is_given() => return configured(),
+
+            (Some(url), _) => Self::at_url(url, options)?,
             (None, Some(text)) => {
                 let url = parse_url(&text).map_err(|error| anyhow!("{URL_VARIABLE}: {error}"))?;
                 // A tenant that forgets its token must not act as the operator of a local host.
@@ -124,16 +128,29 @@ pub(super) fn variable(name: &str) -> Option<String> {
 
 /// If the file has errors, also says how to reach the host without it.
 fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
+    let no_host = |problem: &str| {
+        InvalidConfig(format!(
+            "{problem}\nname a host's configuration with --config, or set {URL_VARIABLE} and {TOKEN_VARIABLE}"
+        ))
+    };
     match host::load(path) {
+        // Otherwise a token would go to any program at the default address.
+        Ok(_) if has_only_build_settings(path) => {
+            Err(no_host(&format!("{} describes no host", path.display())))
+        }
         Ok(loaded) => Ok(loaded.config),
         Err(InvalidConfig(errors)) if path.is_file() => {
             Err(InvalidConfig(format!("{}\n{USE_URL}", errors.trim_end())))
         }
-        Err(InvalidConfig(error)) => Err(InvalidConfig(format!(
-            "{}\nname a host's configuration with --config, or set {URL_VARIABLE} and {TOKEN_VARIABLE}",
-            error.trim_end()
-        ))),
+        Err(InvalidConfig(error)) => Err(no_host(error.trim_end())),
     }
+}
+
+/// `build --entry` creates such a file.
+fn has_only_build_settings(path: &Path) -> bool {
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let Ok(toml) = toml_span::parse(&text) else { return false };
+    toml.has_key("build") && toml.as_table().is_some_and(|table| table.len() == 1)
 }
 
 /// The address at which this machine reaches a listener.

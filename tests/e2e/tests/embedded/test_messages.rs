@@ -22,7 +22,7 @@ fn config() -> String {
         );
     }
     for (name, tenant, queue, extra) in [
-        ("work", "acme", "work", ""),
+        ("work", "acme", "work", "deduplicate.key = 'header:order-id'"),
         ("theirs", "other", "theirs", "dead_letter.embedded.queue = 'dead'"),
         ("repair", "acme", "dead", "reads_dead_letters = true"),
         ("first", "acme", "shared", ""),
@@ -85,6 +85,7 @@ fn a_test_message_cannot_forge_metadata() {
         "firstMessageId",
         "redriveCount",
         "idempotency-key",
+        "order-id",
         "pumphouse",
         "ApproximateReceiveCount",
         "CloudPubSubDeadLetterSourceSubscription",

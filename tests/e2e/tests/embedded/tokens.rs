@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     a_role_includes_only_the_roles_before_it,
     revoking_a_token_ends_its_open_requests,
     a_token_stops_working_when_it_expires,
+    a_token_in_the_environment_goes_to_no_other_host,
     a_tenant_with_too_many_open_requests_does_not_affect_others,
 }
 
@@ -334,6 +335,27 @@ fn revoking_a_token_ends_its_open_requests() {
     assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
     assert!(as_tenant(&env, &token, &["status"]).stderr.contains("revoked"));
     assert!(!run(&mut env.pumphouse(&["tokens", "list"]), "").ok().stdout.contains("laptop"));
+}
+
+fn a_token_in_the_environment_goes_to_no_other_host() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+    let token = create_token(&env, "other/ci", "operate");
+    let pause = |arguments: &[&str], url: &str| {
+        let mut command = env.pumphouse(&["pause", "work"]);
+        run(command.args(arguments).env("PUMPHOUSE_URL", url).env("PUMPHOUSE_TOKEN", &token), "")
+    };
+
+    // This works with the operator's token, which the command finds in the host's folder.
+    let _ = pause(&["--url", &env.admin()], "https://example.com:9180").ok();
+    assert!(!host.log.text().contains("token other/ci"));
+    let _ = as_tenant(&env, &token, &["resume", "work", "--url", &env.admin()]).ok();
+    assert!(host.log.text().contains("token other/ci"));
+
+    let project = env.path("project.toml");
+    std::fs::write(&project, "build.entry = 'app.main'").unwrap();
+    let refused = pause(&["--config", project.to_str().unwrap()], "");
+    assert!(refused.stderr.contains("describes no host"), "{refused:#?}");
 }
 
 fn a_token_stops_working_when_it_expires() {

@@ -193,5 +193,6 @@ impl File<'_> {
         self.add(format!("handler = '{}'", self.revision.name_of(source.handler())));
         self.add(self.broker.source(source));
         self.add_limit("concurrency", &[8, 4, 2]);
+        self.add("allow_test_messages = true");
     }
 }

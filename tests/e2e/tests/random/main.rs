@@ -42,7 +42,7 @@ const FIXED_RUNS: [&str; 7] = [
     "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
     "rocketmq,isolation,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
-    "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role",
+    "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role,test-messages",
     "embedded,isolation,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
     "embedded,isolation,database,publishes,kill-worker,freeze-worker,long-freeze-worker",
 ];

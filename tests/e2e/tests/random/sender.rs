@@ -70,6 +70,13 @@ impl Sender {
         self.send(message, broker)
     }
 
+    /// Returns a good message that the caller sends in another way.
+    pub(crate) fn add_unconfirmed(&mut self, queue: Queue) -> Message {
+        let message = self.new_message(queue);
+        self.messages.push(message.clone());
+        message
+    }
+
     pub(crate) fn send_duplicate(&mut self, broker: &dyn Broker, number: usize) {
         let Message { original, key, ordering_key, .. } = self.messages[number].clone();
         let message = Message { original, key, ordering_key, ..self.new_message(Queue::Orders) };

@@ -20,7 +20,7 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::args::{Build, CONFIG_FILE};
 use crate::exit::{Exit, note, print};
@@ -62,6 +62,18 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
         note(format!("saved {entry} in {CONFIG_FILE}; `dev`, `test` and `deploy` use it too"));
     }
     Ok(Exit::Done)
+}
+
+/// Fails if the file of `--config` names another function than the one that the project builds.
+pub(super) fn refuse_other_entry(config: &Path) -> Result<()> {
+    let Some(entry) = entry::read(config)? else { return Ok(()) };
+    ensure!(
+        entry::read(CONFIG_FILE.as_ref())?.as_ref() == Some(&entry),
+        "`build.entry` counts only in the project's {CONFIG_FILE}, not in {}; run \
+         `pumphouse build --entry {entry} --output FILE`, and deploy that file",
+        config.display()
+    );
+    Ok(())
 }
 
 /// Returns the path of the component.

@@ -11,12 +11,11 @@ use pumphouse_telemetry::Escaped;
 
 use super::rollout::{POLL_INTERVAL, describe, get_patiently, wait_for_hosts};
 use super::spinner;
+use crate::args::versions::Deploy;
 use crate::commands::client::Client;
 use crate::commands::render::count;
 use crate::exit::{Exit, print};
 
-const CONTINUES: &str =
-    "The canary continues; `pumphouse status` shows it, and `pumphouse rollback` ends it.";
 const UNKNOWN: &str = "the canary has started, but its result is unknown; see `pumphouse history`";
 
 /// Succeeds if the canary is promoted, and every host then runs it.
@@ -24,16 +23,16 @@ pub(super) fn wait_for_verdict(
     client: &Client,
     handler: &str,
     start: &HistoryEntry,
-    timeout: Duration,
+    arguments: &Deploy,
 ) -> Result<Exit> {
-    wait_for_end(client, handler, start.number, timeout)?;
+    wait_for_end(client, handler, start.number, arguments)?;
 
     let history: History =
         get_patiently(client, &format!("/v1/handlers/{handler}/versions")).context(UNKNOWN)?;
     match history.entries.iter().find(|entry| entry.number == start.number + 1) {
         Some(HistoryEntry { kind: ChangeKind::CanaryPromoted, .. }) => {
             print("the canary was promoted");
-            wait_for_hosts(client, handler, start, timeout)
+            wait_for_hosts(client, handler, start, arguments.wait.timeout)
         }
         Some(HistoryEntry { kind: ChangeKind::CanaryRolledBack, error: Some(error), .. }) => {
             let lines: Vec<_> = error.lines().map(|line| Escaped(line).to_string()).collect();
@@ -44,7 +43,12 @@ pub(super) fn wait_for_verdict(
 }
 
 /// Shows the canary's progress. The timeout begins after its minimum time.
-fn wait_for_end(client: &Client, handler: &str, number: u64, timeout: Duration) -> Result<()> {
+fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy) -> Result<()> {
+    let continues = format!(
+        "The canary continues; `{}` shows it, and `{}` ends it.",
+        arguments.handler.host.command_line("status"),
+        arguments.handler.command_line("rollback")
+    );
     let path = format!("/v1/handlers/{handler}/rollout");
     let read_rollout = || get_patiently::<Rollout>(client, &path).context(UNKNOWN);
 
@@ -52,7 +56,7 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, timeout: Duration) 
     let Some(plan) = read_rollout()?.desired.canary.map(|canary| canary.plan) else {
         return Ok(());
     };
-    let limit = Duration::from_secs(plan.min_seconds).saturating_add(timeout);
+    let limit = Duration::from_secs(plan.min_seconds).saturating_add(arguments.wait.timeout);
     print(format!(
         "it gets {}% of the messages, and needs {} s and {} to be promoted",
         plan.percent,
@@ -69,12 +73,12 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, timeout: Duration) 
 
         let behind: Vec<_> = hosts.iter().filter(|it| it.state != RolloutState::Running).collect();
         if behind.iter().any(|host| host.state == RolloutState::Failed) {
-            bail!("a host can't load the canary\n{}\n{CONTINUES}", describe(&behind));
+            bail!("a host can't load the canary\n{}\n{continues}", describe(&behind));
         }
 
         let progress = progress(&canary.unwrap_or_default(), started.elapsed(), plan, behind.len());
         if started.elapsed() > limit {
-            bail!("timed out; {progress}\n{CONTINUES}");
+            bail!("timed out; {progress}\n{continues}");
         }
 
         spinner.set_message(progress);

@@ -13,7 +13,7 @@ use super::rollout::wait_for_hosts;
 use super::spinner;
 use crate::args::versions::{Deploy, Rollback};
 use crate::args::{Build, HostOptions, quote};
-use crate::commands::build::build_component;
+use crate::commands::build::{build_component, refuse_other_entry};
 use crate::commands::client::Client;
 use crate::commands::handler_name::connect;
 use crate::commands::read;
@@ -31,7 +31,11 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let history: History = client.get(&path)?;
 
     note(format!("deploying {handler} to {}", client.url()));
-    let file = arguments.file.clone().map_or_else(|| build_component(&Build::default()), Ok)?;
+    let build = || {
+        refuse_other_entry(arguments.handler.host.config.path())?;
+        build_component(&Build::default())
+    };
+    let file = arguments.file.clone().map_or_else(build, Ok)?;
     let component = read(&file)?;
 
     let path = format!("{path}?{}", query(&Digest::of(&component), arguments));
@@ -49,7 +53,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
         print(format!(
             "deployed version {version} of {handler} as a canary (history entry {number})"
         ));
-        wait_for_verdict(&client, &handler, &entry, arguments.wait.timeout)
+        wait_for_verdict(&client, &handler, &entry, arguments)
     } else {
         print(format!("deployed version {version} of {handler} (history entry {number})"));
         let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;
@@ -97,6 +101,9 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     let request = RollbackRequest { version: arguments.to.clone(), force: arguments.force };
     let request = serde_json::to_vec(&request)?;
 
+    if !client.is_configured() {
+        note(format!("rolling back {handler} on {}", client.url()));
+    }
     let spinner = spinner(CHECKING);
     let entry: HistoryEntry =
         client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;

@@ -3,12 +3,12 @@
 use std::thread::sleep;
 
 use jiff::Timestamp;
-use pumphouse_e2e::{Signal, TIMEOUT};
+use pumphouse_e2e::{Signal, TIMEOUT, run_within};
 use rand::rngs::StdRng;
 
 use super::{deploying, wait_until_working};
 use crate::brokers::Queue;
-use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, write_atomically};
+use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, unique, write_atomically};
 use crate::config::TEMPORARY_TENANT;
 use crate::features::SHORT_TTL;
 use crate::journal::{Period, Promise};
@@ -19,6 +19,30 @@ use crate::run::Run;
 const SLOW_CALL_MS: u64 = 15_000;
 /// The length of the first secret. Each rotation adds a letter.
 const SECRET_LENGTH: usize = 16;
+
+/// A tenant publishes through a host. With a shared store, another host may have made its token.
+pub(super) fn send_test_messages(run: &Run<'_>, random: &mut StdRng) {
+    let machine = run.any_machine(random);
+    let issuer = if run.features.shares_store { run.any_machine(random) } else { machine };
+    let name = format!("acme/{}", unique("laptop"));
+    let mut token = String::new();
+    let has_token = run.expect_success(|| {
+        let output = issuer.command(&["tokens", "create", &name, "--role", "deploy"], "");
+        output.stdout.trim().clone_into(&mut token);
+        output
+    });
+    if !has_token {
+        return;
+    }
+
+    for _ in 0..3 {
+        let message = run.sender.lock().add_unconfirmed(Queue::Sibling);
+        let mut command = machine.env.pumphouse(&["publish", "sibling", "--body", &message.text()]);
+        command.env("PUMPHOUSE_URL", machine.env.admin()).env("PUMPHOUSE_TOKEN", &token);
+        let is_confirmed = run.expect_success(|| run_within(RECOVERY_TIMEOUT, &mut command, ""));
+        run.sender.lock().messages[message.body.number].is_confirmed = is_confirmed;
+    }
+}
 
 /// Changes the limits of both tenants.
 pub(super) fn reload(run: &Run<'_>, _: &mut StdRng) {
