@@ -92,7 +92,7 @@ fn warns(directory: &Path) -> bool {
     tracing::subscriber::with_default(subscriber, || {
         drop(Store::open(directory).unwrap());
     });
-    fs::read_to_string(path).unwrap().contains("store was deleted or emptied")
+    fs::read_to_string(path).unwrap().contains("file was deleted or emptied")
 }
 
 #[test]
