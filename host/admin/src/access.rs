@@ -56,7 +56,8 @@ impl Access {
         headers: &HeaderMap,
     ) -> ApiResult<Option<Caller>> {
         let address = peer.ip().to_canonical();
-        let sender = format!("{} from {address}", claimed_name(headers));
+        let sender = claimed_name(headers)
+            .map_or_else(|| address.to_string(), |name| format!("{name} from {address}"));
         if self.is_operator(secret) {
             return Ok(Some(Caller::operator(&sender, self.ports.clone())));
         }
@@ -146,12 +147,12 @@ pub(crate) async fn check(
 
 /// The `From` header as one word, so that it can't imitate the address and the token that follow it
 /// in the audit log.
-fn claimed_name(headers: &HeaderMap) -> String {
-    let name = text(headers, header::FROM).unwrap_or("unknown");
-    shorten(
+fn claimed_name(headers: &HeaderMap) -> Option<String> {
+    let name = text(headers, header::FROM).filter(|name| !name.is_empty())?;
+    Some(shorten(
         &name.replace(|c: char| !c.is_alphanumeric() && !c.is_ascii_graphic(), "_"),
         MAX_NAME_BYTES,
-    )
+    ))
 }
 
 pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {

@@ -34,7 +34,7 @@ pub struct Published {
     pub id: String,
     /// The subscription's source.
     pub source: String,
-    /// The source with its broker, such as `embedded orders`.
+    /// The source in words, such as `the queue orders`.
     pub label: String,
 }
 

@@ -87,6 +87,15 @@ impl Fault {
     pub fn new(kind: FaultKind, detail: impl Into<String>) -> Self {
         Self { kind, detail: detail.into(), backtrace: Vec::new(), last_logs: Vec::new() }
     }
+
+    /// The backtrace, unless its only frame repeats the file and line in `detail`.
+    #[must_use]
+    pub fn frames_to_show(&self) -> &[String] {
+        let [frame] = self.backtrace.as_slice() else { return &self.backtrace };
+        // `price (handler.py:17)` or `at handler.js:17`
+        let place = frame.trim_end_matches(')').rsplit(['(', ' ']).next().unwrap_or_default();
+        if self.detail.contains(&format!("({place})")) { &[] } else { &self.backtrace }
+    }
 }
 
 /// The kinds of fault.
@@ -233,5 +242,24 @@ impl CallReport {
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
         Self { result: Err(fault), usage: CallUsage::default(), output: Vec::new(), hold: None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backtrace_is_shown_unless_it_only_repeats_the_place() {
+        for (frames, shown) in [
+            (&["handle (a.py:13)"][..], 0),
+            (&["at a.py:13"], 0),
+            (&["handle (a.py:1)"], 1),
+            (&["price (a.py:13)", "handle (a.py:20)"], 2),
+        ] {
+            let backtrace = frames.iter().map(ToString::to_string).collect();
+            let fault = Fault { backtrace, ..Fault::new(FaultKind::Error, "KeyError (a.py:13)") };
+            assert_eq!(fault.frames_to_show().len(), shown, "{frames:?}");
+        }
     }
 }

@@ -264,7 +264,7 @@ impl<'a> Redriver<'a> {
             return Ok(Resolution::new(DeadLetterResult::Planned, format!("to call {handlers}")));
         }
 
-        let detail = format!("by {handlers} as {}", message.id);
+        let detail = format!("by {handlers} (new message id {})", message.id);
         match pump.redrive(message, to).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(error.into()),
@@ -317,7 +317,10 @@ impl<'a> Redriver<'a> {
             Ok(Err(error)) => return Err(error.to_string().into()),
             Err(_) => return Err(unconfirmed(&format!("{source} did not confirm it in time"))),
         };
-        Ok(Resolution::new(DeadLetterResult::Published, format!("to {source} as {id}")))
+        Ok(Resolution::new(
+            DeadLetterResult::Published,
+            format!("to {source} (new message id {id})"),
+        ))
     }
 
     /// Opens each subscription's source only once.

@@ -52,7 +52,7 @@ pub(crate) fn span(
 /// Logs a fault if the tenant's log rate allows it. `times` counts its occurrences so far.
 pub(crate) fn fault(fault: &Fault, times: u64, version: &dyn Version, span: impl Fn() -> Span) {
     let error = shorten(&fault.detail, MAX_TEXT_BYTES);
-    let backtrace = shorten(&fault.backtrace.join(" < "), MAX_LIST_BYTES);
+    let backtrace = shorten(&fault.frames_to_show().join(" < "), MAX_LIST_BYTES);
     let logs = fault.last_logs.join(" | ");
     let (_, last_logs) =
         logs.split_at(logs.ceil_char_boundary(logs.len().saturating_sub(MAX_LIST_BYTES)));

@@ -81,7 +81,7 @@ impl Rejected<'_> {
 
         match published {
             Ok(copy) => {
-                self.log_published(&copy, sink.as_ref(), to.label());
+                self.log_published(&copy, sink.as_ref());
                 let took = self.context.now().since(started);
                 self.by.observer.record(Event::CopyPublished { to, reason, took });
                 Ok(())
@@ -127,7 +127,7 @@ impl Rejected<'_> {
         shorten(&self.cause.to_string(), MAX_TEXT_BYTES)
     }
 
-    fn log_published(&self, copy: &Outgoing, sink: &dyn Sink, kind: &str) {
+    fn log_published(&self, copy: &Outgoing, sink: &dyn Sink) {
         if copy.is_bare_copy() {
             tracing::warn!(
                 subscription = self.context.name(),
@@ -145,8 +145,7 @@ impl Rejected<'_> {
             message_id = short_id(self.message.message()),
             reason = self.reason.label(),
             destination = sink.name(),
-            kind,
-            count = self.message.count().0,
+            delivery = self.message.count().deliveries(),
             rejection = self.description(),
             "message rejected"
         );

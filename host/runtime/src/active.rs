@@ -19,6 +19,7 @@ use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::databases::DatabasePools;
 use crate::handlers::LoadedHandlers;
+use crate::logs::LogFlush;
 use crate::removal::KnownTenants;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
@@ -45,6 +46,7 @@ pub(crate) struct Services {
     pub(crate) tracer: Option<Arc<dyn Tracer>>,
     pub(crate) indexed_depths: Arc<IndexedDepths>,
     pub(crate) timeline: Arc<HostTimeline>,
+    pub(crate) log_flush: Arc<LogFlush>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
     pub(crate) shutdown_timeout: Duration,

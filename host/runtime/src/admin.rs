@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::active::Services;
 use crate::error::{Error, Result};
+use crate::logs::FlushedLogs;
 use crate::readiness;
 use crate::registry::Registry;
 use crate::removal::TenantRemoval;
@@ -119,7 +120,10 @@ impl AdminListener {
                 registry: registry.clone(),
                 clock: services.clock.clone(),
             }),
-            logs: services.store.logs.clone(),
+            logs: Arc::new(FlushedLogs {
+                stored: services.store.logs.clone(),
+                flush: services.log_flush.clone(),
+            }),
             hosts: report::hosts(services, &registry),
             metrics,
             test_messages: Arc::new(TestPublisher::new(registry.clone())),

@@ -204,6 +204,7 @@ impl Builder {
             tracer: self.tracer,
             indexed_depths: Arc::new(indexed_depths),
             timeline,
+            log_flush: Arc::default(),
             tail: Arc::default(),
             customize: self.customize,
             shutdown_timeout: registry.active().config.host.shutdown_timeout,

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pumphouse_admin::{Published, TestMessageError, TestMessages};
 use pumphouse_config::Subscription;
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{BoxFuture, PublishError};
-use pumphouse_contract::{DeduplicationKey, Outgoing};
+use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_dead_letters::Publishing;
 use pumphouse_pump::is_host_metadata;
 use tokio::time::timeout;
@@ -114,7 +115,7 @@ async fn send(message: Outgoing, to: &Subscription, active: &ActiveConfig) -> Re
     let id = sink.publish(message).await?;
 
     let endpoint = &to.source.endpoint;
-    Ok(Published { id, source: endpoint.name.clone(), label: endpoint.to_string() })
+    Ok(Published { id, source: endpoint.name.clone(), label: endpoint.label() })
 }
 
 fn unavailable(subscription: &Subscription, why: String) -> TestMessageError {

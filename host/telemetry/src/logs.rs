@@ -17,6 +17,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry};
 use limit::LimitedWriter;
 pub use limit::MAX_LINE_BYTES;
 pub use text::{Escaped, escape_invisible};
+use text::{Style, TextLayer};
 
 /// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,11 +80,8 @@ pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
 /// # Errors
 /// Fails like [`init_logs`].
 pub fn init_command_logs() -> Result<(), LogError> {
-    let layer = tracing_subscriber::fmt::layer().with_writer(LimitedWriter(std::io::stderr));
-    install(
-        &LogSettings::default(),
-        layer.fmt_fields(text::EscapedFields).event_format(text::Brief).boxed(),
-    )
+    let layer = TextLayer { writer: LimitedWriter(std::io::stderr), style: Style::Brief };
+    install(&LogSettings::default(), layer.boxed())
 }
 
 fn install(
@@ -125,9 +123,7 @@ where
     let writer = LimitedWriter(writer);
     match (format, is_terminal) {
         (LogFormat::Text, _) | (LogFormat::Auto, true) => {
-            let layer = tracing_subscriber::fmt::layer();
-            let layer = layer.with_ansi(colors).with_writer(writer);
-            layer.fmt_fields(text::EscapedFields).event_format(text::Full).boxed()
+            TextLayer { writer, style: Style::Full { colors } }.boxed()
         }
         (LogFormat::Json, _) | (LogFormat::Auto, false) => json::JsonLayer { writer }.boxed(),
     }

@@ -207,16 +207,20 @@ fn read(mut response: Response<Body>) -> Result<String> {
     let text = body.read_to_string().context(UNREADABLE)?;
     if status == StatusCode::UNAUTHORIZED {
         bail!(
-            "the host answers {status}: the token is missing, wrong, expired or revoked; put a valid one in \
+            "the token is missing, wrong, expired or revoked; put a valid one in \
              {TOKEN_VARIABLE}, or run the command as the host's user and with its configuration"
         );
     }
 
     if !status.is_success() {
         let problem: Value = serde_json::from_str(&text).unwrap_or_default();
-        let detail = problem.get("detail").and_then(Value::as_str).unwrap_or(&text);
-        let lines = Vec::from_iter(detail.lines().map(|line| Escaped(line).to_string()));
-        bail!("the host answers {status}: {}", lines.join("\n"));
+        let explanation = match problem.get("detail").and_then(Value::as_str) {
+            Some(detail) => detail.to_owned(),
+            // The response may come from a proxy.
+            None => format!("unexpected response: {status}\n{text}"),
+        };
+        let lines = Vec::from_iter(explanation.lines().map(|line| Escaped(line).to_string()));
+        bail!("{}", lines.join("\n"));
     }
     Ok(text)
 }

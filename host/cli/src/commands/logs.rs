@@ -23,7 +23,7 @@ pub(crate) fn logs(arguments: &Logs) -> Result<Exit> {
 
     let mut page: LogPage = client.get(&path)?;
     if page.lines.is_empty() {
-        note(format!("{handler} has logged nothing yet; new lines take a second or two"));
+        note(format!("{handler} has logged nothing yet"));
     } else if !page.lines.iter().any(is_wanted) {
         note(format!("{handler} has logged nothing since then"));
     } else if arguments.since.is_some()

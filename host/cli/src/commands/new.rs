@@ -35,7 +35,7 @@ const RESERVED: [&str; 16] = [
 const NEXT_STEPS: &str = "  pumphouse dev      # try it with messages that you type
   pumphouse test     # run its test cases
   pumphouse run      # start a host, and leave it running
-  pumphouse deploy   # in a second terminal: deploy to that host
+  pumphouse deploy   # in another terminal: deploy to that host
 
 To deploy to your team's host instead, set PUMPHOUSE_URL and PUMPHOUSE_TOKEN.";
 

@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use crate::args::{HostOptions, Publish};
 use crate::commands::client::Client;
+use crate::commands::render::count;
 use crate::commands::{messages, read, split_pair, target};
 use crate::exit::{Exit, note, print};
 use crate::host;
@@ -31,7 +32,10 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
             let Published { id, source, label } =
                 publisher.publish(&message).map_err(|error| match published {
                     0 => error,
-                    _ => error.context(format!("publishing failed after {published} messages")),
+                    _ => error.context(format!(
+                        "publishing failed after {}",
+                        count(published, "message")
+                    )),
                 })?;
             (message.id, target) = (id, label);
             published += 1;
@@ -42,7 +46,7 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     }
 
     if !arguments.json {
-        print(format!("published {published} to {target}"));
+        print(format!("published {} to {target}", count(published, "message")));
     }
     Ok(Exit::Done)
 }
@@ -185,7 +189,7 @@ impl Publisher {
                 (runtime.block_on(sink.publish(message.clone().into()))?, endpoint)
             }
         };
-        Ok(Published { id, source: endpoint.name.clone(), label: endpoint.to_string() })
+        Ok(Published { id, source: endpoint.name.clone(), label: endpoint.label() })
     }
 }
 

@@ -61,11 +61,8 @@ const FAILED_WORKERS: &[(Column, &str)] = &[
     (Right("TIMES"), "times"),
     (Left("REASON"), "detail"),
 ];
-const QUEUES: &[(Column, &str)] = &[
-    (Left("UNREAD QUEUE"), "name"),
-    (Right("WAITING"), "waiting"),
-    (Left("NOTE"), "is_destination"),
-];
+const QUEUES: &[(Column, &str)] =
+    &[(Left("QUEUE"), "name"), (Right("WAITING"), "waiting"), (Left("NOTE"), "is_destination")];
 
 /// The condition of a handler that isn't ready.
 const HAS_PROBLEM: &str = "problem";
@@ -312,7 +309,7 @@ fn cell(entry: &Value, path: &str) -> String {
         ("tenant", tenant) if entry.get("host").is_some() => {
             format!("{tenant} on {}", text(entry, "host"))
         }
-        ("is_destination", "true") => "rejected messages".to_owned(),
+        ("is_destination", "true") => "see `pumphouse dead-letters`".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),
         (_, text) => text.to_owned(),
     }

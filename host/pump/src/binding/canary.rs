@@ -173,7 +173,7 @@ fn describe(result: &Result<Outcome, Fault>, message: &Message) -> Option<Canary
         Ok(Outcome::Reject(rejection)) => {
             (format!("the handler rejected the message: {}", rejection.description), &[][..])
         }
-        Err(fault) => (fault.detail.clone(), &fault.backtrace[..]),
+        Err(fault) => (fault.detail.clone(), fault.frames_to_show()),
     };
 
     Some(CanaryFailure {

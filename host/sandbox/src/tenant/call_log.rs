@@ -164,8 +164,8 @@ impl CallLog {
 
     /// Adds a redacted fault to the tenant's lines. The pump writes it to the operator's log.
     pub(crate) fn keep_fault(&self, fault: &Fault) {
-        let line = self.to_line(LogLevel::Error, escape(&fault.detail, MAX_LINE_BYTES));
-        let backtrace = fault.backtrace.clone();
+        let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
+        let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
     }
 

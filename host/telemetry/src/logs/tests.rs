@@ -95,9 +95,9 @@ fn no_line_is_longer_than_the_limit() {
 }
 
 #[test]
-fn a_line_of_text_is_readable() {
+fn a_line_of_text_has_no_repeated_or_empty_fields() {
     let line = one_line(LogFormat::Text, || {
-        let _span = tracing::info_span!("process", subscription = "orders", attempt = 2).entered();
+        let _span = tracing::info_span!("process", message_id = "m-1", delivery = 2).entered();
         tracing::info!(
             message_id = "m-1",
             took = 1.5,
@@ -108,7 +108,8 @@ fn a_line_of_text_is_readable() {
     });
     let (time, rest) = line.split_once(' ').unwrap();
     assert!(time.ends_with('Z'), "{line}");
-    let expected = r#"INFO process{subscription=orders attempt=2}: message acknowledged message_id=m-1 took=1.5 text="two words" empty="""#;
+    let expected =
+        r#"INFO message acknowledged message_id=m-1 took=1.5 text="two words" delivery=2"#;
     assert_eq!(rest.trim_start(), expected);
 }
 

@@ -3,131 +3,169 @@
 use std::borrow::Cow;
 use std::error::Error;
 use std::fmt::{self, Write};
+use std::io::Write as _;
 
 use pumphouse_contract::with_causes;
 use tracing::field::{Field, Visit};
+use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level};
-use tracing_subscriber::Registry;
-use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+use tracing_subscriber::layer::Context;
+use tracing_subscriber::{Layer, Registry};
 
-/// Formats fields as `name=value`, and the message without its name. The default formatter doesn't
-/// escape line breaks and control sequences in `Display` values.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct EscapedFields;
-
-struct Visitor<'a> {
-    writer: Writer<'a>,
-    is_first: bool,
-    result: fmt::Result,
+/// Writes each event as its message and `name=value` pairs. The default formatter repeats the fields
+/// of spans, and doesn't escape line breaks and control sequences in `Display` values.
+pub(crate) struct TextLayer<W> {
+    pub(crate) writer: W,
+    pub(crate) style: Style,
 }
 
-impl<'a> FormatFields<'a> for EscapedFields {
-    fn format_fields<R: RecordFields>(&self, writer: Writer<'a>, fields: R) -> fmt::Result {
-        let mut visitor = Visitor { writer, is_first: true, result: Ok(()) };
-        fields.record(&mut visitor);
-        visitor.result
-    }
+#[derive(Clone, Copy)]
+pub(crate) enum Style {
+    /// For a host's log.
+    Full { colors: bool },
+    /// Without the time and the fields of spans. Of a handler's line, it shows only the text.
+    Brief,
 }
 
-impl Visitor<'_> {
-    fn write(&mut self, field: &Field, value: &str) {
-        let name = field.name();
-        // Records from the `log` crate have these fields. The line already shows their target and
-        // level. The whole digest next to a `version` is for programs, which read JSON.
-        if name.starts_with("log.") || name == "digest" || self.result.is_err() {
-            return;
+impl<W: for<'w> MakeWriter<'w> + 'static> Layer<Registry> for TextLayer<W> {
+    fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, Registry>) {
+        if let Some(span) = context.span(id) {
+            let mut fields = Fields::default();
+            attributes.record(&mut fields);
+            span.extensions_mut().insert(fields);
         }
+    }
 
-        let separator = if std::mem::take(&mut self.is_first) { "" } else { " " };
-        self.result = match name {
-            "message" => write!(self.writer, "{separator}{}", Escaped(value)),
-            _ if is_plain(value) => write!(self.writer, "{separator}{name}={value}"),
-            _ => write!(self.writer, "{separator}{name}={}", Quoted(value)),
+    fn on_record(&self, id: &Id, values: &Record<'_>, context: Context<'_, Registry>) {
+        if let Some(span) = context.span(id)
+            && let Some(fields) = span.extensions_mut().get_mut::<Fields>()
+        {
+            values.record(fields);
+        }
+    }
+
+    fn on_event(&self, event: &Event<'_>, context: Context<'_, Registry>) {
+        let mut fields = Fields::default();
+        event.record(&mut fields);
+
+        let line = match self.style {
+            Style::Full { colors } => {
+                for span in context.event_scope(event).into_iter().flatten() {
+                    if let Some(outer) = span.extensions().get::<Fields>() {
+                        fields.add_missing(outer);
+                    }
+                }
+                full_line(event, &fields, colors)
+            }
+            Style::Brief => brief_line(event, &fields),
         };
+        // If standard error is closed, there is no other place to report the error.
+        let _ = self.writer.make_writer_for(event.metadata()).write_all(line.as_bytes());
     }
 }
 
-impl Visit for Visitor<'_> {
+fn full_line(event: &Event<'_>, fields: &Fields, colors: bool) -> String {
+    let mut time = String::new();
+    // If the clock can't be read, only the time is missing.
+    let _ = SystemTime.format_time(&mut Writer::new(&mut time));
+
+    let level = *event.metadata().level();
+    let start = if colors {
+        format!("\x1b[2m{time}\x1b[0m \x1b[{}m{level:>5}\x1b[0m", ansi_color(level))
+    } else {
+        format!("{time} {level:>5}")
+    };
+
+    // The names of our modules appear only in lines for debugging.
+    let target = fields.get("log.target").unwrap_or(event.metadata().target());
+    if level > Level::INFO || !target.starts_with("pumphouse_") {
+        format!("{start} {}: {fields}\n", Escaped(target))
+    } else {
+        format!("{start} {fields}\n")
+    }
+}
+
+fn ansi_color(level: Level) -> u8 {
+    match level {
+        Level::ERROR => 31, // red
+        Level::WARN => 33,  // yellow
+        Level::INFO => 32,  // green
+        _ => 34,            // blue
+    }
+}
+
+fn brief_line(event: &Event<'_>, fields: &Fields) -> String {
+    let level = *event.metadata().level();
+    let start = if level == Level::INFO { String::new() } else { format!("{level} ") };
+    match fields.get("text") {
+        Some(text) if event.metadata().target() == "pumphouse::handler" => {
+            format!("{start}{}\n", Escaped(text))
+        }
+        _ => format!("{start}{fields}\n"),
+    }
+}
+
+/// The fields of an event or a span, in their order.
+#[derive(Default)]
+struct Fields(Vec<(&'static str, String)>);
+
+impl Fields {
+    fn get(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(other, _)| *other == name).map(|(_, value)| value.as_str())
+    }
+
+    fn add_missing(&mut self, outer: &Self) {
+        for (name, value) in &outer.0 {
+            if self.get(name).is_none() {
+                self.0.push((name, value.clone()));
+            }
+        }
+    }
+}
+
+impl fmt::Display for Fields {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut separator = "";
+        for (name, value) in &self.0 {
+            // Records from the `log` crate have their origin in fields. The whole digest next to a
+            // `version` is for programs, which read JSON.
+            if value.is_empty() || name.starts_with("log.") || *name == "digest" {
+                continue;
+            }
+
+            match *name {
+                "message" => write!(f, "{separator}{}", Escaped(value))?,
+                _ if is_plain(value) => write!(f, "{separator}{name}={value}")?,
+                _ => write!(f, "{separator}{name}={}", Quoted(value))?,
+            }
+            separator = " ";
+        }
+        Ok(())
+    }
+}
+
+impl Visit for Fields {
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.write(field, value);
+        self.0.push((field.name(), value.to_owned()));
     }
 
     fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
-        self.write(field, &with_causes(value));
+        self.0.push((field.name(), with_causes(value)));
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.write(field, &format!("{value:?}"));
+        self.0.push((field.name(), format!("{value:?}")));
     }
-}
-
-/// Formats a line of a host's log. The names of our modules appear only in lines for debugging.
-pub(crate) struct Full;
-
-impl FormatEvent<Registry, EscapedFields> for Full {
-    fn format_event(
-        &self,
-        context: &FmtContext<'_, Registry, EscapedFields>,
-        writer: Writer<'_>,
-        event: &Event<'_>,
-    ) -> fmt::Result {
-        let metadata = event.metadata();
-        let has_target =
-            *metadata.level() > Level::INFO || !metadata.target().starts_with("pumphouse_");
-        tracing_subscriber::fmt::format()
-            .with_target(has_target)
-            .format_event(context, writer, event)
-    }
-}
-
-/// Formats an event without its time and spans. Of a handler's line, it shows only the text.
-pub(crate) struct Brief;
-
-impl FormatEvent<Registry, EscapedFields> for Brief {
-    fn format_event(
-        &self,
-        _: &FmtContext<'_, Registry, EscapedFields>,
-        mut writer: Writer<'_>,
-        event: &Event<'_>,
-    ) -> fmt::Result {
-        let metadata = event.metadata();
-        if *metadata.level() != Level::INFO {
-            write!(writer, "{} ", metadata.level())?;
-        }
-
-        let mut text = TextField(None);
-        event.record(&mut text);
-        match text.0 {
-            Some(text) if metadata.target() == "pumphouse::handler" => {
-                write!(writer, "{}", Escaped(&text))?
-            }
-            _ => EscapedFields.format_fields(writer.by_ref(), event)?,
-        }
-
-        writeln!(writer)
-    }
-}
-
-/// The field `text` of an event.
-struct TextField(Option<String>);
-
-impl Visit for TextField {
-    fn record_str(&mut self, field: &Field, value: &str) {
-        if field.name() == "text" {
-            self.0 = Some(value.to_owned());
-        }
-    }
-
-    fn record_debug(&mut self, _: &Field, _: &dyn fmt::Debug) {}
 }
 
 /// Whether the value is a single word that needs no quotation marks.
 fn is_plain(value: &str) -> bool {
     let plain =
         |c: char| !is_unsafe(c) && !c.is_whitespace() && !matches!(c, '"' | '=' | '{' | '}');
-    !value.is_empty() && value.chars().all(plain)
+    value.chars().all(plain)
 }
 
 /// Characters that end a line, control a terminal or change the order in which text appears.

@@ -134,6 +134,16 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
+    /// For sentences: `the queue orders` on the embedded broker, and `Acme orders` on another.
+    #[must_use]
+    pub fn label(&self) -> String {
+        if self.connection.is_embedded() {
+            format!("the queue {}", self.name)
+        } else {
+            self.to_string()
+        }
+    }
+
     /// An endpoint that has only a name.
     #[must_use]
     pub fn new(connection: &Arc<ConnectionConfig>, name: &str) -> Self {

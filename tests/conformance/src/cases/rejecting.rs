@@ -80,15 +80,15 @@ fn original_id(copy: &pumphouse_contract::Delivery) -> &str {
     metadata(copy, names::ORIGINAL_MESSAGE_ID)
 }
 
-/// Checks that the host logged one line at info for a rejected message, with its destination, count
-/// and reason.
+/// Checks that the host logged one line at info for a rejected message, with its destination,
+/// delivery and reason.
 fn check_log_line(host: &Host, id: &str, destination: &str) -> Result<()> {
     let mut lines = host.lines(Level::INFO, REJECTED);
     lines.retain(|line| line.field("message_id") == id);
     ensure_eq(&format!("lines about {id}"), lines.len(), 1)?;
     let line = lines.first().context("no line")?;
     ensure_eq("the destination", line.field("destination"), destination)?;
-    ensure_eq("the count", line.field("count"), "0")?;
+    ensure_eq("the delivery", line.field("delivery"), "1")?;
     ensure_eq("a reason", line.has("reason"), true)
 }
 

@@ -188,7 +188,10 @@ pub(crate) fn publish_works_without_a_host<B: Broker>() {
     assert_eq!(env.start().stop(), 0);
     let ordered = B::SOURCES.last().unwrap();
     let output = env.command("publish", &[ordered, "--key", "a", "--body", "hello"]).ok();
-    assert!(output.stdout.starts_with(&format!("published 1 to {}", B::NAME)), "{output:#?}");
+    assert!(
+        output.stdout.starts_with(&format!("published 1 message to {}", B::NAME)),
+        "{output:#?}"
+    );
     let body = json!({ "do": "report", "then": done() });
     let ids = env.publish_all(ordered, &["--key", "a", "--header", "type=greeting"], &[body]);
 

@@ -402,7 +402,7 @@ native = {{ max_receive_count = 1, dead_letter.queue = "{dead}" }}
     assert!(refused.code == 1 && refused.stdout.contains("--to-handler"), "{refused:?}");
 
     let output = env.dead_letters(&["redrive", "--all", "--to", "s", "--to-handler", "b"]).ok();
-    assert!(output.stdout.contains("handled by acme/b as"), "{output:?}");
+    assert!(output.stdout.contains("handled by acme/b (new message id"), "{output:?}");
     host.wait_until(TIMEOUT, "one success of each handler", || env.done_ids().len() == 2);
     assert_eq!((env.calls().len(), depth(&dead)), (3, 0));
 }

@@ -109,7 +109,7 @@ fn publish_and_peek_reach_the_running_host() {
     let env = setup();
     let host = env.start();
     let output = env.command("publish", &["work", "--body", "hello", "--count", "3"]).ok();
-    assert_eq!(output.stdout.trim(), "published 3 to embedded work");
+    assert_eq!(output.stdout.trim(), "published 3 messages to the queue work");
     host.wait_until(TIMEOUT, "three calls", || host.log.calls().len() == 3);
     std::fs::write(env.path("body.bin"), [0xff, 0x00, 0xfe]).unwrap();
     let _ = env.command("publish", &["work", "--file", "body.bin"]).ok();

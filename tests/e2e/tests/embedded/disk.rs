@@ -41,7 +41,7 @@ fn a_full_disk_refuses_publishing_and_loses_nothing() {
     assert_eq!(refused.code, 1);
     assert!(refused.stderr.contains("is full"), "{refused:#?}");
     assert!(refused.stderr.contains("no confirmed message is lost"), "{refused:#?}");
-    assert!(refused.stderr.contains("429 Too Many Requests"), "{refused:#?}");
+    assert!(!refused.stderr.contains("Too Many Requests"), "{refused:#?}");
     assert!(refused.stderr.contains("try again later"), "{refused:#?}");
     let all = set(&published);
     host.wait_until(TIMEOUT, "the earlier messages", || set(&env.done_ids()) == all);

@@ -18,9 +18,11 @@ ph_outcome handle(const ph_message *message) { (void)message; return ph_reject(P
 fn suggested_commands_lead_from_new_to_a_rollback_and_a_redrive() {
     let env = TestEnv::new("");
     let follow = |output: &Output, command: &str| {
-        let start = format!("  pumphouse {command}");
-        let mut lines = output.stdout.lines().chain(output.stderr.lines());
-        let line = lines.find(|line| line.starts_with(&start));
+        let start = format!("pumphouse {command}");
+        let lines = output.stdout.lines().chain(output.stderr.lines());
+        let line = lines
+            .filter_map(|line| line.strip_prefix("  ").or_else(|| line.split('`').nth(1)))
+            .find(|line| line.starts_with(&start));
         shell(&env, env.path("orders"), line.unwrap_or_else(|| panic!("{command}: {output:#?}")))
     };
 
@@ -37,7 +39,8 @@ fn suggested_commands_lead_from_new_to_a_rollback_and_a_redrive() {
     assert!(first.stderr.contains(&env.admin()) && !first.stderr.contains("rollback"), "{first:?}");
     fs::write(env.path("orders/handler.c"), BUG).unwrap();
     let second = follow(&created, "deploy");
-    follow(&second, "publish");
+    assert!(!second.stderr.contains("Next:"), "{second:?}");
+    follow(&first, "publish");
     host.wait_until(TIMEOUT, "a dead letter", || env.dead_letters(&[]).stdout.contains("a bug"));
 
     let rolled_back = follow(&second, "rollback");

@@ -51,7 +51,7 @@ fn tail_and_status_show_successes_and_failures() {
     assert_line(&status, &["work running ", "/s 0 0 16 1 0 2 1 acme/work"]);
     assert_line(&status, &["tenants.acme.limits.concurrency limits the concurrency of work to 16"]);
     assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
-    assert_line(&status, &["dead 1 rejected messages"]);
+    assert_line(&status, &["dead 1 see `pumphouse dead-letters`"]);
     assert!(!host.metrics().has("pumphouse_unread_queue_messages"));
     let handler = host.status_of("handlers", "acme/work");
     let version = format!("work@{:.12} ", handler["digest"].as_str().unwrap());

@@ -10,6 +10,7 @@ use crate::common::work;
 
 pumphouse_e2e::tests! {
     a_reader_follows_lines_and_faults_until_its_token_is_revoked,
+    a_line_can_be_read_as_soon_as_its_message_is_handled,
     dropped_lines_are_counted_and_a_stopping_host_writes_its_last_ones,
 }
 
@@ -51,6 +52,7 @@ fn a_reader_follows_lines_and_faults_until_its_token_is_revoked() {
 
     let since = |time| run(&mut as_reader(&["logs", "--since", time]), "").ok().stdout;
     let last = text.lines().find(|line| line.contains("handler failed")).unwrap();
+    assert!(last.contains(host.wait_for_line("handler failed").field("level")), "{last}");
     let recent = since(last.split(' ').next().unwrap());
     assert!(recent.contains(last) && !recent.contains("forged"), "{recent}");
     assert!(since("1h").contains("forged"));
@@ -58,6 +60,19 @@ fn a_reader_follows_lines_and_faults_until_its_token_is_revoked() {
     tokens(&["revoke", "acme/reader"]);
     let status = host.wait_for(TIMEOUT, "the end", || follower.try_wait().unwrap());
     assert_eq!(status.code(), Some(1));
+}
+
+fn a_line_can_be_read_as_soon_as_its_message_is_handled() {
+    let env = TestEnv::new(&work(""));
+    let host = env.start();
+
+    // A single line could be written in time by chance.
+    for text in ["first line", "second line", "third line"] {
+        env.publish("work", &log(text));
+        host.wait_until(TIMEOUT, "an empty queue", || env.peek("work").is_empty());
+        let output = env.for_handler("work", &["logs"]).ok();
+        assert!(output.stdout.contains(text), "{output:#?}");
+    }
 }
 
 fn dropped_lines_are_counted_and_a_stopping_host_writes_its_last_ones() {

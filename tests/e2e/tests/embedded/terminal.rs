@@ -81,8 +81,7 @@ impl<'a> Terminal<'a> {
             expected.iter().any(|line| line.starts_with("error:") || line.starts_with("failed ("));
 
         // A reader is slower than this test, so commands that only look may be repeated.
-        let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters")
-            || command.starts_with("pumphouse logs");
+        let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let Output { code, stdout, .. } = self.execute(command, &typed.join("\n"));
@@ -172,6 +171,8 @@ fn match_line(expected: &str, actual: &str, ids: &Ids) -> Option<Ids> {
 }
 
 fn match_word(expected: &str, actual: &str, ids: &Ids) -> Option<Ids> {
+    let (expected, actual) =
+        expected.strip_suffix(')').zip(actual.strip_suffix(')')).unwrap_or((expected, actual));
     let is_id_or_time = |word: &str| {
         word.len() >= 12 && word.chars().all(|c| c.is_ascii_hexdigit() || "-:.TZ".contains(c))
     };

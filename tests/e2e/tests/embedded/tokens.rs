@@ -299,7 +299,7 @@ fn a_role_includes_only_the_roles_before_it() {
     }
 
     let without_token = as_tenant(&env, "", &["status"]);
-    assert!(without_token.stderr.contains("401"), "{without_token:#?}");
+    assert!(without_token.stderr.starts_with("error: the token is missing"), "{without_token:#?}");
 
     let again = post(&(env.admin() + "/v1/tokens/other/read"), &json!({ "role": "operate" }));
     assert_eq!(again.status, 409);

@@ -99,7 +99,7 @@ impl Deliveries {
         if let Err(fault) = report.result
             && fault.backtrace != message.backtrace
         {
-            screen::backtrace(&fault.backtrace);
+            screen::backtrace(fault.frames_to_show());
             message.backtrace = fault.backtrace;
         }
 

@@ -72,7 +72,7 @@ pub(crate) fn describe(report: &CallReport, digest: &str) -> Value {
         Err(fault) => json!({
             "fault": fault.kind.label(),
             "detail": fault.detail,
-            "backtrace": fault.backtrace,
+            "backtrace": fault.frames_to_show(),
             "last_logs": fault.last_logs,
         }),
     };

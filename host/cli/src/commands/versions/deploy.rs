@@ -58,18 +58,24 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
         print(format!("deployed version {version} of {handler} (history entry {number})"));
         let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;
 
-        let options = &arguments.handler;
-        let publish = local_subscription(&client, &options.host, &handler).map(|name| {
-            let command = format!("publish {} --message {EXAMPLE_MESSAGE}", quote(&name));
-            (options.host.command_line(&command), "send it a message")
-        });
-        let status = (options.host.command_line("status"), "see how it is doing");
-        let logs = (options.command_line("logs"), "read its log");
-        let has_replaced = history.desired.active.is_some_and(|old| old != entry.digest);
-        let undo = has_replaced.then(|| (options.command_line("rollback"), "undo this deployment"));
-        suggest(publish.into_iter().chain([status, logs]).chain(undo));
+        if history.entries.is_empty() {
+            suggest_first_steps(&client, arguments, &handler);
+        } else if history.desired.active.is_some_and(|old| old != entry.digest) {
+            note(format!("to undo this, run `{}`", arguments.handler.command_line("rollback")));
+        }
         Ok(exit)
     }
+}
+
+fn suggest_first_steps(client: &Client, arguments: &Deploy, handler: &str) {
+    let options = &arguments.handler;
+    let publish = local_subscription(client, &options.host, handler).map(|name| {
+        let command = format!("publish {} --message {EXAMPLE_MESSAGE}", quote(&name));
+        (options.host.command_line(&command), "send it a message")
+    });
+    let status = (options.host.command_line("status"), "see how it is doing");
+    let logs = (options.command_line("logs"), "read its log");
+    suggest(publish.into_iter().chain([status, logs]));
 }
 
 /// The handler's subscription, if the project runs it on the embedded broker of its own host. A

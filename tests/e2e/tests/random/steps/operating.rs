@@ -4,11 +4,12 @@ use std::thread::sleep;
 
 use jiff::Timestamp;
 use pumphouse_e2e::{Signal, TIMEOUT, run_within};
+use pumphouse_test_brokers::unique;
 use rand::rngs::StdRng;
 
 use super::{deploying, wait_until_working};
 use crate::brokers::Queue;
-use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, unique, write_atomically};
+use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms, write_atomically};
 use crate::config::TEMPORARY_TENANT;
 use crate::features::SHORT_TTL;
 use crate::journal::{Period, Promise};
