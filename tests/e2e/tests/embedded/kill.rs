@@ -145,7 +145,7 @@ fn a_second_host_on_the_same_state_directory_waits_for_the_first() {
     std::fs::write(other.config(), text).unwrap();
     let mut second = other.spawn();
     let line = second.wait_for_line("another host is using host.state; waiting up to a minute");
-    assert_eq!(line.field("directory"), env.path("state").to_str().unwrap());
+    assert_eq!(line.field("folder"), env.path("state").to_str().unwrap());
     // The first host keeps working.
     let id = env.publish("work", &done());
     host.wait_until_done(TIMEOUT, &[id]);
