@@ -144,7 +144,8 @@ async fn the_least_recently_used_component_is_evicted() {
     let log = common::log();
     let loads = |number: usize| {
         let lines = log.lines_with("component loaded");
-        lines.iter().filter(|line| line.contains(handlers[number].version().digest())).count()
+        let version = handlers[number].version();
+        lines.iter().filter(|line| line.contains(&version.digest()[..12])).count()
     };
     assert_eq!(sandbox.loaded_components(), 2);
     assert_eq!([ask_number(&handlers[1]).await, ask_number(&handlers[2]).await], [1, 2]);
