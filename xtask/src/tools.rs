@@ -173,7 +173,7 @@ pub(crate) const NAMESPACES: Tool = Tool {
     advice: "install util-linux, and allow unprivileged user namespaces",
     broker: None,
     tests: &[
-        Tests { program: "pumphouse-broker/processes", filter: "small_disk::" },
+        Tests { program: "pumphouse-embedded/processes", filter: "small_disk::" },
         Tests { program: EMBEDDED, filter: "disk::" },
         Tests { program: EMBEDDED, filter: "on_a_full_disk" },
         Tests { program: EMBEDDED, filter: "as_process_1" },

@@ -32,9 +32,11 @@ pub use analysis::changes::{Changes, Delta};
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
 pub use load::{CheckDatabaseUrl, Loaded, check, load, parse};
+pub use pumphouse_broker_common::{
+    ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transports,
+};
 pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, parse_size};
 pub use pumphouse_reader::{Code, Diagnostic, Diagnostics, Secret, SecretError, Setting};
-pub use pumphouse_transport::{ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transports};
 pub use sections::binding::Binding;
 pub use sections::host::{Host, Log, TlsFiles};
 pub use sections::root::Config;

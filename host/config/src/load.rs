@@ -5,10 +5,10 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
+use pumphouse_broker_common::Transports;
 use pumphouse_contract::Severity;
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_reader::{Secret, SecretError};
-use pumphouse_transport::Transports;
 
 use crate::analysis::{findings, rules, shared_store, sharing};
 use crate::sections::root::Config;

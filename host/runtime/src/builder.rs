@@ -225,14 +225,14 @@ async fn open_store(config: &Config, given: Option<Store>) -> Result<Store> {
     let directory = &config.host.state;
     match given {
         Some(store) if store.cluster.is_some() => {
-            pumphouse_state::move_to(directory, &store).await.map_err(Error::Move)?;
+            pumphouse_sqlite::move_to(directory, &store).await.map_err(Error::Move)?;
             Ok(store)
         }
         Some(store) => Ok(store),
         None if config.host.store.is_some() => Err(Error::NoSharedStore),
         // If all messages are in memory, the store needn't survive a restart either.
-        None if config.is_volatile() => Ok(pumphouse_state::open_temporary(directory)?),
-        None => Ok(pumphouse_state::open(directory)?),
+        None if config.is_volatile() => Ok(pumphouse_sqlite::open_temporary(directory)?),
+        None => Ok(pumphouse_sqlite::open(directory)?),
     }
 }
 

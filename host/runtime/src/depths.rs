@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use pumphouse_broker_common::{SinkConfig, SourceConfig};
 use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
-use pumphouse_transport::{SinkConfig, SourceConfig};
 use tokio::sync::OnceCell;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;

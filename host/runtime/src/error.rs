@@ -4,11 +4,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use pumphouse_admin::TlsError;
+use pumphouse_broker_common::OpenError;
 use pumphouse_config::{Diagnostics, SecretError, Subscription};
 use pumphouse_contract::store::StateError;
 use pumphouse_sandbox::{DeployError, SandboxError};
-use pumphouse_state::StateOpenError;
-use pumphouse_transport::OpenError;
+use pumphouse_sqlite::StateOpenError;
 
 /// The result of starting or reloading a host.
 pub type Result<T> = std::result::Result<T, Error>;

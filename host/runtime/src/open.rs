@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
+use pumphouse_broker_common::{BrokerInfo, OpenError};
 use pumphouse_config::{Config, Subscription};
 use pumphouse_contract::ports::Capabilities;
 use pumphouse_contract::{Rule, SubscriptionInfo, review};
-use pumphouse_transport::{BrokerInfo, OpenError};
 use tokio::time::timeout;
 
 use crate::connections::{Connections, Endpoints, SharedSinks};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_broker_common::{OpenError, SinkConfig};
 use pumphouse_config::Binding;
 use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink};
@@ -14,7 +15,6 @@ use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
 };
 use pumphouse_telemetry::Subscription as Labels;
-use pumphouse_transport::{OpenError, SinkConfig};
 use tokio::time::timeout;
 
 use crate::active::{ActiveConfig, RateOwner, Services};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use pumphouse_broker::Broker;
 use pumphouse_contract::ports::Handler;
+use pumphouse_embedded::Broker;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use crate::guests::Guest;

@@ -26,7 +26,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let total = BATCH_SIZE * if options.quick { QUICK_BATCHES } else { BATCHES };
     crate::runtime::block_on(async {
         let directory = tempfile::tempdir()?;
-        let sqlite = pumphouse_state::open(directory.path())?;
+        let sqlite = pumphouse_sqlite::open(directory.path())?;
         fill(&*sqlite.dead_letters, total).await?;
         let on_sqlite = measure("SQLite", &*sqlite.dead_letters, total).await?;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use async_trait::async_trait;
+use pumphouse_broker_common::Transport;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Sink, Source};
-use pumphouse_transport::Transport;
 
 /// A broker in one trial. The first methods tell hosts how to use it. With the others, a case uses
 /// it as another program would.

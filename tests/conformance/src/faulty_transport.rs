@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::{BoxFuture, Sink};
-use pumphouse_reader::{Report, Table};
-use pumphouse_transport::{
+use pumphouse_broker_common::{
     ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, Provision,
     ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView, Transport, TransportInfo,
 };
+use pumphouse_contract::ports::{BoxFuture, Sink};
+use pumphouse_reader::{Report, Table};
 
 use crate::timeouts::ReceiveTimeouts;
 use crate::wrappers::{FaultySink, RecordingSource, SinkFaults, SourceFaults};

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use pumphouse_broker_common::Transports;
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::Subscription;
-use pumphouse_transport::Transports;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -52,7 +52,7 @@ impl Host {
         let faults = Arc::<Faults>::default();
         let config = read_config(queues, &options, &directory, &faults)?;
 
-        let mut store = pumphouse_state::open_temporary(directory.path())?;
+        let mut store = pumphouse_sqlite::open_temporary(directory.path())?;
         if let Some(state) = &options.state {
             store.state = state.clone();
         }

@@ -8,22 +8,22 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The workspace crates on which a broker may depend.
-const TRANSPORT: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-transport"];
+const TRANSPORT: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
 
 /// The workspace crates on which each crate of the host may depend.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-contract", &[]),
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-dead-letters", &["pumphouse-contract", "pumphouse-pump"]),
-    ("pumphouse-broker", TRANSPORT),
+    ("pumphouse-embedded", TRANSPORT),
     ("pumphouse-http", &["pumphouse-contract"]),
     ("pumphouse-features", &[]),
     ("pumphouse-sandbox", &["pumphouse-contract", "pumphouse-features", "pumphouse-http"]),
-    ("pumphouse-state", &["pumphouse-contract"]),
+    ("pumphouse-sqlite", &["pumphouse-contract"]),
     ("pumphouse-postgres", &["pumphouse-contract"]),
     ("pumphouse-reader", &["pumphouse-contract"]),
-    ("pumphouse-transport", &["pumphouse-contract", "pumphouse-reader"]),
-    ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-transport"]),
+    ("pumphouse-broker-common", &["pumphouse-contract", "pumphouse-reader"]),
+    ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract"]),
@@ -34,7 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "pumphouse",
         &[
             "pumphouse-admin",
-            "pumphouse-broker",
+            "pumphouse-embedded",
             "pumphouse-config",
             "pumphouse-contract",
             "pumphouse-otel",
@@ -47,22 +47,22 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-sandbox",
             "pumphouse-sqs",
             "pumphouse-telemetry",
-            "pumphouse-transport",
+            "pumphouse-broker-common",
         ],
     ),
     (
         "pumphouse-runtime",
         &[
             "pumphouse-admin",
-            "pumphouse-broker",
+            "pumphouse-embedded",
             "pumphouse-config",
             "pumphouse-contract",
             "pumphouse-dead-letters",
             "pumphouse-pump",
             "pumphouse-sandbox",
-            "pumphouse-state",
+            "pumphouse-sqlite",
             "pumphouse-telemetry",
-            "pumphouse-transport",
+            "pumphouse-broker-common",
         ],
     ),
 ];
@@ -84,13 +84,13 @@ const RESTRICTED: [(&str, &[&str]); 11] = [
         &[
             "pumphouse-pump",
             "pumphouse-dead-letters",
-            "pumphouse-broker",
+            "pumphouse-embedded",
             "pumphouse-http",
             "pumphouse-sandbox",
-            "pumphouse-state",
+            "pumphouse-sqlite",
             "pumphouse-postgres",
             "pumphouse-admin",
-            "pumphouse-transport",
+            "pumphouse-broker-common",
             "pumphouse-sqs",
             "pumphouse-pubsub",
             "pumphouse-rocketmq",
@@ -162,7 +162,7 @@ fn files_in(directory: &Path) -> Vec<PathBuf> {
 #[test]
 fn shared_code_names_no_cloud_broker() {
     let host = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host");
-    let crates = ["config", "dead-letters", "pump", "reader", "runtime", "transports/common"];
+    let crates = ["config", "dead-letters", "pump", "config/reader", "runtime", "brokers/common"];
 
     for path in crates.iter().flat_map(|name| files_in(&host.join(name).join("src"))) {
         let text = std::fs::read_to_string(&path).unwrap().to_lowercase();

@@ -30,7 +30,7 @@ pub fn config(data: &[u8]) {
 
 fn transports() -> Transports {
     let mut transports = Transports::new();
-    transports.add(pumphouse_broker::EmbeddedTransport::default());
+    transports.add(pumphouse_embedded::EmbeddedTransport::default());
     #[cfg(feature = "sqs")]
     transports.add(pumphouse_sqs::SqsTransport::default());
     #[cfg(feature = "pubsub")]

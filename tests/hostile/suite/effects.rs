@@ -7,7 +7,7 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{Database, DatabaseGrant, ReadUrl};
 use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
-use pumphouse_state::SqliteState;
+use pumphouse_sqlite::SqliteState;
 use pumphouse_test_brokers::Postgres;
 use serde_json::Value;
 

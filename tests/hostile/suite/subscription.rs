@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use pumphouse_broker::Broker;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{Event, Handler, Observer, Queues, Sink};
 use pumphouse_contract::{
     Backoff, Budget, Jitter, LeaseBudget, Message, OnFault, Outgoing, Policy,
 };
+use pumphouse_embedded::Broker;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 
 use crate::calls::{Calls, RecordingHandler};

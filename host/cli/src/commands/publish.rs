@@ -7,10 +7,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use pumphouse_admin::{JsonMessage, Published};
-use pumphouse_broker::{Limits, message_size};
 use pumphouse_config::{Config, Endpoint, SourceConfig, format_size};
 use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Message, is_content_type};
+use pumphouse_embedded::{Limits, message_size};
 use pumphouse_runtime::Connections;
 use serde_json::Value;
 

@@ -8,8 +8,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use pumphouse_broker_common::{ConnectionConfig, Endpoint, Resource, SourceConfig};
 use pumphouse_contract::Address;
-use pumphouse_transport::{ConnectionConfig, Endpoint, Resource, SourceConfig};
 
 use crate::sections::root::Config;
 

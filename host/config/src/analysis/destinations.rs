@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_transport::{Endpoint, SourceConfig};
+use pumphouse_broker_common::{Endpoint, SourceConfig};
 
 use super::address::Addresses;
 use crate::sections::root::Config;

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use pumphouse_broker_common::SinkConfig;
 use pumphouse_contract::ports::{Counter, Ordering};
 use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::{Jitter, LeaseBudget};
 use pumphouse_reader::units::format_duration;
-use pumphouse_transport::SinkConfig;
 
 use crate::sections::binding::Binding;
 use crate::sections::condition::describe_condition;

@@ -1,8 +1,8 @@
 //! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
 
+use pumphouse_broker_common::SinkConfig;
 use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
 use pumphouse_reader::{Code, Problem, Report, join};
-use pumphouse_transport::SinkConfig;
 
 use super::address::Addresses;
 use crate::sections::root::Config;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use pumphouse_broker_common::SubscriptionView;
 use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
 use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Problem, Report, join};
-use pumphouse_transport::SubscriptionView;
 
 use super::address::Addresses;
 use super::concurrency;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::routing::MessageCondition;
 use pumphouse_reader::parser::string;
 use pumphouse_reader::{Code, Parser, Problem, Table, join, list_names, nearest};
-use pumphouse_transport::Endpoint;
 
 use super::condition::read_condition;
 use super::tenant::{HandlerConfig, handler_key_path};

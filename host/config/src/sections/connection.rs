@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use pumphouse_broker_common::{ConnectionConfig, EMBEDDED, Provision, Transport, Transports};
 use pumphouse_reader::parser::{one_of, string};
 use pumphouse_reader::{Code, Problem, Table, list_names, nearest};
-use pumphouse_transport::{ConnectionConfig, EMBEDDED, Provision, Transport, Transports};
 
 const CONNECTIONS: &str = "connections";
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pumphouse_reader::{Code, Problem, Table};
-use pumphouse_transport::{
+use pumphouse_broker_common::{
     ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transport, TransportInfo,
 };
+use pumphouse_reader::{Code, Problem, Table};
 
 use super::connection::{Broker, check_tables};
 

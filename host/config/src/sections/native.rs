@@ -1,7 +1,7 @@
 //! `native`: the broker's own dead-letter policy (C-15). The keys have the broker's names.
 
+use pumphouse_broker_common::{NativeKeys, SourceConfig};
 use pumphouse_reader::{Code, Problem, Table};
-use pumphouse_transport::{NativeKeys, SourceConfig};
 
 use super::connection::Broker;
 

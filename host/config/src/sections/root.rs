@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pumphouse_broker_common::{ConnectionConfig, Transports};
 use pumphouse_contract::settings::Limits;
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
-use pumphouse_transport::{ConnectionConfig, Transports};
 
 use super::connection::Broker;
 use super::host::Host;

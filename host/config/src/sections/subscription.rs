@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pumphouse_broker_common::{Endpoint, SinkConfig, SourceConfig};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{Unmatched, all_handlers};
 use pumphouse_contract::settings::{DeduplicationKey, Rate};
@@ -11,7 +12,6 @@ use pumphouse_reader::join;
 use pumphouse_reader::parser::{as_integer, boolean, duration, integer, one_of, rate, string};
 use pumphouse_reader::units::{DAY, MILLISECOND, SECOND};
 use pumphouse_reader::{Parser, Table};
-use pumphouse_transport::{Endpoint, SinkConfig, SourceConfig};
 
 use super::binding::{Binding, publish_grants};
 use super::condition::reject_misplaced_condition;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::http_rule::HttpRule;
 use pumphouse_contract::network::is_metadata_host;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
@@ -11,7 +12,6 @@ use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, format_duration};
 use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
-use pumphouse_transport::Endpoint;
 
 use super::connection::Broker;
 use super::endpoint::read_publish_grants;

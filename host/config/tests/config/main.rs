@@ -20,5 +20,5 @@ mod tenants;
 use pumphouse_config::Transports;
 
 fn transports() -> Transports {
-    Transports::new().with(pumphouse_broker::EmbeddedTransport::default())
+    Transports::new().with(pumphouse_embedded::EmbeddedTransport::default())
 }

@@ -8,7 +8,7 @@ use pumphouse_contract::ports::Depth;
 use pumphouse_contract::{Clock, Message, Timestamp};
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::SystemClock;
-use pumphouse_state::SqliteIndex;
+use pumphouse_sqlite::SqliteIndex;
 
 use crate::lease::any_lease;
 

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_broker::Broker;
 use pumphouse_contract::dead_letters::{
     DeadLetterResult, DeadLetters, Entry, Filter, Index, JobRequest, JobStatus, Operation,
 };
@@ -23,6 +22,7 @@ use pumphouse_contract::{
 use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
 };
+use pumphouse_embedded::Broker;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use tempfile::TempDir;
 
@@ -54,7 +54,7 @@ impl Host {
         }
 
         let directory = tempfile::tempdir().unwrap();
-        let store = pumphouse_state::open(directory.path()).unwrap();
+        let store = pumphouse_sqlite::open(directory.path()).unwrap();
         let index = store.dead_letters.clone();
         let indexing_sink = Arc::new(IndexingSink {
             sink: broker.sink("dead").unwrap(),

@@ -10,15 +10,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use pumphouse_broker::EmbeddedTransport;
-use pumphouse_config::{Binding, Config, Subscription};
-use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Queues, Sink, Source};
-use pumphouse_pump::{Sinks, SystemClock};
-use pumphouse_transport::{
+use pumphouse_broker_common::{
     BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource,
     SinkConfig, SourceConfig,
 };
+use pumphouse_config::{Binding, Config, Subscription};
+use pumphouse_contract::Clock;
+use pumphouse_contract::ports::{Queues, Sink, Source};
+use pumphouse_embedded::EmbeddedTransport;
+use pumphouse_pump::{Sinks, SystemClock};
 use tokio::sync::OnceCell;
 
 pub(crate) use shared::SharedSinks;

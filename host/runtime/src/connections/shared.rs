@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::{Endpoint, OpenError};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_transport::{Endpoint, OpenError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 

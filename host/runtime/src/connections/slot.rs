@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_transport::{ConnectContext, Connection, ConnectionConfig, OpenError, Transport};
+use pumphouse_broker_common::{ConnectContext, Connection, ConnectionConfig, OpenError, Transport};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 

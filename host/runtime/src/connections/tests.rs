@@ -4,11 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::{Section, Transport, TransportInfo, Transports};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{Rule, review};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
-use pumphouse_transport::{Section, Transport, TransportInfo, Transports};
 
 use super::*;
 use crate::active::ActiveConfig;

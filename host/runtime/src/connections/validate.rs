@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::{ConnectionConfig, MISSING_ADVICE, Provision, ProvisionError};
 use pumphouse_config::{Endpoint, SourceConfig, Subscription};
-use pumphouse_transport::{ConnectionConfig, MISSING_ADVICE, Provision, ProvisionError};
 use tokio::time::Instant;
 
 use super::Connections;
@@ -107,7 +107,7 @@ impl Connections {
 
 #[cfg(test)]
 mod tests {
-    use pumphouse_transport::{CallError, ErrorKind, Section, TransportInfo};
+    use pumphouse_broker_common::{CallError, ErrorKind, Section, TransportInfo};
 
     use super::*;
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use pumphouse_broker::Broker;
 use pumphouse_contract::ports::{Event, Handler, Observer};
 use pumphouse_contract::{
     Clock, FaultKind, HeaderValue, LeaseBudget, Message, Outcome, Outgoing, Policy, Usage,
 };
+use pumphouse_embedded::Broker;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
 use tokio::task::JoinSet;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_broker::Broker;
+use pumphouse_embedded::Broker;
 use pumphouse_runtime::{EmbeddedTransport, Transports};
 use pumphouse_sqs::SqsTransport;
 

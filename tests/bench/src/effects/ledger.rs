@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_broker::Broker;
+use pumphouse_embedded::Broker;
 use pumphouse_runtime::{EmbeddedTransport, Transports};
 use pumphouse_test_brokers::Postgres;
 use rand::seq::IndexedRandom;

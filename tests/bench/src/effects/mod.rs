@@ -16,7 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_broker::Broker;
+use pumphouse_embedded::Broker;
 use pumphouse_test_brokers::Postgres;
 
 use self::ledger::Accounts;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
-use pumphouse_broker::Broker;
 use pumphouse_contract::copy::names::IDEMPOTENCY_KEY;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement, Sink, Source};
 use pumphouse_contract::{Delivery, HeaderValue, Outgoing, Receipt};
+use pumphouse_embedded::Broker;
 
 pub(super) const WAIT: Duration = Duration::from_secs(1);
 pub(super) const LEASE: Duration = Duration::from_mins(5);
@@ -76,7 +76,7 @@ impl EmbeddedQueue {
 impl Queue for EmbeddedQueue {
     type Receipt = Receipt;
 
-    const MAX_BATCH: usize = pumphouse_broker::CAPABILITIES.receive_batch;
+    const MAX_BATCH: usize = pumphouse_embedded::CAPABILITIES.receive_batch;
 
     fn endpoint(&self) -> String {
         format!(r#"{{ embedded.queue = "{}" }}"#, self.name)

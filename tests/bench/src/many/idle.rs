@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use pumphouse_broker::Broker;
 use pumphouse_contract::Clock;
+use pumphouse_embedded::Broker;
 use pumphouse_pump::Pump;
 use tokio::runtime::Runtime;
 

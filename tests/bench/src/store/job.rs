@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use pumphouse_broker::Broker;
 use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Source, Version};
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{Fault, HeaderValue};
+use pumphouse_embedded::Broker;
 use pumphouse_pump::{CrashGuard, Deduplicate, DeduplicationKey, Subscription};
 use tokio::time::sleep;
 

@@ -29,7 +29,7 @@ use pumphouse_config::Transports;
 
 fn transports() -> Transports {
     Transports::new()
-        .with(pumphouse_broker::EmbeddedTransport::default())
+        .with(pumphouse_embedded::EmbeddedTransport::default())
         .with(pumphouse_sqs::SqsTransport::default())
         .with(pumphouse_pubsub::PubsubTransport::default())
         .with(pumphouse_rocketmq::RocketmqTransport::default())

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pumphouse_broker_common::Provision;
 use pumphouse_config::{Secret, Semantics, Setting, parse};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::settings::{DeduplicationKey, LogFormat};
 use pumphouse_contract::{Budget, Jitter, OnFault};
 use pumphouse_sqs::{Envelope, SourceSpec};
-use pumphouse_transport::Provision;
 
 use crate::common::{parse_valid, with_pubsub, with_sqs};
 use crate::transports;

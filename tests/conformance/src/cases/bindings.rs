@@ -116,7 +116,7 @@ async fn another_host(fixture: &Fixture) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let mut options = HostOptions {
         bindings: ["waiting", "done", "due"].map(Binding::new).to_vec(),
-        binding_states: Some(pumphouse_state::open(directory.path())?.binding_states),
+        binding_states: Some(pumphouse_sqlite::open(directory.path())?.binding_states),
         ..HostOptions::default()
     };
 
@@ -162,7 +162,7 @@ async fn conditions(fixture: Fixture) -> Result<Verdict> {
 async fn matching(fixture: &Fixture) -> Result<()> {
     let queues = fixture.create_queues().await?;
     let directory = tempfile::tempdir()?;
-    let inner = pumphouse_state::open_temporary(directory.path())?.binding_states;
+    let inner = pumphouse_sqlite::open_temporary(directory.path())?.binding_states;
     let states = Arc::new(CountingStates { inner, requests: AtomicUsize::new(0) });
     let options = HostOptions {
         bindings: vec![BY_HEADER, BY_BODY],

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Result, bail, ensure};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::store::{Change, CommitResult, Key, LeaseResult, State};
-use pumphouse_state::SqliteState;
+use pumphouse_sqlite::SqliteState;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, metadata};
 use crate::backend::Role;

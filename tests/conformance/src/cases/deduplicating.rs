@@ -10,7 +10,7 @@ use pumphouse_contract::store::{
     Change, CommitResult, IdHash, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
 };
 use pumphouse_contract::{Headers, Outgoing};
-use pumphouse_state::SqliteState;
+use pumphouse_sqlite::SqliteState;
 use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;

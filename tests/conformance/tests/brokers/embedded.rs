@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
-use pumphouse_broker::{Broker, Limits};
+use pumphouse_broker_common::Transport;
 use pumphouse_conformance::{Backend, Configuration, QueueNames, Role, Suite, async_trait};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Sink, Source};
+use pumphouse_embedded::{Broker, Limits};
 use pumphouse_pump::SystemClock;
-use pumphouse_transport::Transport;
 use tempfile::TempDir;
 
 const MEMORY: Configuration = Configuration {
@@ -58,7 +58,7 @@ impl Embedded {
 #[async_trait]
 impl Backend for Embedded {
     fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(pumphouse_broker::EmbeddedTransport::sharing(self.broker()))
+        Arc::new(pumphouse_embedded::EmbeddedTransport::sharing(self.broker()))
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use parking_lot::Mutex;
+use pumphouse_broker_common::Transport;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -28,7 +29,6 @@ use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::PubsubEmulator;
 use pumphouse_test_brokers::backlog::pubsub::Backlog;
 use pumphouse_test_brokers::grpc::{GrpcProxy, RuleBuilder, code};
-use pumphouse_transport::Transport;
 use tokio::sync::OnceCell;
 
 use crate::decrement;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex as Lock;
+use pumphouse_broker_common::Transport;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -29,7 +30,6 @@ use pumphouse_rocketmq::{
 use pumphouse_test_brokers::backlog::rocketmq::{Backlog, Log};
 use pumphouse_test_brokers::remoting::{self, Answer, RemotingProxy, Request, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
-use pumphouse_transport::Transport;
 use tokio::sync::{Mutex, OnceCell};
 
 /// Number of queues per topic.

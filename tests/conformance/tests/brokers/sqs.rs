@@ -13,6 +13,7 @@ use anyhow::{Context, Result, ensure};
 use aws_sdk_sqs::types::MessageSystemAttributeName;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use pumphouse_broker_common::Transport;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -23,7 +24,6 @@ use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Envelope, NativeRedrive, Provision, SinkSpec, SourceSpec, SqsSettings};
 use pumphouse_test_brokers::proxy::{Proxy, RuleBuilder};
 use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
-use pumphouse_transport::Transport;
 use serde_json::{Map, Value, json};
 use tokio::sync::OnceCell;
 

@@ -12,10 +12,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::Result;
+use pumphouse_broker_common::Transport;
 use pumphouse_conformance::{Backend, Configuration, QueueNames, Role, Suite, async_trait};
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
-use pumphouse_transport::Transport;
 
 use crate::queue::{Queue, Server};
 use crate::transport::TinyTransport;

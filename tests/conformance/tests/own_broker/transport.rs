@@ -3,14 +3,14 @@
 use std::future::ready;
 use std::sync::Arc;
 
+use pumphouse_broker_common::{
+    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, SourceConfig,
+    Transport, TransportInfo,
+};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
-use pumphouse_transport::{
-    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, SourceConfig,
-    Transport, TransportInfo,
-};
 
 use crate::queue::{CAPABILITIES, Queue, Server};
 

@@ -20,7 +20,7 @@ pub(crate) struct Hosts {
 impl Hosts {
     pub(crate) fn on_sqlite() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let store = pumphouse_state::open(directory.path()).unwrap();
+        let store = pumphouse_sqlite::open(directory.path()).unwrap();
         Self { a: store.clone(), b: store, _storage: Box::new(directory) }
     }
 

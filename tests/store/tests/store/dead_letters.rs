@@ -9,7 +9,7 @@ use pumphouse_contract::dead_letters::{
 };
 use pumphouse_contract::store::{KeyLease, Store};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
-use pumphouse_state::SqliteIndex;
+use pumphouse_sqlite::SqliteIndex;
 use pumphouse_test_brokers::Postgres;
 
 use crate::common::{Hosts, eventually, job_lease, open};

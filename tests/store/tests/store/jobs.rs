@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker::Broker;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::dead_letters::{
     DeadLetterReport, DeadLetterResult, DeadLetters, Filter, JobRequest, JobStatus, Jobs, Operation,
@@ -14,6 +13,7 @@ use pumphouse_contract::dead_letters::{
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::{Catalog, DeadLetterService, DestinationInfo, Target};
+use pumphouse_embedded::Broker;
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Postgres;
 use tokio::sync::watch;

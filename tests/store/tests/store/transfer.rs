@@ -17,7 +17,7 @@ use crate::{logs, values};
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     let directory = tempfile::tempdir().unwrap();
-    let single = pumphouse_state::open(directory.path()).unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
     let keys: Vec<_> = (0..1_500).map(|n| key(n.to_string())).collect();
     join_all(keys.iter().map(|key| commit(&single, key, Change::Mark(HOUR)))).await;
     commit(&single, &suspect("m"), Change::UnfinishedCalls(2)).await;
@@ -30,7 +30,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     let Hosts { a, b, .. } = &hosts;
     b.pauses.set("resumed-since", false).await.unwrap();
     commit(b, &key("7"), Change::Mark(HOUR)).await;
-    pumphouse_state::move_to(directory.path(), a).await.unwrap();
+    pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
 
     let handled = join_all(keys.iter().map(|key| is_handled(b, key))).await;
     assert!(!handled.contains(&false));
@@ -39,14 +39,14 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
 
     b.pauses.set("orders", false).await.unwrap();
-    pumphouse_state::move_to(directory.path(), a).await.unwrap();
+    pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
 }
 
 #[tokio::test]
 async fn binding_states_move_unless_the_shared_store_says_done() {
     let directory = tempfile::tempdir().unwrap();
-    let single = pumphouse_state::open(directory.path()).unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
     let keys = Vec::from_iter((0..600).map(message));
     for (handler, state) in [(BILLING, Done), (SHIPPING, DUE)] {
         join_all(keys.iter().map(|key| save(&single, key, handler, state))).await;
@@ -55,7 +55,7 @@ async fn binding_states_move_unless_the_shared_store_says_done() {
 
     let hosts = Hosts::on_postgres().await;
     save(&hosts.b, &message(599), SHIPPING, Done).await;
-    pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+    pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
 
     let mut moved = join_all(keys.iter().map(|key| load(&hosts.b, key))).await;
     assert_eq!(moved.pop().unwrap(), states([(BILLING, Done), (SHIPPING, Done)]));
@@ -67,14 +67,14 @@ async fn versions_move_unless_the_shared_store_has_some() {
     let hosts = Hosts::on_postgres().await;
     let move_host = async |components: [&[u8]; 2]| {
         let directory = tempfile::tempdir().unwrap();
-        let single = pumphouse_state::open(directory.path()).unwrap();
+        let single = pumphouse_sqlite::open(directory.path()).unwrap();
         for component in components {
             deploy(&single, component).await;
         }
 
         let before = history(&single).await;
         drop(single);
-        pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+        pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
         before
     };
 
@@ -88,7 +88,7 @@ async fn versions_move_unless_the_shared_store_has_some() {
 #[tokio::test]
 async fn the_index_moves_with_states_errors_and_messages() {
     let directory = tempfile::tempdir().unwrap();
-    let single = pumphouse_state::open(directory.path()).unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
     let named = |name: &str| letter("acme", name, 1, "no order");
     let (index, lease) = (&single.dead_letters, job_lease(&single).await);
 
@@ -108,7 +108,7 @@ async fn the_index_moves_with_states_errors_and_messages() {
     drop((lease, single));
 
     let hosts = Hosts::on_postgres().await;
-    pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+    pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
 
     assert_eq!(contents(&hosts.b).await, before);
     let (index, lease) = (&hosts.b.dead_letters, job_lease(&hosts.b).await);
@@ -125,7 +125,7 @@ async fn the_index_moves_with_states_errors_and_messages() {
 #[tokio::test]
 async fn values_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
     let directory = tempfile::tempdir().unwrap();
-    let single = pumphouse_state::open(directory.path()).unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
     for handler in ["acme/moved", "acme/newer"] {
         values::write(&single, handler, None, "single").await;
         logs::append(&single, &[handler], 7..=8).await;
@@ -136,7 +136,7 @@ async fn values_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
     let Hosts { a, b, .. } = &hosts;
     values::write(b, "acme/newer", None, "shared").await;
     logs::append(b, &["acme/newer"], 9..=9).await;
-    pumphouse_state::move_to(directory.path(), a).await.unwrap();
+    pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
 
     assert_eq!(values::read(b, "acme/moved").await.document, "single");
     assert_eq!(values::read(b, "acme/newer").await.document, "shared");

@@ -171,7 +171,7 @@ async fn old_components_are_removed(hosts: Hosts) {
 #[tokio::test]
 async fn sqlite_frees_the_space_of_removed_components() {
     let directory = tempfile::tempdir().unwrap();
-    let store = pumphouse_state::open(directory.path()).unwrap();
+    let store = pumphouse_sqlite::open(directory.path()).unwrap();
     deploy(&store, &vec![7; 3 * CHUNK_BYTES]).await;
     for number in 0..MAX_COMPONENTS {
         deploy(&store, number.to_string().as_bytes()).await;

@@ -1,0 +1,170 @@
+//! The traits that a broker implements, and code that all brokers share.
+//!
+//! A [`Transport`] reads its broker's keys into plain data, and creates a [`Connection`]. The
+//! connection opens sources and destinations. This is a whole transport, apart from its `Source`
+//! and its `Sink`:
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use pumphouse_contract::ports::{BoxFuture, Sink, Source};
+//! use pumphouse_reader::Table;
+//! use pumphouse_reader::parser::string;
+//! use pumphouse_broker_common::*;
+//!
+//! #[derive(Clone)]
+//! struct Acme {
+//!     source: Arc<dyn Source>,
+//!     sink: Arc<dyn Sink>,
+//! }
+//!
+//! impl Transport for Acme {
+//!     fn info(&self) -> TransportInfo {
+//!         TransportInfo::new("acme")
+//!     }
+//!
+//!     fn read_source(
+//!         &self,
+//!         keys: &Table<'_>,
+//!         connection: &Arc<ConnectionConfig>,
+//!     ) -> Option<SourceConfig> {
+//!         let queue = keys.required("queue", string("queue name", |name| Ok(name.to_owned())))?;
+//!         Some(SourceConfig::new(Endpoint::new(connection, &queue), *self.source.capabilities()))
+//!     }
+//!
+//!     fn connect<'a>(
+//!         &'a self,
+//!         _: &'a ConnectionConfig,
+//!         _: &'a ConnectContext,
+//!     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
+//!         Box::pin(async { Ok(Arc::new(self.clone()) as Arc<dyn Connection>) })
+//!     }
+//! }
+//!
+//! impl Connection for Acme {
+//!     fn open_source<'a>(
+//!         &'a self,
+//!         _: &'a SourceConfig,
+//!     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+//!         Box::pin(async { Ok(OpenSource::new(self.source.clone())) })
+//!     }
+//!
+//!     fn open_sink<'a>(
+//!         &'a self,
+//!         _: &'a Endpoint,
+//!     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
+//!         Box::pin(async { Ok(self.sink.clone()) })
+//!     }
+//! }
+//! ```
+//!
+//! The rest helps to implement a `Source` and a `Sink`:
+//!
+//! - [`CallError`] is a failed call to a broker. A transport classifies it, and this crate converts
+//!   it for the pump.
+//! - [`with_timeout`] and [`Timeouts`] limit how long calls take.
+//! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
+//! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
+//!   for those that don't fit.
+//! - [`batch`] lets concurrent publishes share requests.
+//! - [`environment`] reads standard variables, and notices rotated credentials.
+
+pub mod attributes;
+pub mod batch;
+mod config;
+mod connection;
+pub mod environment;
+mod error;
+pub mod packed;
+mod settings;
+mod transport;
+
+use std::fmt;
+use std::time::Duration;
+
+pub use config::{
+    ConnectionConfig, Endpoint, NativePolicy, Resource, Section, SinkConfig, SourceConfig,
+};
+pub use connection::{BrokerInfo, ConnectContext, Connection, OpenError, OpenSource};
+pub use error::{
+    CallError, ErrorKind, MISSING_ADVICE, ProvisionError, describe_missing, none_if_missing,
+    with_timeout,
+};
+pub use settings::Settings;
+pub use transport::{EMBEDDED, NativeKeys, SubscriptionView, Transport, TransportInfo, Transports};
+
+/// What to do about queues, topics, subscriptions and consumer groups before using them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub enum Provision {
+    /// Creates what is missing, and checks the rest like `Validate`. Never changes what exists.
+    Create,
+    /// Fails if anything is missing or different, and names every difference.
+    #[default]
+    Validate,
+    /// Doesn't check anything.
+    Assume,
+}
+
+impl fmt::Display for Provision {
+    /// The word in the configuration.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Create => "create",
+            Self::Validate => "validate",
+            Self::Assume => "assume",
+        })
+    }
+}
+
+/// How long requests may take. After that, the transport gives up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Connecting, unless the broker's client has its own limit.
+    pub connect: Duration,
+    /// Receiving, in addition to the time spent waiting for messages.
+    pub poll_margin: Duration,
+    /// Settling.
+    pub settle: Duration,
+    /// Publishing.
+    pub publish: Duration,
+    /// Provisioning, routing, and counting messages.
+    pub admin: Duration,
+}
+
+impl Default for Timeouts {
+    /// 3 s to connect, 8 s for receiving, 5 s to settle, 10 s to publish, and 10 s for everything
+    /// else.
+    fn default() -> Self {
+        Self {
+            connect: Duration::from_secs(3),
+            poll_margin: Duration::from_secs(8),
+            settle: Duration::from_secs(5),
+            publish: Duration::from_secs(10),
+            admin: Duration::from_secs(10),
+        }
+    }
+}
+
+/// Rounds up to whole seconds, for brokers that accept no fractions.
+#[must_use]
+pub fn ceil_seconds(time: Duration) -> u64 {
+    time.as_secs().saturating_add(u64::from(time.subsec_nanos() > 0))
+}
+
+/// Converts a count or a number of seconds to the type that brokers' APIs use.
+pub fn saturating_i32(number: impl TryInto<i32>) -> i32 {
+    number.try_into().unwrap_or(i32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seconds_are_rounded_up() {
+        let table = [(0, 0), (1, 1), (999, 1), (1_000, 1), (1_001, 2), (43_200_000, 43_200)];
+        for (millis, seconds) in table {
+            assert_eq!(ceil_seconds(Duration::from_millis(millis)), seconds, "{millis} ms");
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! `[embedded]`, and the broker's queues as sources and destinations of a host.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_broker_common::{
+    BrokerInfo, ConnectContext, Connection, ConnectionConfig, EMBEDDED, Endpoint, OpenError,
+    OpenSource, Provision, Section, SourceConfig, Transport, TransportInfo,
+};
+use pumphouse_contract::ports::{BoxFuture, Queues, Sink};
+use pumphouse_contract::with_causes;
+use pumphouse_reader::Table;
+use pumphouse_reader::parser::{is_name, one_of, string};
+
+use crate::{Broker, CAPABILITIES, Limits};
+
+const MAX_QUEUE_LEN: usize = 120;
+
+/// The embedded broker as a [`Transport`]. By default, each host opens its own broker.
+#[derive(Debug, Clone, Default)]
+pub struct EmbeddedTransport {
+    shared: Option<Broker>,
+}
+
+impl EmbeddedTransport {
+    /// Makes hosts use a broker that is already open. They don't close it.
+    #[must_use]
+    pub fn sharing(broker: Broker) -> Self {
+        Self { shared: Some(broker) }
+    }
+
+    /// The directory of the durable broker, within a host's state directory.
+    #[must_use]
+    pub fn directory(state_directory: &Path) -> PathBuf {
+        state_directory.join("broker")
+    }
+}
+
+impl Transport for EmbeddedTransport {
+    fn info(&self) -> TransportInfo {
+        TransportInfo {
+            reports_first_delivery: true,
+            reports_depth: true,
+            max_silence: Duration::ZERO,
+            ..TransportInfo::new(EMBEDDED)
+        }
+    }
+
+    fn read_section(&self, section: &Table<'_>) -> Section {
+        let is_volatile = section.optional("mode", one_of([("durable", false), ("memory", true)]));
+        Section { is_volatile: is_volatile.unwrap_or(false), ..Section::default() }
+    }
+
+    fn read_source(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<SourceConfig> {
+        let queue = keys.required("queue", string("queue name", parse_queue))?;
+        Some(SourceConfig::new(Endpoint::new(connection, &queue), CAPABILITIES))
+    }
+
+    fn connect<'a>(
+        &'a self,
+        config: &'a ConnectionConfig,
+        context: &'a ConnectContext,
+    ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
+        Box::pin(async {
+            let broker = match &self.shared {
+                Some(broker) => broker.clone(),
+                None if config.section.is_volatile => Broker::memory(context.clock.clone()),
+                None => open_durable(context).await?,
+            };
+            let connection = EmbeddedConnection { broker, is_shared: self.shared.is_some() };
+            Ok(Arc::new(connection) as Arc<dyn Connection>)
+        })
+    }
+}
+
+fn parse_queue(name: &str) -> Result<String, String> {
+    if !is_name(name, "-_.", MAX_QUEUE_LEN) {
+        return Err(format!(
+            "invalid queue name {name:?}; use letters, digits, `-`, `_` and `.`, at most {MAX_QUEUE_LEN}"
+        ));
+    }
+    Ok(name.to_owned())
+}
+
+async fn open_durable(context: &ConnectContext) -> Result<Broker, OpenError> {
+    let directory = EmbeddedTransport::directory(&context.state_directory);
+    Broker::open(&directory, context.clock.clone()).await.map_err(|error| {
+        OpenError::fatal(format!("the embedded broker can't be opened: {}", with_causes(&error)))
+    })
+}
+
+struct EmbeddedConnection {
+    broker: Broker,
+    is_shared: bool,
+}
+
+impl Connection for EmbeddedConnection {
+    fn open_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async {
+            let queue = &source.endpoint.name;
+            self.broker.create(queue).await.map_err(OpenError::fatal)?;
+
+            // Both stores have this limit.
+            let max_message_bytes = Some(Limits::MEMORY.message_bytes);
+            Ok(OpenSource {
+                source: self.broker.source(queue).map_err(OpenError::fatal)?,
+                info: BrokerInfo { max_message_bytes, ..BrokerInfo::default() },
+            })
+        })
+    }
+
+    fn open_sink<'a>(
+        &'a self,
+        sink: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
+        Box::pin(async {
+            if sink.provision != Provision::Assume {
+                self.broker.create(&sink.name).await.map_err(OpenError::fatal)?;
+            }
+            self.broker.sink(&sink.name).map_err(OpenError::fatal)
+        })
+    }
+
+    fn queues(&self) -> Option<Arc<dyn Queues>> {
+        Some(Arc::new(self.broker.clone()))
+    }
+
+    fn depths(&self) -> BTreeMap<String, u64> {
+        let with_depth = |queue: String| {
+            let messages = self.broker.depth(&queue)?.messages?;
+            Some((queue, messages))
+        };
+        self.broker.queues().into_iter().filter_map(with_depth).collect()
+    }
+
+    fn has_failed(&self) -> bool {
+        self.broker.problem().is_some()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if !self.is_shared {
+                self.broker.close().await;
+            }
+        })
+    }
+}

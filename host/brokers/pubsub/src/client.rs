@@ -1,0 +1,239 @@
+//! Connects to Pub/Sub.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use google_cloud_auth::credentials::Credentials;
+use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Matcher;
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
+use pumphouse_contract::Clock;
+use tokio::sync::OnceCell;
+use tonic::metadata::MetadataValue;
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
+
+use crate::calls::{CallError, call_grpc};
+use crate::sink::UnsubscribedTopics;
+use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
+
+const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
+const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
+
+/// The variables that Google's library uses without trimming them.
+const UNTRIMMED_VARIABLES: [&str; 3] =
+    [credentials::KEY_FILE, "GOOGLE_CLOUD_QUOTA_PROJECT", "GCE_METADATA_HOST"];
+
+/// Pings detect dead connections.
+const PING_INTERVAL: Duration = Duration::from_secs(20);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Why the connection could not be set up.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PubsubError {
+    /// An id has no project, and none is configured.
+    #[error(
+        "pubsub has no project: set its project, PUBSUB_PROJECT_ID or GOOGLE_CLOUD_PROJECT, or use full names"
+    )]
+    NoProject,
+    /// The endpoint isn't an HTTP URL.
+    #[error("invalid pubsub endpoint {0}: it must begin with http:// or https://")]
+    Endpoint(String),
+    /// There are no credentials, or they are invalid.
+    #[error("pubsub has no credentials: {0}")]
+    Credentials(String),
+    /// A standard variable can't be used.
+    #[error(transparent)]
+    Variable(#[from] InvalidVariable),
+}
+
+/// The connection to Pub/Sub. Clones share it.
+///
+/// Receives and publishes use separate connections, so that they never delay a settlement.
+#[derive(Clone)]
+pub struct Pubsub {
+    receive_channel: Channel,
+    pub(crate) channel: Channel,
+    publish_channel: Channel,
+    /// Shared by the startup checks of all subscriptions.
+    pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
+    pub(crate) credentials: Credentials,
+    pub(crate) unsubscribed: Arc<UnsubscribedTopics>,
+    /// The project for ids without one.
+    project: Option<String>,
+    /// The URL of Pub/Sub.
+    pub(crate) endpoint: String,
+    /// The URL of Resource Manager. `None` for Google's.
+    pub(crate) resource_manager: Option<String>,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+impl fmt::Debug for Pubsub {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pubsub")
+            .field("project", &self.project)
+            .field("endpoint", &self.endpoint)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Pubsub {
+    /// Takes settings that are `None` from the environment. Doesn't call Pub/Sub. If no project is
+    /// configured, it asks the metadata server, which takes up to 2 seconds if there is none.
+    ///
+    /// # Errors
+    /// There are no credentials, or the endpoint isn't an HTTP URL.
+    pub async fn connect(
+        settings: PubsubSettings,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Self, PubsubError> {
+        credentials::install_crypto_provider();
+        let endpoint = resolve_endpoint(&settings);
+        let is_emulator = endpoint.starts_with("http://");
+        let receive_channel = open_channel(&endpoint, &settings.timeouts)?;
+        let channel = open_channel(&endpoint, &settings.timeouts)?;
+        let credentials = match &settings.credentials {
+            _ if is_emulator => credentials::anonymous(),
+            Some(json) => credentials::from_json(json).map_err(PubsubError::Credentials)?,
+            None => {
+                check_variables(&UNTRIMMED_VARIABLES)?;
+                let file = settings.credentials_file.clone();
+                credentials::rotating(file).await.map_err(PubsubError::Credentials)?
+            }
+        };
+        let project = project::find(&settings, is_emulator).await;
+        let PubsubSettings { timeouts, resource_manager, .. } = settings;
+        Ok(Self {
+            receive_channel,
+            channel,
+            publish_channel: open_channel(&endpoint, &timeouts)?,
+            admin: Arc::default(),
+            credentials,
+            unsubscribed: Arc::default(),
+            project,
+            endpoint,
+            resource_manager,
+            timeouts,
+            clock,
+        })
+    }
+
+    /// Returns a clone that has a project. If none is configured, `name` must be a full name and
+    /// provides it.
+    pub(crate) fn with_project(&self, name: &str) -> Result<Self, ProvisionError> {
+        let known = self.project.as_deref();
+        let Some(project) = known.or_else(|| project::from_name(name)) else {
+            return Err(ProvisionError::invalid(name, PubsubError::NoProject.to_string()));
+        };
+        Ok(Self { project: Some(project.to_owned()), ..self.clone() })
+    }
+
+    pub(crate) fn subscription_name(&self, name: &str) -> String {
+        project::full_name(self.project.as_deref().unwrap_or_default(), "subscriptions", name)
+    }
+
+    pub(crate) fn topic_name(&self, name: &str) -> String {
+        project::full_name(self.project.as_deref().unwrap_or_default(), "topics", name)
+    }
+
+    /// The topic's id if it's in our project, otherwise its full name.
+    pub(crate) fn short_topic_name(&self, full_name: &str) -> String {
+        full_name.strip_prefix(&self.topic_name("")).unwrap_or(full_name).to_owned()
+    }
+
+    pub(crate) fn settle_client(&self) -> SubscriberClient<Channel> {
+        SubscriberClient::new(self.channel.clone()).max_decoding_message_size(MAX_RESPONSE_BYTES)
+    }
+
+    pub(crate) fn receive_client(&self) -> SubscriberClient<Channel> {
+        SubscriberClient::new(self.receive_channel.clone())
+            .max_decoding_message_size(MAX_RESPONSE_BYTES)
+    }
+
+    pub(crate) fn publish_client(&self) -> PublisherClient<Channel> {
+        PublisherClient::new(self.publish_channel.clone())
+    }
+
+    /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may
+    /// not allow this call, but a refusal is a response too.
+    pub(crate) async fn probe(&self, subscription: &str) -> Result<(), CallError> {
+        let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
+        let request = self.request(message, ("subscription", subscription)).await?;
+        match call_grpc(self.timeouts.settle, self.receive_client().get_subscription(request)).await
+        {
+            Ok(_) => Ok(()),
+            Err(error) => match error.kind {
+                ErrorKind::Denied | ErrorKind::Refused => Ok(()),
+                _ => Err(error),
+            },
+        }
+    }
+
+    /// Creates a request. Google routes it by its resource, for example `("subscription", name)`.
+    pub(crate) async fn request<T>(
+        &self,
+        message: T,
+        (field, resource): (&str, &str),
+    ) -> Result<tonic::Request<T>, CallError> {
+        let mut request = tonic::Request::new(message);
+        let route = format!("{field}={resource}");
+        if let Ok(route) = MetadataValue::try_from(route.as_str()) {
+            request.metadata_mut().insert("x-goog-request-params", route);
+        }
+        credentials::authorize(&self.credentials, request.metadata_mut()).await?;
+        Ok(request)
+    }
+}
+
+/// The configured URL, the emulator's or Google's.
+fn resolve_endpoint(settings: &PubsubSettings) -> String {
+    let emulator = || {
+        let host = variable(EMULATOR_VARIABLE)?;
+        // Google's clients expect a host and a port, but some people add a scheme.
+        Some(if host.contains("://") { host } else { format!("http://{host}") })
+    };
+    let endpoint =
+        settings.endpoint.clone().or_else(emulator).unwrap_or_else(|| DEFAULT_ENDPOINT.to_owned());
+    endpoint.trim_end_matches('/').to_owned()
+}
+
+pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channel, PubsubError> {
+    let invalid = || PubsubError::Endpoint(endpoint.to_owned());
+    let is_https = endpoint.starts_with("https://");
+    if !is_https && !endpoint.starts_with("http://") {
+        return Err(invalid());
+    }
+    let mut builder = Endpoint::from_shared(endpoint.to_owned())
+        .map_err(|_| invalid())?
+        .connect_timeout(timeouts.connect)
+        .tcp_nodelay(true)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .keep_alive_while_idle(false);
+    if is_https {
+        builder = builder
+            .tls_config(ClientTlsConfig::new().with_native_roots())
+            .map_err(|_| invalid())?;
+    }
+    // Reads `HTTPS_PROXY` and `NO_PROXY`.
+    let Some(proxy) = Matcher::from_env().intercept(builder.uri()) else {
+        return Ok(builder.connect_lazy());
+    };
+    let mut connector = HttpConnector::new();
+    connector.set_nodelay(true);
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), connector);
+    if let Some(credentials) = proxy.basic_auth() {
+        tunnel = tunnel.with_auth(credentials.clone());
+    }
+    Ok(builder.connect_with_connector_lazy(tunnel))
+}

@@ -1,0 +1,183 @@
+//! Application Default Credentials, a configured credentials file, or none.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use google_cloud_auth::credentials::{
+    Builder, CacheableResource, Credentials, CredentialsProvider, anonymous, external_account,
+    impersonated, service_account, user_account,
+};
+use google_cloud_gax::error::CredentialsError;
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_broker_common::environment::{WatchedFiles, variable};
+use pumphouse_contract::with_causes;
+use serde_json::Value;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+use tonic::codegen::http::{Extensions, HeaderMap};
+use tonic::metadata::MetadataMap;
+
+use crate::calls::CallError;
+
+pub(crate) const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
+/// Moves the folder of `gcloud`. Google's library for Rust ignores it.
+const GCLOUD_FOLDER: &str = "CLOUDSDK_CONFIG";
+/// Where `gcloud auth application-default login` saves the credentials, in its folder.
+const USER_FILE: &str = "application_default_credentials.json";
+
+/// How soon credentials that were refused are tried again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Google's libraries and our connections need a default crypto provider. rustls can't choose one
+/// if several are linked.
+pub(crate) fn install_crypto_provider() {
+    if rustls::crypto::CryptoProvider::get_default().is_none() {
+        // It fails if another thread installed one first.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+    }
+}
+
+/// Emulators need no credentials.
+pub(crate) fn anonymous() -> Credentials {
+    anonymous::Builder::new().build()
+}
+
+/// Uses the configured file. Without one, uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of
+/// `gcloud auth`, or the metadata server.
+pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credentials, String> {
+    let watched = configured_file.clone().or_else(default_file);
+    let files = WatchedFiles::new(watched.into_iter().collect()).await;
+    let credentials = load(configured_file.as_deref())?;
+
+    let state = State { configured_file, files, credentials, loaded_at: Instant::now() };
+    Ok(RotatingCredentials(Mutex::new(state)).into())
+}
+
+/// The credentials file that Google's tools would use. It may not exist.
+pub(crate) fn default_file() -> Option<PathBuf> {
+    if let Some(path) = variable(KEY_FILE) {
+        return Some(path.into());
+    }
+    let folder = match variable(GCLOUD_FOLDER) {
+        Some(folder) => PathBuf::from(folder),
+        None if cfg!(windows) => PathBuf::from(variable("APPDATA")?).join("gcloud"),
+        None => PathBuf::from(variable("HOME")?).join(".config/gcloud"),
+    };
+    Some(folder.join(USER_FILE))
+}
+
+fn load(configured_file: Option<&Path>) -> Result<Credentials, String> {
+    if let Some(path) = configured_file {
+        let text = std::fs::read_to_string(path).map_err(describe);
+        let credentials = text.and_then(|text| from_json(&text));
+        return credentials.map_err(|problem| format!("{}: {problem}", path.display()));
+    }
+
+    if variable(KEY_FILE).is_none()
+        && variable(GCLOUD_FOLDER).is_some()
+        && let Some(Ok(text)) = default_file().map(std::fs::read_to_string)
+    {
+        return from_json(&text);
+    }
+    Builder::default().build().map_err(describe)
+}
+
+/// Loads the credentials again when their file changes, and after they were refused.
+/// Google's library reads the file once, and never asks for another token after a refusal.
+struct RotatingCredentials(Mutex<State>);
+
+struct State {
+    configured_file: Option<PathBuf>,
+    files: WatchedFiles,
+    credentials: Credentials,
+    loaded_at: Instant,
+}
+
+impl State {
+    fn reload(&mut self) {
+        self.loaded_at = Instant::now();
+        match load(self.configured_file.as_deref()) {
+            Ok(credentials) => self.credentials = credentials,
+            Err(error) => {
+                tracing::warn!(error, "Google credentials not reloaded; the old ones stay in use")
+            }
+        }
+    }
+}
+
+impl RotatingCredentials {
+    async fn current(&self) -> Credentials {
+        let mut state = self.0.lock().await;
+        if state.files.have_changed().await {
+            tracing::info!("Google credentials file changed");
+            state.reload();
+        }
+        state.credentials.clone()
+    }
+}
+
+impl CredentialsProvider for RotatingCredentials {
+    async fn headers(
+        &self,
+        extensions: Extensions,
+    ) -> Result<CacheableResource<HeaderMap>, CredentialsError> {
+        let result = self.current().await.headers(extensions).await;
+        if result.as_ref().is_err_and(|error| !error.is_transient()) {
+            let mut state = self.0.lock().await;
+            if state.loaded_at.elapsed() >= RETRY_INTERVAL {
+                state.reload();
+            }
+        }
+        result
+    }
+
+    async fn universe_domain(&self) -> Option<String> {
+        self.current().await.universe_domain().await
+    }
+}
+
+impl fmt::Debug for RotatingCredentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RotatingCredentials").finish_non_exhaustive()
+    }
+}
+
+pub(crate) fn from_json(text: &str) -> Result<Credentials, String> {
+    let json: Value = serde_json::from_str(text).map_err(|_| "not valid JSON".to_owned())?;
+    let kind = json.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
+    match kind.as_str() {
+        "service_account" => service_account::Builder::new(json).build().map_err(describe),
+        "authorized_user" => user_account::Builder::new(json).build().map_err(describe),
+        "external_account" => external_account::Builder::new(json).build().map_err(describe),
+        "impersonated_service_account" => {
+            impersonated::Builder::new(json).build().map_err(describe)
+        }
+        other => Err(format!(
+            "unknown type {other:?}; expected service_account, authorized_user, external_account or \
+             impersonated_service_account"
+        )),
+    }
+}
+
+fn describe(error: impl std::error::Error) -> String {
+    with_causes(&error)
+}
+
+/// Adds an access token to a request. Fetches a new one if necessary.
+pub(crate) async fn authorize(
+    credentials: &Credentials,
+    metadata: &mut MetadataMap,
+) -> Result<(), CallError> {
+    let token = credentials.headers(Extensions::new()).await.map_err(|error| CallError {
+        kind: if error.is_transient() { ErrorKind::Unavailable } else { ErrorKind::Denied },
+        text: format!("can't get an access token: {error}"),
+        status: None,
+    })?;
+    if let CacheableResource::New { data, .. } = token {
+        let mut headers = std::mem::take(metadata).into_headers();
+        headers.extend(data);
+        *metadata = MetadataMap::from_headers(headers);
+    }
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! Converts messages to what Pub/Sub accepts.
+//!
+//! Pub/Sub accepts at most 100 attributes per message. Names have at most 256 bytes and don't begin
+//! with `goog`, and values are texts of at most 1024 bytes. A copy is changed to fit, in this
+//! order:
+//!
+//! 1. Removed: `CloudPubSubDeadLetterSource…`, which describes an earlier move, and the delivery
+//!    counters of brokers.
+//! 2. Shortened, ending in `…`: each metadata value to 1024 bytes. The description is shortened
+//!    further if the copy would be larger than 10 MB. Each metadata value has its own attribute.
+//! 3. Packed as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`:
+//!    headers that Pub/Sub doesn't accept, and duplicates. If there are still more than 100
+//!    attributes, the smallest are packed too, and `content-type`, `type`, `traceparent` and
+//!    `tracestate` last. The list `numbers` names the attributes that are numbers. An ordering key
+//!    of more than 1024 bytes is replaced by its hash, and `orderingKey` contains the original.
+//! 4. Split: the JSON continues in `pumphouse-2`, `pumphouse-3` and so on. If there aren't enough
+//!    attributes left, it follows the body instead, and `pumphouse` is `{"behindBody": n}` with its
+//!    length in bytes.
+//!
+//! A source that contains dead letters (C-7) restores everything that was not removed or
+//! shortened. A message that isn't a copy is sent unchanged or refused, with its numbers as text.
+//! Google's own attributes (`googclient_…`, `CloudPubSubDeadLetterSource…`) are removed from it
+//! too.
+
+use bytes::Bytes;
+use pumphouse_broker_common::attributes::{AttributeRules, TotalLimit, hash_key, metadata_to_send};
+use pumphouse_contract::Outgoing;
+
+const MAX_ATTRIBUTES: usize = 100;
+const MAX_NAME_BYTES: usize = 256;
+const MAX_VALUE_BYTES: usize = 1_024;
+const MAX_KEY_BYTES: usize = 1_024;
+const MAX_REQUEST_BYTES: usize = crate::settings::MAX_MESSAGE_BYTES;
+/// Space in a request for the topic's name and the encoding of the fields.
+const REQUEST_OVERHEAD: usize = 2_048;
+
+/// Google's client libraries add attributes with this prefix to every message that they publish.
+const CLIENT_PREFIX: &str = "googclient_";
+/// Pub/Sub adds attributes with this prefix to messages that its dead-letter policy forwards.
+const DEAD_LETTER_PREFIX: &str = "CloudPubSubDeadLetterSource";
+
+pub(crate) const RULES: AttributeRules = AttributeRules {
+    total: TotalLimit::Count(MAX_ATTRIBUTES),
+    max_value_bytes: Some(MAX_VALUE_BYTES),
+    max_metadata_bytes: MAX_VALUE_BYTES,
+    drops_empty_values: false,
+    empty_body_placeholder: None,
+    pack_last: &[],
+    check: |name, _| match name {
+        "" => Err("it has no name"),
+        _ if name.len() > MAX_NAME_BYTES => Err("the name is longer than 256 bytes"),
+        _ if name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("goog")) => {
+            Err("names that begin with goog are reserved for Google")
+        }
+        _ => Ok(()),
+    },
+};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct WireMessage {
+    pub(crate) data: Bytes,
+    pub(crate) attributes: Vec<(String, String)>,
+    /// The ordering key. Empty if the message has none.
+    pub(crate) key: String,
+}
+
+impl WireMessage {
+    pub(crate) fn size(&self) -> usize {
+        let attributes = self.attributes.iter().map(|(name, value)| name.len() + value.len());
+        self.data.len() + self.key.len() + attributes.sum::<usize>()
+    }
+}
+
+/// Converts a message. The error says why Pub/Sub would refuse it.
+pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, String> {
+    if message.delay.is_some() {
+        return Err("Pub/Sub can't delay messages".to_owned());
+    }
+
+    let has_metadata = metadata_to_send(&message).is_some();
+    message.headers.retain(|name| !name.starts_with(DEAD_LETTER_PREFIX));
+    if !has_metadata {
+        message.headers.retain(|name| !name.starts_with(CLIENT_PREFIX));
+    }
+    let (key, original_key) = match message.ordering_key.take().unwrap_or_default() {
+        key if key.len() > MAX_KEY_BYTES => (hash_key(&key), Some(key)),
+        key => (key, None),
+    };
+    let (attributes, data) = RULES.encode(&message, Vec::new(), original_key)?;
+    let wire = WireMessage { data, attributes, key };
+    let max = if has_metadata { MAX_REQUEST_BYTES - REQUEST_OVERHEAD } else { MAX_REQUEST_BYTES };
+    if wire.size() > max {
+        return Err(format!(
+            "message too large: {} bytes with attributes, limit {max}",
+            wire.size()
+        ));
+    }
+    Ok(wire)
+}
+
+#[cfg(test)]
+#[path = "outgoing_tests.rs"]
+mod tests;

@@ -1,0 +1,134 @@
+//! Calls that read and create topics and subscriptions.
+
+use std::time::Duration;
+
+use futures_util::TryFutureExt;
+use google_cloud_gax::client_builder;
+use google_cloud_gax::error::Error;
+use google_cloud_gax::retry_policy::NeverRetry;
+use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
+use google_cloud_pubsub::model::{Subscription, Topic};
+use pumphouse_broker_common::{none_if_missing, with_timeout};
+use tonic::Code;
+
+use crate::calls::{CallError, from_library, status_code};
+use crate::{ProvisionError, Pubsub};
+
+/// The maximum number of pages to search for a topic's first subscription. Pages can be empty.
+const MAX_PAGES: usize = 100;
+
+/// Makes the calls that provision one resource. Every error names that resource.
+pub(crate) struct Admin {
+    topics: TopicAdmin,
+    subscriptions: SubscriptionAdmin,
+    timeout: Duration,
+    resource: String,
+}
+
+impl Admin {
+    pub(crate) async fn new(pubsub: &Pubsub, resource: &str) -> Result<Self, ProvisionError> {
+        let clients = pubsub.admin.get_or_try_init(|| build_clients(pubsub)).await;
+        let (topics, subscriptions) =
+            clients.cloned().map_err(|error| ProvisionError::Refused {
+                resource: resource.to_owned(),
+                call: "creating a client",
+                text: error.to_string(),
+            })?;
+        let (timeout, resource) = (pubsub.timeouts.admin, resource.to_owned());
+        Ok(Self { topics, subscriptions, timeout, resource })
+    }
+
+    /// `None` if the topic doesn't exist.
+    pub(crate) async fn find_topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
+        let call = self.topics.get_topic().set_topic(name).send();
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetTopic"))
+    }
+
+    /// Succeeds if the topic already exists.
+    pub(crate) async fn create_topic(&self, name: &str) -> Result<(), ProvisionError> {
+        match self.call(self.topics.create_topic().set_name(name).send()).await {
+            Ok(_) => tracing::info!(topic = name, "topic created"),
+            Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {}
+            Err(error) => return Err(error.into_provision_error(&self.resource, "CreateTopic")),
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn has_subscription(&self, topic: &str) -> Result<bool, ProvisionError> {
+        Ok(self.search_subscriptions(topic, |_| true).await?.is_some())
+    }
+
+    /// The full name of the topic's first subscription that `is_wanted` accepts.
+    pub(crate) async fn search_subscriptions(
+        &self,
+        topic: &str,
+        mut is_wanted: impl FnMut(&String) -> bool,
+    ) -> Result<Option<String>, ProvisionError> {
+        let mut token = String::new();
+        for _ in 0..MAX_PAGES {
+            let call = self.topics.list_topic_subscriptions().set_topic(topic);
+            let page = self.call(call.set_page_token(token).send()).await;
+            let page = page.map_err(self.error_of("ListTopicSubscriptions"))?;
+            if let Some(name) = page.subscriptions.into_iter().find(&mut is_wanted) {
+                return Ok(Some(name));
+            }
+            token = page.next_page_token;
+            if token.is_empty() {
+                break;
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` if the subscription doesn't exist.
+    pub(crate) async fn find_subscription(
+        &self,
+        name: &str,
+    ) -> Result<Option<Subscription>, ProvisionError> {
+        let call = self.subscriptions.get_subscription().set_subscription(name).send();
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetSubscription"))
+    }
+
+    /// If the subscription already exists, returns the existing one, which may have other settings.
+    pub(crate) async fn create_subscription(
+        &self,
+        subscription: Subscription,
+    ) -> Result<Option<Subscription>, ProvisionError> {
+        let name = subscription.name.clone();
+        let call = self.subscriptions.create_subscription().with_request(subscription).send();
+        match self.call(call).await {
+            Ok(created) => {
+                tracing::info!(subscription = name, topic = created.topic, "subscription created");
+                Ok(Some(created))
+            }
+            Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {
+                self.find_subscription(&name).await
+            }
+            Err(error) => Err(error.into_provision_error(&self.resource, "CreateSubscription")),
+        }
+    }
+
+    async fn call<T>(&self, call: impl Future<Output = Result<T, Error>>) -> Result<T, CallError> {
+        with_timeout(self.timeout, call.map_err(|error| from_library(&error))).await
+    }
+
+    /// Returns a function that adds the names of the resource and the call to an error.
+    fn error_of(&self, call: &'static str) -> impl Fn(CallError) -> ProvisionError {
+        move |error| error.into_provision_error(&self.resource, call)
+    }
+}
+
+/// Disables the library's unlimited retries, because callers retry.
+async fn build_clients(
+    pubsub: &Pubsub,
+) -> Result<(TopicAdmin, SubscriptionAdmin), client_builder::Error> {
+    let topics = TopicAdmin::builder()
+        .with_endpoint(&pubsub.endpoint)
+        .with_credentials(pubsub.credentials.clone())
+        .with_retry_policy(NeverRetry);
+    let subscriptions = SubscriptionAdmin::builder()
+        .with_endpoint(&pubsub.endpoint)
+        .with_credentials(pubsub.credentials.clone())
+        .with_retry_policy(NeverRetry);
+    Ok((topics.build().await?, subscriptions.build().await?))
+}

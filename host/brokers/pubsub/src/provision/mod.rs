@@ -1,0 +1,109 @@
+//! Creates and checks topics and subscriptions before they are used. Existing settings are never
+//! changed.
+
+mod admin;
+pub(crate) mod destination;
+mod iam;
+mod subscription;
+
+use pumphouse_broker_common::describe_missing;
+
+pub(crate) use self::admin::Admin;
+use self::subscription::{compare, from_spec};
+use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
+
+/// Returns the subscription's facts. Under `Assume`, they come from the specification.
+pub(crate) async fn source(
+    pubsub: &Pubsub,
+    spec: &SourceSpec,
+) -> Result<SubscriptionProperties, ProvisionError> {
+    let spec = with_full_names(pubsub, spec.clone());
+    let name = &spec.subscription;
+    let dead_letter_topic = spec.native.as_ref().map(|native| &native.dead_letter);
+    if dead_letter_topic.is_some() && dead_letter_topic == spec.topic.as_ref() {
+        let problem = "the subscription would dead-letter to its own topic: use another one";
+        return Err(ProvisionError::invalid(name, problem.to_owned()));
+    }
+    if spec.provision == Provision::Assume {
+        let native_limit = spec.native.map(|native| native.max_delivery_attempts);
+        return Ok(SubscriptionProperties {
+            native_limit,
+            retention: None,
+            ack_deadline: spec.lease,
+            topic: spec.topic,
+        });
+    }
+
+    let admin = Admin::new(pubsub, name).await?;
+    let mut actual = admin.find_subscription(name).await?;
+    let mut differences: Vec<_> = actual.iter().flat_map(|actual| compare(actual, &spec)).collect();
+    // Create nothing for a subscription that has to be fixed first.
+    let may_create = spec.provision == Provision::Create && differences.is_empty();
+    // A topic exists if the subscription reports its name.
+    if let Some(topic) = &spec.topic
+        && actual.as_ref().is_none_or(|actual| actual.topic != *topic)
+        && admin.find_topic(topic).await?.is_none()
+    {
+        match may_create {
+            true => admin.create_topic(topic).await?,
+            false => differences.push(describe_missing("topic", topic)),
+        }
+    }
+    if let Some(topic) = dead_letter_topic {
+        let problem = destination::ensure(pubsub, &admin, topic, None, may_create).await?;
+        differences.extend(problem.map(|problem| format!("dead-letter {problem}")));
+    }
+    if may_create
+        && actual.is_none()
+        && let Some(topic) = &spec.topic
+    {
+        actual = admin.create_subscription(from_spec(&spec, topic)).await?;
+        differences.extend(actual.iter().flat_map(|actual| compare(actual, &spec)));
+    }
+    let Some(actual) = actual else {
+        differences.push(describe_missing("subscription", name));
+        return Err(ProvisionError::Differs { resource: name.clone(), differences });
+    };
+    ProvisionError::check_differences(name, differences)?;
+    if may_create && let Some(native) = &spec.native {
+        iam::grant_roles(pubsub, name, native).await?;
+    }
+    Ok(subscription::properties(&actual))
+}
+
+pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), ProvisionError> {
+    if spec.provision == Provision::Assume {
+        return Ok(());
+    }
+    let topic = pubsub.topic_name(&spec.topic);
+    let admin = Admin::new(pubsub, &topic).await?;
+    let is_create = spec.provision == Provision::Create;
+    if is_create && spec.is_for_handlers && admin.find_topic(&topic).await?.is_none() {
+        admin.create_topic(&topic).await?;
+    }
+
+    let may_create = is_create && !spec.is_for_handlers;
+    let problem =
+        destination::ensure(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
+            .await?;
+    ProvisionError::check_differences(&topic, problem.into_iter().collect())
+}
+
+pub(crate) async fn properties(
+    pubsub: &Pubsub,
+    name: &str,
+) -> Result<SubscriptionProperties, ProvisionError> {
+    let actual = Admin::new(pubsub, name).await?.find_subscription(name).await?;
+    Ok(subscription::properties(
+        &actual.ok_or_else(|| ProvisionError::missing("subscription", name))?,
+    ))
+}
+
+fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {
+    spec.subscription = pubsub.subscription_name(&spec.subscription);
+    spec.topic = spec.topic.map(|topic| pubsub.topic_name(&topic));
+    if let Some(native) = &mut spec.native {
+        native.dead_letter = pubsub.topic_name(&native.dead_letter);
+    }
+    spec
+}

@@ -1,0 +1,120 @@
+//! Receives messages with `Pull` requests.
+
+use std::time::Duration;
+
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PullRequest, ReceivedMessage};
+use pumphouse_broker_common::saturating_i32;
+use pumphouse_contract::ports::{
+    BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError, Settlement,
+    Source, extend_by_release,
+};
+use pumphouse_contract::{Delivery, Lease, Receipt};
+use tokio::time::Instant;
+use tonic::Code;
+
+use crate::calls::{CallError, call_grpc, status_code};
+use crate::incoming::to_delivery;
+use crate::settle::{Settler, with_min_delay};
+
+/// Added to a pull's gRPC timeout, so that the emulator ends the wait first. Otherwise it could
+/// lease a message to the abandoned request and count a delivery.
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
+
+/// The maximum pause after an empty response that came early, so that the pump doesn't poll in a
+/// tight loop.
+const EMPTY_POLL_PAUSE: Duration = Duration::from_millis(100);
+
+pub(crate) struct PullSource {
+    pub(crate) settler: Settler,
+    /// The subscription's acknowledgement deadline.
+    pub(crate) lease: Duration,
+    pub(crate) capabilities: Capabilities,
+    pub(crate) topic: Option<String>,
+}
+
+impl PullSource {
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
+        let subscription = &self.settler.subscription;
+        let wait = request.wait.min(self.capabilities.max_wait);
+        let start = Instant::now();
+        let received = match self.pull(request.max, wait).await {
+            Ok(received) => received,
+            Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
+                // Our side enforces the timeout too, so the service may not have answered at all.
+                let result = self.settler.pubsub.probe(subscription).await;
+                result.map_err(|error| error.into_receive_error(subscription))?;
+                Vec::new()
+            }
+            Err(error) => return Err(error.into_receive_error(subscription)),
+        };
+        if received.is_empty() {
+            let remaining = wait.saturating_sub(start.elapsed());
+            tokio::time::sleep(remaining.min(EMPTY_POLL_PAUSE)).await;
+        }
+        let lease = Lease::from(self.settler.pubsub.clock.mono(), self.lease);
+        Ok(received.into_iter().map(|message| to_delivery(message, lease)).collect())
+    }
+
+    async fn pull(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, CallError> {
+        let Settler { pubsub, subscription } = &self.settler;
+        // If only one message is requested, the service itself keeps back the next one of its key.
+        let max = if self.is_ordered() { 1 } else { max.max(1) };
+        #[expect(deprecated, reason = "the only way to pull without waiting")]
+        let message = PullRequest {
+            subscription: subscription.clone(),
+            return_immediately: wait.is_zero(),
+            max_messages: saturating_i32(max),
+        };
+        let mut request = pubsub.request(message, ("subscription", subscription)).await?;
+        if !wait.is_zero() {
+            request.set_timeout(wait + TIMEOUT_MARGIN);
+        }
+        let timeout = wait + pubsub.timeouts.poll_margin;
+        let response = call_grpc(timeout, pubsub.receive_client().pull(request)).await?;
+        Ok(response.received_messages)
+    }
+
+    fn is_ordered(&self) -> bool {
+        self.capabilities.ordering == Ordering::Key
+    }
+}
+
+/// Whether a pull ended because no message arrived.
+fn is_end_of_wait(error: &CallError) -> bool {
+    matches!(status_code(error), Some(Code::DeadlineExceeded | Code::Cancelled))
+}
+
+impl Source for PullSource {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.poll(request))
+    }
+
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(extend_by_release(self, receipt, lease))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        let batch =
+            if self.is_ordered() { batch.into_iter().map(with_min_delay).collect() } else { batch };
+        Box::pin(self.settler.settle(batch))
+    }
+
+    // No `interrupt`: a cancelled pull may have leased a message, and the pump's waits are short.
+
+    /// Does nothing: subscriptions share the connections, which close when the last client is
+    /// dropped.
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
+}

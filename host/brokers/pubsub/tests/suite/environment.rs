@@ -1,0 +1,325 @@
+//! Endpoint, project and credentials from the usual Google Cloud sources.
+//!
+//! A process can't safely change its own environment, so each test runs itself again in a child
+//! process. Calls with credentials need TLS, and there is no test server with TLS. The tests
+//! therefore show that credentials are found, not that they are accepted.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use pumphouse_pubsub::{Provision, ProvisionError, Pubsub, PubsubError, PubsubSettings, SinkSpec};
+use pumphouse_pump::SystemClock;
+use pumphouse_test_support::within_a_minute;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+
+use crate::common::{ack, emulator, open, outgoing, receive_one, settings, sink, spec, unique};
+
+/// Set only in child processes, to the expected result.
+const CHILD: &str = "PUMPHOUSE_TEST_EXPECTED";
+
+/// The expected result if there is no project.
+const NONE: &str = "none";
+
+const USER: &str = r#"{"type":"authorized_user","client_id":"i","client_secret":"s","refresh_token":"r","quota_project_id":"payer"}"#;
+
+/// Runs a test of this binary again in a child process, with only these variables.
+async fn run_in_child(test: &str, expected: &str, variables: &[(&str, &str)]) {
+    let binary = std::env::current_exe().expect("this binary");
+    let mut child = Command::new(binary);
+    child.args(["--exact", &format!("environment::{test}"), "--nocapture"]).env_clear();
+    child.env("PATH", std::env::var_os("PATH").unwrap_or_default()).env(CHILD, expected);
+    // By default, no metadata server is reachable.
+    child.env("GCE_METADATA_HOST", "127.0.0.1:9").envs(variables.iter().copied());
+    let ran = tokio::task::spawn_blocking(move || child.output());
+    let output = ran.await.expect("a thread").expect("the child ran");
+    let text = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.contains("1 passed"), "{variables:?}: {text}{errors}");
+}
+
+fn expected() -> Option<String> {
+    std::env::var(CHILD).ok()
+}
+
+fn from_environment() -> PubsubSettings {
+    PubsubSettings { project: None, endpoint: None, credentials: None, ..settings("http://unused") }
+}
+
+/// Checks the project of ids without one, without calling Pub/Sub.
+async fn has_project(settings: PubsubSettings, expected: &str) {
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+    let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await;
+    if expected == NONE {
+        let error = sink.err().expect("no project");
+        let ProvisionError::Invalid { problems, .. } = error else { panic!("{error}") };
+        assert_eq!(problems, [PubsubError::NoProject.to_string()]);
+        let full = SinkSpec::new("projects/p/topics/orders", Provision::Assume);
+        assert!(pubsub.sink(full).await.is_ok(), "a full name needs none");
+    } else {
+        assert!(sink.is_ok());
+        let shown = format!("{pubsub:?}");
+        assert!(shown.contains(&format!("Some({expected:?})")), "{shown}");
+    }
+}
+
+fn folder(stem: &str) -> PathBuf {
+    let folder = std::env::temp_dir().join(format!("pumphouse-{stem}-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).expect("a folder");
+    folder
+}
+
+fn file(folder: &Path, name: &str, text: &str) -> String {
+    let path = folder.join(name);
+    std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+    std::fs::write(&path, text).expect("a file");
+    path.display().to_string()
+}
+
+#[tokio::test]
+async fn the_usual_variables_are_enough_for_the_emulator() {
+    if expected().is_some() {
+        let pubsub = Pubsub::connect(from_environment(), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection");
+        let name = unique("usual");
+        let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
+        sink.publish(outgoing("hello")).await.expect("published");
+        return ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
+    }
+    let endpoint = emulator().await;
+    let host = endpoint.trim_start_matches("http://").to_owned();
+    for host in [host.as_str(), endpoint.as_str()] {
+        let variables = [("PUBSUB_EMULATOR_HOST", host), ("PUBSUB_PROJECT_ID", "usual")];
+        run_in_child("the_usual_variables_are_enough_for_the_emulator", "usual", &variables).await;
+    }
+}
+
+/// Starts a proxy that connects every tunnel to this server. Returns its URL.
+async fn start_proxy(server: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(client.read_u8().await.expect("a request"));
+            }
+            let mut server = tokio::net::TcpStream::connect(&server).await.expect("the server");
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("a response");
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
+        }
+    });
+    url
+}
+
+#[tokio::test]
+async fn messages_are_published_and_received_through_a_proxy() {
+    let connect = async |endpoint: &str| {
+        Pubsub::connect(settings(endpoint), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection")
+    };
+    if let Some(name) = expected() {
+        let pubsub = connect("http://127.0.0.1:9").await;
+        let mut spec = spec(&name);
+        spec.provision = Provision::Assume;
+        let source = open(&pubsub, spec).await;
+        let sink = pubsub.sink(SinkSpec::new(&name, Provision::Assume)).await.expect("a sink");
+        sink.publish(outgoing("hello")).await.expect("published");
+        return ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
+    }
+    let (endpoint, name) = (emulator().await, unique("proxy"));
+    open(&connect(&endpoint).await, spec(&name)).await;
+    let proxy = start_proxy(endpoint.trim_start_matches("http://").to_owned()).await;
+    run_in_child(
+        "messages_are_published_and_received_through_a_proxy",
+        &name,
+        &[("HTTP_PROXY", &proxy)],
+    )
+    .await;
+}
+
+/// The configuration comes first, and then the variables in their order.
+#[tokio::test]
+async fn a_project_is_configured_or_in_a_variable() {
+    if let Some(expected) = expected() {
+        let mut settings = from_environment();
+        settings.project = (expected == "configured").then(|| expected.clone());
+        return has_project(settings, &expected).await;
+    }
+    let test = "a_project_is_configured_or_in_a_variable";
+    let emulator = ("PUBSUB_EMULATOR_HOST", "127.0.0.1:9");
+    let all = [
+        emulator,
+        ("PUBSUB_PROJECT_ID", "first"),
+        ("GOOGLE_CLOUD_PROJECT", "second"),
+        ("GCLOUD_PROJECT", "third"),
+    ];
+    run_in_child(test, "configured", &all).await;
+    run_in_child(test, "first", &all).await;
+    run_in_child(test, "second", &[emulator, ("PUBSUB_PROJECT_ID", ""), all[2], all[3]]).await;
+    run_in_child(test, "third", &[emulator, all[3]]).await;
+    run_in_child(test, "fourth", &[emulator, ("CLOUDSDK_CORE_PROJECT", "fourth\n")]).await;
+    run_in_child(test, NONE, &[emulator]).await;
+}
+
+#[tokio::test]
+async fn a_project_is_in_the_credentials() {
+    if let Some(expected) = expected() {
+        let mut settings = from_environment();
+        settings.credentials = (expected == "given").then(|| USER.replace("payer", "given"));
+        return has_project(settings, &expected).await;
+    }
+    let (test, folder) = ("a_project_is_in_the_credentials", folder("credentials"));
+    let home = folder.display().to_string();
+    file(&folder, ".config/gcloud/application_default_credentials.json", USER);
+    let named = file(&folder, "named.json", &USER.replace("payer", "named"));
+    run_in_child(test, "payer", &[("HOME", home.as_str())]).await;
+    run_in_child(test, "payer", &[("CLOUDSDK_CONFIG", &format!("{home}/.config/gcloud"))]).await;
+    let both = [("HOME", home.as_str()), ("GOOGLE_APPLICATION_CREDENTIALS", named.as_str())];
+    run_in_child(test, "named", &both).await;
+    run_in_child(test, "given", &both).await;
+    std::fs::remove_dir_all(&folder).expect("removed");
+}
+
+/// Writes credentials with their own URL for tokens. The task refuses the first request, and ends.
+async fn write_credentials(path: &str) -> tokio::task::JoinHandle<()> {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}/token", listener.local_addr().expect("an address"));
+    let text = USER.replace('}', &format!(r#","token_uri":"{url}"}}"#));
+    std::fs::write(path, text).expect("a file");
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.expect("a connection");
+        let _ = stream.read(&mut [0; 4_096]).await;
+        let refusal = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
+        stream.write_all(refusal.as_bytes()).await.expect("a response");
+    })
+}
+
+#[tokio::test]
+async fn a_rotated_credentials_file_takes_effect() {
+    let Some(path) = expected() else {
+        let folder = folder("rotated");
+        let path = file(&folder, "key.json", "");
+        let variables = [("GOOGLE_APPLICATION_CREDENTIALS", path.as_str())];
+        run_in_child("a_rotated_credentials_file_takes_effect", &path, &variables).await;
+        return std::fs::remove_dir_all(&folder).expect("removed");
+    };
+
+    assert_rotation(&path, from_environment()).await;
+}
+
+#[tokio::test]
+async fn a_configured_credentials_file_is_used_and_can_be_rotated() {
+    let folder = folder("configured");
+    let path = file(&folder, "key.json", "");
+
+    let settings = PubsubSettings { credentials_file: Some((&path).into()), ..from_environment() };
+    assert_rotation(&path, settings).await;
+    std::fs::remove_dir_all(&folder).expect("removed");
+}
+
+async fn assert_rotation(path: &str, settings: PubsubSettings) {
+    let old = write_credentials(path).await;
+    let settings = PubsubSettings { endpoint: Some("https://127.0.0.1:9".into()), ..settings };
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+    let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await.expect("a sink");
+    sink.publish(outgoing("hello")).await.expect_err("no token");
+    old.await.expect("a request with the old credentials");
+
+    let (new, start) = (write_credentials(path).await, Instant::now());
+    while !new.is_finished() {
+        assert!(start.elapsed() < Duration::from_secs(60), "the old credentials are still in use");
+        sink.publish(outgoing("hello")).await.expect_err("no token");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
+const UNKNOWN: &str = "HTTP/1.1 404 Not Found\r\nmetadata-flavor: Google\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+
+/// Gives this answer to every request for the project, and returns those requests. Google's library
+/// also sends others.
+async fn metadata_server(response: &'static str) -> (String, tokio::sync::mpsc::Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let host = listener.local_addr().expect("an address").to_string();
+    let (sender, requests) = tokio::sync::mpsc::channel(16);
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let sender = sender.clone();
+            tokio::spawn(async move {
+                let mut request = vec![0; 4_096];
+                let size = stream.read(&mut request).await.unwrap_or(0);
+                let request = String::from_utf8_lossy(&request[..size]).to_ascii_lowercase();
+                let for_project = request.contains("/project/project-id ");
+                let response = if for_project { response } else { UNKNOWN };
+                let _ = stream.write_all(response.as_bytes()).await;
+                if for_project {
+                    let _ = sender.try_send(request);
+                }
+            });
+        }
+    });
+    (host, requests)
+}
+
+#[tokio::test]
+async fn the_metadata_server_provides_the_project() {
+    if let Some(expected) = expected() {
+        within_a_minute(has_project(from_environment(), &expected)).await;
+        return;
+    }
+    let test = "the_metadata_server_provides_the_project";
+    let good = "HTTP/1.1 200 OK\r\nmetadata-flavor: Google\r\ncontent-length: 5\r\nconnection: close\r\n\r\nthere";
+    let (host, mut requests) = metadata_server(good).await;
+    run_in_child(test, "there", &[("GCE_METADATA_HOST", host.as_str())]).await;
+    let request = requests.recv().await.expect("a request");
+    assert!(request.starts_with("get /computemetadata/v1/project/project-id "), "{request}");
+    assert!(request.contains("metadata-flavor: google"), "{request}");
+    // The server isn't Google's, knows no project, never answers, or doesn't exist.
+    for response in
+        ["HTTP/1.1 200 OK\r\ncontent-length: 5\r\nconnection: close\r\n\r\nwrong", UNKNOWN]
+    {
+        let (host, _requests) = metadata_server(response).await;
+        run_in_child(test, NONE, &[("GCE_METADATA_HOST", host.as_str())]).await;
+    }
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let host = silent.local_addr().expect("an address").to_string();
+    run_in_child(test, NONE, &[("GCE_METADATA_HOST", host.as_str())]).await;
+    run_in_child(test, NONE, &[]).await;
+}
+
+#[tokio::test]
+async fn invalid_settings_are_errors() {
+    let connect = |settings: PubsubSettings| async {
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect_err("refused")
+    };
+    for endpoint in ["pubsub.googleapis.com", "ftp://pubsub", "http://"] {
+        let error = connect(settings(endpoint)).await;
+        assert_eq!(error, PubsubError::Endpoint(endpoint.trim_end_matches('/').to_owned()));
+    }
+    for json in ["", "not json", "{}", r#"{"type":"unheard-of"}"#, r#"{"type":"service_account"}"#]
+    {
+        let mut settings = settings("https://pubsub.googleapis.com");
+        settings.credentials = Some(json.to_owned());
+        let error = connect(settings).await;
+        assert!(matches!(error, PubsubError::Credentials(_)), "{json}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn a_secret_is_never_shown() {
+    let mut settings = settings("http://unused");
+    settings.credentials = Some(r#"{"private_key":"very secret"}"#.to_owned());
+    let shown = format!("{settings:?}");
+    assert!(shown.contains("http://unused") && !shown.contains("secret"), "{shown}");
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+    assert!(!format!("{pubsub:?}").contains("secret"));
+}

@@ -1,0 +1,147 @@
+//! Converts messages to RocketMQ's format: a body, and properties that are text.
+//!
+//! The properties of a message have at most 32,767 bytes together. 1,024 of them are reserved for
+//! the broker's own properties. Properties are texts without the characters U+0001 and U+0002.
+//! RocketMQ drops empty ones and reserves some names. A copy is therefore changed in these steps:
+//!
+//! 1. Some parts are omitted: delivery counters of other brokers, and empty metadata. A source that
+//!    reads dead letters adds the empty metadata again. The properties with which RocketMQ
+//!    routed, delayed and traced the original (`POP_CK`, `DELAY`, `REAL_TOPIC`, …) aren't headers,
+//!    so the copy doesn't have them.
+//! 2. Long metadata is shortened and ends with `…`: the description has at most 4,096 bytes, each
+//!    other text 1,024. U+0001 and U+0002 become U+FFFD.
+//! 3. Some headers are packed into the list `headers`, as
+//!    `["name", "String" | "Number" | "Binary", "text or base64"]`: binary ones, empty ones, those
+//!    with U+0001 or U+0002, and those without a name or with a reserved or repeated name. Numbers
+//!    that aren't packed are properties, and the list `numbers` has their names. A message group
+//!    that has U+0001 or U+0002 or more than 1,024 bytes is replaced by its hash, and `orderingKey`
+//!    has the original. On a FIFO topic, the copy of a message without a group gets the original's
+//!    id as its group, and `orderingKey` is empty.
+//! 4. If the properties are still too large, the largest headers are packed as well. `KEYS`,
+//!    `TAGS`, `content-type`, `type`, `traceparent` and `tracestate` are packed last. The JSON then
+//!    follows the body, and `pumphouse` is `{"behindBody": n}` with its length in bytes.
+//!
+//! A source that reads dead letters (C-7) restores everything that wasn't shortened, replaced or
+//! omitted. Other messages are never packed: they are sent unchanged or refused. Their numbers are
+//! sent as texts, and a message group that RocketMQ can't store is replaced by its hash.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_broker_common::attributes::{
+    Attribute, AttributeRules, TotalLimit, hash_key, metadata_to_send,
+};
+use pumphouse_contract::Outgoing;
+
+use crate::Kind;
+use crate::names::{self, GROUP};
+use crate::wire::decompress::MAX_BODY_BYTES;
+
+/// Maximum size of a message's properties. RocketMQ stores up to 32,767 bytes, but adds more
+/// properties later. Without space for the time of the first pop, it would never redeliver the
+/// message.
+const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
+
+/// The broker's default `maxMessageSize`. The host doesn't know the actual setting.
+pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
+
+/// The broker's default `timerMaxDelaySec`.
+const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
+
+/// Maximum length of a message group in bytes.
+const MAX_GROUP_BYTES: usize = 1_024;
+
+/// These separate a property's name from its value, and one property from the next.
+const SEPARATORS: [char; 2] = ['\u{1}', '\u{2}'];
+
+pub(crate) const RULES: AttributeRules = AttributeRules {
+    total: TotalLimit::Bytes(MAX_PROPERTIES_BYTES),
+    max_value_bytes: None,
+    max_metadata_bytes: 4_096,
+    drops_empty_values: true,
+    empty_body_placeholder: Some(" "),
+    pack_last: &[names::KEYS, names::TAGS],
+    check: |name, value| match name.trim() {
+        "" => Err("it has no name"),
+        _ if names::is_reserved(name) => Err("the name is reserved for RocketMQ"),
+        _ if name.contains(SEPARATORS) || value.contains(SEPARATORS) => {
+            Err("it contains U+0001 or U+0002, which separate properties")
+        }
+        _ => Ok(()),
+    },
+};
+
+/// A message in RocketMQ's format.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct WireMessage {
+    pub(crate) body: Bytes,
+    pub(crate) properties: Vec<Attribute>,
+    /// The message group. It's also one of the properties.
+    pub(crate) group: Option<String>,
+    /// Says how the body is compressed.
+    pub(crate) sys_flag: i32,
+}
+
+impl WireMessage {
+    /// The properties in RocketMQ's text format.
+    pub(crate) fn properties_text(&self) -> String {
+        self.properties.iter().flat_map(|(name, value)| [name, "\u{1}", value, "\u{2}"]).collect()
+    }
+}
+
+/// Converts a message that is sent with this id. The error says why RocketMQ would refuse it.
+pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMessage, String> {
+    let key = message.ordering_key.as_deref().unwrap_or_default();
+    // Every message on a FIFO topic needs a group. Only copies can store their key if it has to be
+    // replaced. Two handlers' dead letters of one message have different deduplication ids, so
+    // neither hides the other.
+    let group = match (key, metadata_to_send(&message)) {
+        ("", _) if kind == Kind::Normal => None,
+        ("", _) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
+        (key, None) if message.is_bare_copy() && !key.contains(SEPARATORS) => Some(key.to_owned()),
+        (key, _) => Some(to_group(key)),
+    };
+    let original_key = group.as_ref().is_some_and(|group| group != key).then(|| key.to_owned());
+
+    let mut properties = Vec::from_iter(group.clone().map(|group| (GROUP.to_owned(), group)));
+    if let Some(delay) = message.delay {
+        properties.push(to_delay_property(delay, kind)?);
+    }
+
+    let (properties, body) = RULES.encode(&message, properties, original_key)?;
+    check_body(&body, MAX_BODY_BYTES)?;
+    Ok(WireMessage { body, properties, group, sys_flag: 0 })
+}
+
+/// Checks a handler's message. Its body must fit the broker's default limit, because a refusal
+/// would come after the commit.
+pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), String> {
+    check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
+}
+
+pub(super) fn check_body(body: &Bytes, max: usize) -> Result<(), String> {
+    if body.len() > max {
+        return Err(format!("body too large: {} bytes, limit {max}", body.len()));
+    }
+    Ok(())
+}
+
+fn to_delay_property(delay: Duration, kind: Kind) -> Result<Attribute, String> {
+    if kind == Kind::Fifo {
+        return Err("a FIFO topic can't delay messages; use a normal topic".to_owned());
+    }
+    if delay > MAX_DELAY {
+        return Err(format!("delay too long: {delay:?}, limit 3 days"));
+    }
+    Ok((names::DELAY_MILLIS.to_owned(), delay.as_nanos().div_ceil(1_000_000).to_string()))
+}
+
+/// The text itself if it can be a message group, otherwise its hash.
+fn to_group(text: &str) -> String {
+    let is_valid = (1..=MAX_GROUP_BYTES).contains(&text.len()) && !text.contains(SEPARATORS);
+    if is_valid { text.to_owned() } else { hash_key(text) }
+}
+
+#[cfg(test)]
+#[path = "outgoing_tests.rs"]
+mod tests;

@@ -1,0 +1,122 @@
+//! The SDK's usual credentials, loaded again when their files change. The SDK itself reads the
+//! files only once.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use aws_config::ConfigLoader;
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::error::CredentialsError;
+use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider, future};
+use pumphouse_broker_common::environment::{WatchedFiles, variable};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The variables that name the shared files, and the files' default names.
+const FILES: [(&str, &str); 2] =
+    [("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), ("AWS_CONFIG_FILE", "~/.aws/config")];
+
+/// How long before their expiry credentials are renewed.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
+/// How long credentials without an expiry are used. The same as in the SDK.
+const MAX_AGE: Duration = Duration::from_secs(15 * 60);
+
+/// Caches credentials until they expire or their files change. It replaces the SDK's cache.
+pub(crate) struct RotatingCredentials {
+    new_loader: Box<dyn Fn() -> ConfigLoader + Send + Sync>,
+    state: Mutex<State>,
+}
+
+struct State {
+    files: WatchedFiles,
+    /// The SDK's chain of providers, with the contents of the files. `None` after they have
+    /// changed, and after a failure.
+    chain: Option<SharedCredentialsProvider>,
+    /// The last credentials, and when to renew them.
+    cached: Option<(Credentials, Instant)>,
+}
+
+impl RotatingCredentials {
+    pub(crate) async fn new(new_loader: impl Fn() -> ConfigLoader + Send + Sync + 'static) -> Self {
+        let paths = FILES.into_iter().filter_map(|(name, default)| find_file(name, default));
+        let files = WatchedFiles::new(paths.collect()).await;
+        let state = Mutex::new(State { files, chain: None, cached: None });
+        Self { new_loader: Box::new(new_loader), state }
+    }
+
+    async fn current(&self) -> Result<Credentials, CredentialsError> {
+        let mut state = self.state.lock().await;
+        if state.files.have_changed().await {
+            tracing::info!("AWS credentials or configuration file changed");
+            (state.chain, state.cached) = (None, None);
+        }
+        if let Some((credentials, renew_at)) = &state.cached
+            && Instant::now() < *renew_at
+        {
+            return Ok(credentials.clone());
+        }
+
+        // Boxed so that loading doesn't enlarge every request's future.
+        let credentials = Box::pin(self.load(&mut state)).await?;
+        state.cached = Some((credentials.clone(), Instant::now() + time_to_use(&credentials)));
+        Ok(credentials)
+    }
+
+    async fn load(&self, state: &mut State) -> Result<Credentials, CredentialsError> {
+        let chain = match state.chain.take() {
+            Some(chain) => Some(chain),
+            None => (self.new_loader)().load().await.credentials_provider(),
+        };
+        let chain = chain.ok_or_else(CredentialsError::not_loaded_no_source)?;
+
+        // A chain that fails is dropped, because its later errors wouldn't say what is wrong.
+        let credentials = chain.provide_credentials().await?;
+        state.chain = Some(chain);
+        trim(&credentials)
+    }
+}
+
+impl ProvideCredentials for RotatingCredentials {
+    fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
+    where
+        Self: 'a,
+    {
+        future::ProvideCredentials::new(self.current())
+    }
+}
+
+impl fmt::Debug for RotatingCredentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RotatingCredentials").finish_non_exhaustive()
+    }
+}
+
+fn find_file(variable_name: &str, default: &str) -> Option<PathBuf> {
+    let path = variable(variable_name).unwrap_or_else(|| default.to_owned());
+    match path.strip_prefix("~/") {
+        Some(rest) => Some(std::env::home_dir()?.join(rest)),
+        None => Some(path.into()),
+    }
+}
+
+fn time_to_use(credentials: &Credentials) -> Duration {
+    let Some(expiry) = credentials.expiry() else { return MAX_AGE };
+    expiry.duration_since(SystemTime::now()).unwrap_or_default().saturating_sub(EXPIRY_MARGIN)
+}
+
+/// Removes surrounding white space. The SDK panics if a part can't be sent in a header.
+fn trim(credentials: &Credentials) -> Result<Credentials, CredentialsError> {
+    let key_id = credentials.access_key_id().trim();
+    let secret = credentials.secret_access_key().trim();
+    let token = credentials.session_token().map(str::trim);
+
+    for (name, value) in [("AWS_ACCESS_KEY_ID", Some(key_id)), ("AWS_SESSION_TOKEN", token)] {
+        if value.is_some_and(|value| !value.bytes().all(|byte| byte.is_ascii_graphic())) {
+            return Err(CredentialsError::invalid_configuration(format!(
+                "{name}, or its counterpart in the profile, contains white space or a character that isn't ASCII"
+            )));
+        }
+    }
+    Ok(Credentials::new(key_id, secret, token.map(str::to_owned), credentials.expiry(), "default"))
+}

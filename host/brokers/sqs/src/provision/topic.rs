@@ -1,0 +1,163 @@
+//! Creates and checks topics and their subscriptions.
+
+use aws_sdk_sqs::types::QueueAttributeName;
+use pumphouse_broker_common::{describe_missing, none_if_missing};
+
+use super::policy::{allows, denies, policy_for};
+use super::queue::{Admin, Queue};
+use crate::name::{Arn, is_fifo};
+use crate::{Envelope, ProvisionError};
+
+const RAW_DELIVERY: &str = "RawMessageDelivery";
+/// The maximum number of pages to search for a subscription. A page has 100.
+const MAX_PAGES: usize = 1_000;
+
+impl Admin<'_> {
+    /// Returns the problems that keep the topic from sending to the queue.
+    pub(super) async fn ensure_topic(
+        &self,
+        topic: &str,
+        queue: &Queue,
+        envelope: Envelope,
+    ) -> Result<Vec<String>, ProvisionError> {
+        let arn = match Arn::parse(topic) {
+            Some(_) => topic.to_owned(),
+            None if self.may_create => self.create_topic(topic).await?,
+            None => topic_arn(queue.arn(), topic),
+        };
+        let response =
+            self.call(self.sns(&arn).get_topic_attributes().topic_arn(&arn).send()).await;
+        if none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?.is_none() {
+            return Ok(vec![describe_missing("topic", &arn)]);
+        }
+        let access = self.ensure_access_policy(&arn, queue).await?;
+        let subscription = self.ensure_subscription(&arn, queue.arn(), envelope).await?;
+        Ok(access.into_iter().chain(subscription).collect())
+    }
+
+    /// A topic can be in another region than its queue.
+    fn sns(&self, arn: &str) -> aws_sdk_sns::Client {
+        self.sqs.for_resource(arn).sns
+    }
+
+    /// Returns the topic's ARN, also if it already exists.
+    async fn create_topic(&self, name: &str) -> Result<String, ProvisionError> {
+        let mut request = self.sqs.sns.create_topic().name(name);
+        if is_fifo(name) {
+            request = request.attributes("FifoTopic", "true");
+        }
+        let response = self.call(request.send()).await.map_err(self.error_of("CreateTopic"))?;
+        Ok(response.topic_arn.unwrap_or_default())
+    }
+
+    /// Returns the problem, if there is one.
+    async fn ensure_access_policy(
+        &self,
+        topic: &str,
+        queue: &Queue,
+    ) -> Result<Option<String>, ProvisionError> {
+        let required = policy_for(topic, queue.arn());
+        match queue.attribute(&QueueAttributeName::Policy) {
+            Some(policy) if denies(policy, topic) => Ok(Some(format!(
+                "a Deny statement in the queue's Policy keeps topic {topic} from sending: exempt the topic from it"
+            ))),
+            Some(policy) if allows(policy, topic) => Ok(None),
+            None if self.may_create => {
+                self.set_attribute(queue, QueueAttributeName::Policy, required).await.map(|()| None)
+            }
+            _ => Ok(Some(format!(
+                "the queue's Policy does not let topic {topic} send: add the statement in {required}"
+            ))),
+        }
+    }
+
+    /// Returns the problem, if there is one.
+    async fn ensure_subscription(
+        &self,
+        topic: &str,
+        queue: &str,
+        envelope: Envelope,
+    ) -> Result<Option<String>, ProvisionError> {
+        let expects_raw = envelope == Envelope::Raw;
+        Ok(match self.find_subscription(topic, queue).await? {
+            None if self.may_create => {
+                self.subscribe(topic, queue, expects_raw).await?;
+                None
+            }
+            None => Some(format!("topic {topic} has no subscription for queue {queue}")),
+            // SNS returns `PendingConfirmation` until the queue's owner confirms.
+            Some(arn) if !arn.starts_with("arn:") => {
+                Some(format!("the subscription of queue {queue} is not yet confirmed"))
+            }
+            Some(arn) => {
+                let is_raw = self.has_raw_delivery(&arn).await?;
+                (is_raw != expects_raw)
+                    .then(|| format!("{RAW_DELIVERY} of {arn} is {is_raw}, expected {expects_raw}"))
+            }
+        })
+    }
+
+    /// Returns the subscription's ARN.
+    async fn find_subscription(
+        &self,
+        topic: &str,
+        queue: &str,
+    ) -> Result<Option<String>, ProvisionError> {
+        let mut token = None;
+        for _ in 0..MAX_PAGES {
+            let request = self.sns(topic).list_subscriptions_by_topic().topic_arn(topic);
+            let page = self.call(request.set_next_token(token).send()).await;
+            let page = page.map_err(self.error_of("ListSubscriptionsByTopic"))?;
+            for subscription in page.subscriptions.unwrap_or_default() {
+                if subscription.protocol() == Some("sqs") && subscription.endpoint() == Some(queue)
+                {
+                    return Ok(Some(subscription.subscription_arn.unwrap_or_default()));
+                }
+            }
+            token = page.next_token.filter(|token| !token.is_empty());
+            if token.is_none() {
+                break;
+            }
+        }
+        Ok(None)
+    }
+
+    async fn subscribe(&self, topic: &str, queue: &str, raw: bool) -> Result<(), ProvisionError> {
+        let request = self.sns(topic).subscribe().topic_arn(topic).protocol("sqs").endpoint(queue);
+        let request =
+            request.attributes(RAW_DELIVERY, raw.to_string()).return_subscription_arn(true);
+        self.call(request.send()).await.map_err(self.error_of("Subscribe"))?;
+        tracing::info!(topic, queue, "queue subscribed to topic");
+        Ok(())
+    }
+
+    async fn has_raw_delivery(&self, subscription: &str) -> Result<bool, ProvisionError> {
+        let request =
+            self.sns(subscription).get_subscription_attributes().subscription_arn(subscription);
+        let response =
+            self.call(request.send()).await.map_err(self.error_of("GetSubscriptionAttributes"))?;
+        let attributes = response.attributes.unwrap_or_default();
+        Ok(attributes.get(RAW_DELIVERY).is_some_and(|value| value.eq_ignore_ascii_case("true")))
+    }
+}
+
+/// The ARN of a topic in the queue's partition, region and account.
+fn topic_arn(queue_arn: &str, topic: &str) -> String {
+    match Arn::parse(queue_arn) {
+        Some(Arn { partition, region, account }) => {
+            format!("arn:{partition}:sns:{region}:{account}:{topic}")
+        }
+        None => topic.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_name_gets_the_region_and_account_of_its_queue() {
+        let arn = topic_arn("arn:aws-cn:sqs:cn-north-1:123456789012:orders", "events.fifo");
+        assert_eq!(arn, "arn:aws-cn:sns:cn-north-1:123456789012:events.fifo");
+    }
+}

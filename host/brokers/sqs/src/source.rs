@@ -1,0 +1,174 @@
+//! Receives messages from a queue.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
+use pumphouse_broker_common::{ceil_seconds, saturating_i32};
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source, extend_by_release,
+};
+use pumphouse_contract::{Delivery, Lease, Message, Receipt};
+
+use crate::calls::call_aws;
+use crate::name::{Arn, is_fifo};
+use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
+use crate::wire::incoming::{decode_again, has_id_and_receipt, to_delivery};
+use crate::wire::receipt;
+use crate::{Envelope, QueueProperties, SourceSpec, Sqs};
+
+const MAX_WAIT: Duration = Duration::from_secs(20);
+
+/// How long settlements and small receives wait for others to share a request.
+const LINGER: Duration = Duration::from_millis(5);
+
+/// The system attributes that deliveries need. Requesting `All` would transfer and parse more.
+const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 6] = [
+    MessageSystemAttributeName::ApproximateReceiveCount,
+    MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
+    MessageSystemAttributeName::SentTimestamp,
+    MessageSystemAttributeName::MessageGroupId,
+    MessageSystemAttributeName::AwsTraceHeader,
+    MessageSystemAttributeName::DeadLetterQueueSourceArn,
+];
+
+pub(crate) struct SqsSource {
+    sqs: Sqs,
+    settler: Settler,
+    /// The name in the configuration.
+    queue: String,
+    /// The SNS topic in the configuration.
+    topic: Option<String>,
+    /// Unknown under `Provision::Assume`, unless the configuration names the queue by it.
+    arn: Option<Arc<str>>,
+    envelope: Envelope,
+    capabilities: Capabilities,
+}
+
+impl SqsSource {
+    pub(crate) fn new(
+        sqs: &Sqs,
+        spec: &SourceSpec,
+        url: String,
+        properties: &QueueProperties,
+    ) -> Self {
+        let configured_arn = Arn::parse(&spec.queue).map(|_| spec.queue.as_str());
+        let is_fifo = is_fifo(&spec.queue);
+        let ordering = if is_fifo { Ordering::Key } else { Ordering::None };
+        Self {
+            sqs: sqs.clone(),
+            settler: Settler { sqs: sqs.clone(), url },
+            queue: spec.queue.clone(),
+            topic: spec.topic.clone(),
+            arn: properties.arn.as_deref().or(configured_arn).map(Arc::from),
+            envelope: spec.envelope,
+            capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
+        }
+    }
+
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
+        let wait = request.wait.min(MAX_WAIT);
+        let lease_seconds = ceil_seconds(request.lease.clamp(Duration::from_secs(1), MAX_LEASE));
+        let call = self
+            .sqs
+            .receive_client
+            .receive_message()
+            .queue_url(&self.settler.url)
+            .max_number_of_messages(saturating_i32(request.max.clamp(1, MAX_BATCH)))
+            .wait_time_seconds(saturating_i32(wait.as_secs()))
+            .visibility_timeout(saturating_i32(lease_seconds))
+            .set_message_system_attribute_names(Some(SYSTEM_ATTRIBUTES.to_vec()))
+            .message_attribute_names("All")
+            .send();
+        let response = call_aws(wait + self.sqs.timeouts.poll_margin, call)
+            .await
+            .map_err(|error| error.into_receive_error(&self.queue))?;
+        let messages = response.messages.unwrap_or_default();
+        if messages.is_empty() && wait.as_secs() == 0 {
+            // A wait below one second was rounded to 0, so sleep here to avoid busy polling.
+            tokio::time::sleep(wait).await;
+        }
+        let lease = Lease::from(self.sqs.clock.mono(), Duration::from_secs(lease_seconds));
+        if !messages.iter().all(has_id_and_receipt) {
+            self.release_all(&messages, lease).await;
+            let text = "the response has a message without an id or a receipt handle".to_owned();
+            return Err(ReceiveError::Other(self.queue.clone(), text));
+        }
+        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.envelope)).collect())
+    }
+
+    /// Best effort: messages that aren't released come back when their leases end.
+    async fn release_all(&self, messages: &[SqsMessage], lease: Lease) {
+        let batch: Vec<Settlement> = messages
+            .iter()
+            .filter_map(SqsMessage::receipt_handle)
+            .map(|handle| Settlement {
+                receipt: receipt::encode(lease.received, handle),
+                action: Action::Release(Duration::ZERO),
+            })
+            .collect();
+        let failed = self.settler.settle(batch).await.into_iter().filter(Result::is_err).count();
+        if failed > 0 {
+            tracing::warn!(queue = %self.queue, messages = failed, "messages not released: they come back when their leases end");
+        }
+    }
+}
+
+impl Source for SqsSource {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
+    }
+
+    fn queue_arn(&self) -> Option<Arc<str>> {
+        self.arn.clone()
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.poll(request))
+    }
+
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        // In SQS, extending and releasing both just set the visibility timeout.
+        Box::pin(extend_by_release(self, receipt, lease))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(self.settler.settle(batch))
+    }
+
+    fn decode_again(&self, message: &Message) -> Option<Result<Message, String>> {
+        Some(decode_again(message.clone(), self.envelope))
+    }
+
+    /// Does nothing: queues share the connections, which close when the last client is dropped.
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
+}
+
+/// The capabilities of a standard queue. A FIFO queue also keeps the order within each message
+/// group, and one receive may return several messages of a group.
+pub const CAPABILITIES: Capabilities = Capabilities {
+    system: "aws_sqs",
+    receive_batch: MAX_BATCH,
+    settle_batch: MAX_BATCH,
+    settle_linger: LINGER,
+    receive_linger: LINGER,
+    max_wait: MAX_WAIT,
+    max_delay: MAX_LEASE,
+    delay_counts_from_receive: true,
+    max_lease: MAX_LEASE,
+    extends_lease: true,
+    counter: Counter::Approximate,
+    count_advances: true,
+    ordering: Ordering::None,
+    batch_may_share_key: false,
+};

@@ -1,0 +1,143 @@
+//! The JSON envelope that SNS puts around a message if raw delivery is disabled.
+
+use std::collections::BTreeMap;
+
+use pumphouse_broker_common::packed::{data_type, parse_value};
+use pumphouse_contract::Timestamp;
+use serde::Deserialize;
+
+use crate::wire::attributes::{Attribute, base_type};
+
+/// The header for a notification's subject.
+const SUBJECT: &str = "Subject";
+/// The header for SNS's id. If SNS delivers a message twice, it stays the same, unlike SQS's id.
+pub(crate) const MESSAGE_ID: &str = "snsMessageId";
+/// The header for the time at which SNS accepted the message. It is also in a dead letter, unlike
+/// the message's time.
+pub(crate) const TIMESTAMP: &str = "snsTimestamp";
+
+/// The only type of envelope that contains a message.
+const NOTIFICATION: &str = "Notification";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Notification {
+    r#type: String,
+    #[serde(rename = "TopicArn")]
+    _topic_arn: String,
+    message_id: Option<String>,
+    message: String,
+    subject: Option<String>,
+    timestamp: Option<String>,
+    #[serde(default)]
+    message_attributes: BTreeMap<String, SnsAttribute>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct SnsAttribute {
+    r#type: String,
+    value: String,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct SnsMessage {
+    pub(crate) body: String,
+    pub(crate) attributes: Vec<Attribute>,
+    pub(crate) published_at: Option<Timestamp>,
+}
+
+/// Extracts the message from an envelope.
+pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, String> {
+    let envelope: Notification = serde_json::from_slice(body)
+        .map_err(|error| format!("the body is not an SNS envelope: {error}"))?;
+    if envelope.r#type != NOTIFICATION {
+        return Err(format!(
+            "the SNS envelope has type {:?}, expected Notification",
+            envelope.r#type
+        ));
+    }
+    let mut attributes: Vec<Attribute> =
+        envelope.subject.map(|text| Attribute::new(SUBJECT, text.into())).into_iter().collect();
+    for (name, attribute) in envelope.message_attributes {
+        attributes.retain(|other| other.name != name);
+        attributes.push(parse_attribute(name, attribute)?);
+    }
+    let published_at = envelope.timestamp.as_deref().and_then(parse_timestamp);
+
+    for (name, value) in [(MESSAGE_ID, envelope.message_id), (TIMESTAMP, envelope.timestamp)] {
+        // A sender's attribute must not pass for SNS's own value.
+        attributes.retain(|other| other.name != name);
+        attributes.extend(value.map(|text| Attribute::new(name, text.into())));
+    }
+    Ok(SnsMessage { body: envelope.message, attributes, published_at })
+}
+
+fn parse_attribute(name: String, attribute: SnsAttribute) -> Result<Attribute, String> {
+    let SnsAttribute { r#type, value } = attribute;
+    let value = parse_value(base_type(&r#type), &value)
+        .ok_or_else(|| format!("attribute {name:?} in the SNS envelope is not valid base64"))?;
+    let data_type = if base_type(&r#type) == data_type(&value) { r#type } else { "String".into() };
+    Ok(Attribute { name, data_type, value })
+}
+
+fn parse_timestamp(text: &str) -> Option<Timestamp> {
+    let time: jiff::Timestamp = text.parse().ok()?;
+    u64::try_from(time.as_millisecond()).ok().map(Timestamp)
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use pumphouse_contract::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn an_envelope_is_opened() {
+        let text = r#"{"Type": "Notification", "MessageId": "m", "TopicArn": "arn:aws:sns:r:1:t",
+            "Subject": "s", "Message": "hello", "Timestamp": "1970-01-01T00:00:01.500Z",
+            "SignatureVersion": "1", "MessageAttributes": {
+                "b": {"Type": "Binary", "Value": "AP8="},
+                "l": {"Type": "String.Array", "Value": "[1]"},
+                "n": {"Type": "Number", "Value": "5"},
+                "snsMessageId": {"Type": "String", "Value": "forged"}}}"#;
+        let message = parse(text.as_bytes()).expect("an envelope");
+        assert_eq!(
+            (message.body.as_str(), message.published_at),
+            ("hello", Some(Timestamp(1_500)))
+        );
+        let expected = [
+            ("Subject", "String", HeaderValue::from("s")),
+            ("b", "Binary", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
+            ("l", "String.Array", HeaderValue::from("[1]")),
+            ("n", "Number", HeaderValue::Number("5".into())),
+            ("snsMessageId", "String", HeaderValue::from("m")),
+            ("snsTimestamp", "String", HeaderValue::from("1970-01-01T00:00:01.500Z")),
+        ];
+        let expected = expected.map(|(name, data_type, value)| Attribute {
+            name: name.into(),
+            data_type: data_type.into(),
+            value,
+        });
+        assert_eq!(message.attributes, expected);
+    }
+
+    #[test]
+    fn invalid_envelopes_are_errors() {
+        for (text, expected) in [
+            ("plain", "not an SNS envelope"),
+            (r#"{"Message": "m"}"#, "Type"),
+            (r#"{"Type": "Notification", "Message": "m"}"#, "TopicArn"),
+            (r#"{"Type": "UnsubscribeConfirmation", "TopicArn": "t", "Message": "m"}"#, "Unsub"),
+            (
+                r#"{"Type": "Notification", "TopicArn": "t", "Message": "m",
+                    "MessageAttributes": {"b": {"Type": "Binary", "Value": "%"}}}"#,
+                "\"b\"",
+            ),
+        ] {
+            let error = parse(text.as_bytes()).expect_err(text);
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

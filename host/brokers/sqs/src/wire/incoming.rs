@@ -1,0 +1,154 @@
+//! Converts an SQS message to a delivery.
+
+use std::sync::Arc;
+
+use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as SystemAttribute};
+use bytes::Bytes;
+use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACKED};
+use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT};
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Timestamp};
+
+use super::attributes::{Attribute, from_headers, to_headers};
+use super::outgoing::UNORDERED_GROUP;
+use super::packed::{self, Packed};
+use super::{body, envelope, receipt, xray};
+use crate::Envelope;
+
+/// Whether a message has the id and the receipt handle that every delivery needs.
+pub(crate) fn has_id_and_receipt(message: &SqsMessage) -> bool {
+    message.message_id().is_some() && message.receipt_handle().is_some()
+}
+
+/// Reads the count from SQS's own field, without allocating (C-6). Every receive requests this
+/// field, so a message without it is [`BrokerCount::Unreadable`].
+#[must_use]
+pub fn broker_count(message: &SqsMessage) -> BrokerCount {
+    system_attribute(message, &SystemAttribute::ApproximateReceiveCount)
+        .map_or_else(|| BrokerCount::Unreadable("missing".to_owned()), BrokerCount::parse)
+}
+
+fn system_attribute<'a>(message: &'a SqsMessage, name: &SystemAttribute) -> Option<&'a str> {
+    message.attributes.as_ref()?.get(name).map(String::as_str)
+}
+
+fn system_timestamp(message: &SqsMessage, name: &SystemAttribute) -> Option<Timestamp> {
+    system_attribute(message, name)?.parse().ok().map(Timestamp)
+}
+
+/// The message must have an id and a receipt handle.
+pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope) -> Delivery {
+    let mut message = Message {
+        id: sqs.message_id.take().unwrap_or_default(),
+        ordering_key: system_attribute(&sqs, &SystemAttribute::MessageGroupId)
+            .filter(|group| !group.starts_with(UNORDERED_GROUP))
+            .map(str::to_owned),
+        published_at: system_timestamp(&sqs, &SystemAttribute::SentTimestamp),
+        body: Bytes::from(sqs.body.take().unwrap_or_default()),
+        ..Message::default()
+    };
+    let attributes = sqs.message_attributes.take().into_iter().flatten();
+    let mut attributes: Vec<_> =
+        attributes.map(|(name, value)| Attribute::from_sdk(name, value)).collect();
+    // SQS returns attributes in any order.
+    attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+
+    let packed = take_packed(&mut attributes).unwrap_or_default();
+    // A dead letter that was moved back to this queue has no SNS envelope: we removed it before
+    // making the copy.
+    let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
+    let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
+    // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
+    // them.
+    attributes.extend(packed.headers);
+    if let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader) {
+        add_trace(&mut attributes, header);
+    }
+    message.ordering_key = packed.ordering_key.or(message.ordering_key);
+    message.content_type = take_text(&mut attributes, CONTENT_TYPE);
+    message.headers = to_headers(attributes);
+    for (name, value) in packed.metadata {
+        message.headers.set(name, value);
+    }
+
+    Delivery {
+        message: Arc::new(message),
+        undecodable,
+        moved_from: system_attribute(&sqs, &SystemAttribute::DeadLetterQueueSourceArn)
+            .map(str::to_owned),
+        position: None,
+        broker_count: broker_count(&sqs),
+        first_received_at: system_timestamp(
+            &sqs,
+            &SystemAttribute::ApproximateFirstReceiveTimestamp,
+        ),
+        lease,
+        receipt: receipt::encode(lease.received, sqs.receipt_handle().unwrap_or_default()),
+    }
+}
+
+/// Decodes what is still encoded in a rejected message.
+pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, String> {
+    // What is inside an envelope may look like another one.
+    let was_unwrapped = message.headers.get(envelope::MESSAGE_ID).is_some();
+    let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
+
+    let mut attributes = from_headers(&message.headers);
+    decode_body(&mut message, &mut attributes, envelope)?;
+    message.content_type = take_text(&mut attributes, CONTENT_TYPE).or(message.content_type);
+    message.headers = to_headers(attributes);
+    Ok(message)
+}
+
+/// Removes the SNS envelope and the body's encoding. If a step fails, the body stays as it was
+/// before that step.
+fn decode_body(
+    message: &mut Message,
+    attributes: &mut Vec<Attribute>,
+    envelope: Envelope,
+) -> Result<(), String> {
+    if envelope == Envelope::Enveloped {
+        let inner = envelope::parse(&message.body)?;
+        message.body = Bytes::from(inner.body);
+        message.published_at = inner.published_at.or(message.published_at);
+        attributes.retain(|outer| inner.attributes.iter().all(|inner| inner.name != outer.name));
+        attributes.extend(inner.attributes);
+    }
+    if let Some(encoding) = take_text(attributes, ENCODING) {
+        // A body that stays encoded keeps its label, so that its dead letter is complete.
+        let keep_label =
+            |_: &String| attributes.push(Attribute::new(ENCODING, encoding.as_str().into()));
+        message.body = body::decode(&message.body, &encoding).inspect_err(keep_label)?;
+    }
+    Ok(())
+}
+
+/// Removes the attribute with a dead letter's metadata and returns its content.
+fn take_packed(attributes: &mut Vec<Attribute>) -> Option<Packed> {
+    let index = attributes.iter().position(|attribute| attribute.name == PACKED)?;
+    let packed = packed::unpack(attributes.get(index)?.value.as_str()?)?;
+    attributes.remove(index);
+    Some(packed)
+}
+
+/// Removes an attribute and returns its value, if its type is `String`.
+fn take_text(attributes: &mut Vec<Attribute>, name: &str) -> Option<String> {
+    let index = attributes
+        .iter()
+        .position(|attribute| attribute.name == name && attribute.data_type == "String")?;
+    attributes.remove(index).value.as_str().map(str::to_owned)
+}
+
+/// Adds an X-Ray header and its W3C form. The sender's attributes with these names take precedence.
+fn add_trace(attributes: &mut Vec<Attribute>, header: &str) {
+    let forms =
+        [(AWS_TRACE_HEADER, Some(header.to_owned())), (TRACEPARENT, xray::to_traceparent(header))];
+    for (name, value) in forms {
+        if !attributes.iter().any(|attribute| attribute.name.eq_ignore_ascii_case(name)) {
+            attributes.extend(value.map(|value| Attribute::new(name, value.into())));
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "incoming_tests.rs"]
+mod tests;

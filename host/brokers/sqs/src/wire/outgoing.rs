@@ -1,0 +1,248 @@
+//! Converts messages to what SQS accepts: ten attributes, its character set, and the queue's size
+//! limit.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
+use pumphouse_broker_common::{ceil_seconds, saturating_i32};
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
+use pumphouse_contract::{HeaderValue, Outgoing};
+
+use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
+use crate::wire::packed::{Packed, entry_length};
+use crate::wire::{body, envelope, xray};
+
+/// FIFO queues require a group. A message without an ordering key gets a separate one that starts
+/// like this. Such messages then don't hide each other, and readers know that the group isn't a key.
+pub(crate) const UNORDERED_GROUP: &str = "pumphouse-unordered-";
+
+/// SQS's maximum length of message group ids and deduplication ids.
+const MAX_ID_LENGTH: usize = 128;
+
+/// The maximum length of a list of names in an error.
+const MAX_LIST_BYTES: usize = 512;
+
+/// SQS's maximum delay of a new message.
+const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
+
+/// The maximum message size that SQS allows for a queue.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 1_048_576;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct QueueLimits {
+    pub(crate) is_fifo: bool,
+    /// The maximum message size in bytes. `None` if it is unknown.
+    pub(crate) max_message_bytes: Option<usize>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct WireMessage {
+    pub(crate) body: String,
+    pub(crate) attributes: Vec<Attribute>,
+    pub(crate) group_id: Option<String>,
+    pub(crate) deduplication_id: Option<String>,
+    pub(crate) delay_seconds: Option<i32>,
+    /// The system attribute `AWSTraceHeader`.
+    pub(crate) trace_header: Option<String>,
+}
+
+impl WireMessage {
+    pub(crate) fn size(&self) -> usize {
+        self.body.len() + self.attributes.iter().map(Attribute::size).sum::<usize>()
+    }
+}
+
+/// Converts a message. The error says why the queue would refuse it.
+pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, String> {
+    let delay_seconds = message.delay.map(|delay| to_delay_seconds(delay, limits)).transpose()?;
+    let (text, encoding) = body::encode(&message.body);
+    let deduplication_id =
+        limits.is_fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
+    let group_id = deduplication_id.as_ref().map(|id| match &message.ordering_key {
+        Some(key) => to_fifo_id(key),
+        None => format!("{UNORDERED_GROUP}{}", hash_key(id)),
+    });
+    let is_bare_copy = message.is_bare_copy();
+    let mut headers = from_headers(&message.headers);
+    if let Some(content_type) = message.content_type {
+        headers.insert(0, Attribute::new(CONTENT_TYPE, HeaderValue::from(content_type)));
+    }
+    let attributes: Vec<_> = encoding
+        .map(|name| Attribute::new(ENCODING, HeaderValue::from(name)))
+        .into_iter()
+        .collect();
+    let trace_header = take_trace_header(&mut headers);
+    let mut wire = WireMessage {
+        body: text,
+        attributes,
+        group_id,
+        deduplication_id,
+        delay_seconds,
+        trace_header,
+    };
+    if is_bare_copy {
+        // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't
+        // count towards the size.
+        wire.group_id = wire.group_id.or(message.ordering_key.as_deref().map(to_fifo_id));
+        return encode_bare_copy(wire, headers, limits);
+    }
+    let Some(rejection) = message.rejection else {
+        make_room(&mut wire, &mut headers, limits);
+        return encode_plain(wire, headers, limits, false);
+    };
+    let mut packed = Packed::new(&rejection);
+    packed.ordering_key = message.ordering_key.filter(|key| wire.group_id.as_ref() != Some(key));
+    // One attribute is reserved for the JSON.
+    let (attributes, rest) = split_headers(headers, MAX_ATTRIBUTES - 1 - wire.attributes.len());
+    wire.attributes.extend(attributes);
+    packed.headers = rest;
+    wire.attributes.push(Attribute::new(PACKED, HeaderValue::from(packed.to_json())));
+    check_size(wire, limits)
+}
+
+/// Removes the X-Ray header, if it can be a system attribute.
+fn take_trace_header(headers: &mut Vec<Attribute>) -> Option<String> {
+    let index = headers.iter().position(|header| {
+        header.name == AWS_TRACE_HEADER && header.value.as_str().is_some_and(xray::is_valid)
+    })?;
+    headers.remove(index).value.as_str().map(str::to_owned)
+}
+
+/// Removes trace headers from a message that doesn't fit, the least useful first. The `traceparent`
+/// then travels as an X-Ray header, unless the message has one.
+fn make_room(wire: &mut WireMessage, headers: &mut Vec<Attribute>, limits: QueueLimits) {
+    let max_bytes = limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES);
+    for name in [TRACESTATE, TRACEPARENT] {
+        let size = wire.size() + headers.iter().map(Attribute::size).sum::<usize>();
+        if wire.attributes.len() + headers.len() <= MAX_ATTRIBUTES && size <= max_bytes {
+            return;
+        }
+
+        for removed in headers.extract_if(.., |header| header.name.eq_ignore_ascii_case(name)) {
+            if name == TRACEPARENT && wire.trace_header.is_none() {
+                wire.trace_header = removed.value.as_str().and_then(xray::from_traceparent);
+            }
+        }
+    }
+}
+
+fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, String> {
+    if limits.is_fifo {
+        return Err("a FIFO queue can't delay single messages; use a standard queue".to_owned());
+    }
+    if delay > MAX_DELAY {
+        return Err(format!("delay too long: {delay:?}, limit 15 minutes"));
+    }
+    Ok(saturating_i32(ceil_seconds(delay)))
+}
+
+/// Encodes a copy that has no space for new metadata. Keeps the original's attributes, even one
+/// named `pumphouse`.
+fn encode_bare_copy(
+    wire: WireMessage,
+    mut headers: Vec<Attribute>,
+    limits: QueueLimits,
+) -> Result<WireMessage, String> {
+    encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
+        // The `traceparent` may come from the original's X-Ray header, which didn't count towards
+        // its size. SNS's id and time weren't among its ten attributes.
+        let added = [AWS_TRACE_HEADER, TRACEPARENT, envelope::MESSAGE_ID, envelope::TIMESTAMP];
+        headers.retain(|header| !added.contains(&header.name.as_str()));
+        encode_plain(wire, headers, limits, true)
+    })
+}
+
+/// Adds the headers without packing any, because receivers unpack only copies with metadata.
+fn encode_plain(
+    mut wire: WireMessage,
+    headers: Vec<Attribute>,
+    limits: QueueLimits,
+    is_bare_copy: bool,
+) -> Result<WireMessage, String> {
+    for (index, header) in headers.iter().enumerate() {
+        let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
+        // The original may be a copy, or have a body that couldn't be decoded.
+        let is_ours = [PACKED, ENCODING].contains(&header.name.as_str());
+        let is_taken =
+            is_duplicate || wire.attributes.iter().any(|other| other.name == header.name);
+        let may_use_reserved_name = is_bare_copy && is_ours && !is_taken;
+        if !may_use_reserved_name && let Some(problem) = header_problem(header, is_duplicate) {
+            return Err(format!("header {:?}: {problem}", header.name));
+        }
+    }
+    wire.attributes.extend(headers);
+    let count = wire.attributes.len();
+    if count > MAX_ATTRIBUTES {
+        // The list shows the attributes that the host has added.
+        let names: Vec<_> = wire.attributes.iter().map(|header| header.name.as_str()).collect();
+        let names = shorten(&names.join(", "), MAX_LIST_BYTES);
+        return Err(format!(
+            "too many headers: {count} attributes, limit {MAX_ATTRIBUTES}: {names}"
+        ));
+    }
+    check_size(wire, limits)
+}
+
+fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, String> {
+    let (size, max) = (wire.size(), limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
+    if size <= max {
+        return Ok(wire);
+    }
+    let is_encoded = wire.attributes.iter().any(|header| header.name == ENCODING);
+    let base64 = if is_encoded { " and a base64 body" } else { "" };
+    let advice =
+        if max < MAX_MESSAGE_BYTES { "; raise the queue's MaximumMessageSize" } else { "" };
+    Err(format!("message too large: {size} bytes with attributes{base64}, limit {max}{advice}"))
+}
+
+/// Separates the attributes to send as they are, at most `max_plain`, from those to pack.
+fn split_headers(headers: Vec<Attribute>, max_plain: usize) -> (Vec<Attribute>, Vec<Attribute>) {
+    let mut plain: Vec<Attribute> = Vec::with_capacity(headers.len());
+    let mut packed = Vec::new();
+    for attribute in headers {
+        let is_duplicate = plain.iter().any(|other| other.name == attribute.name);
+        match header_problem(&attribute, is_duplicate) {
+            None => plain.push(attribute),
+            Some(_) => packed.push(attribute),
+        }
+    }
+    // If too many remain, sort the `PACK_LAST` headers first and the rest by size. Pack the
+    // smallest of the rest.
+    plain.sort_by_cached_key(|header| {
+        (!PACK_LAST.contains(&header.name.as_str()), entry_length(header))
+    });
+    let protected = plain.iter().filter(|header| PACK_LAST.contains(&header.name.as_str())).count();
+    let excess = plain.len().saturating_sub(max_plain);
+    let start = protected.min(plain.len() - excess);
+    packed.extend(plain.drain(start..start + excess));
+    (plain, packed)
+}
+
+fn header_problem(attribute: &Attribute, is_duplicate: bool) -> Option<&'static str> {
+    if is_duplicate {
+        return Some("the name is used twice");
+    }
+    if attribute.name == PACKED || attribute.name == ENCODING {
+        return Some("the name is reserved for Pumphouse");
+    }
+    attribute.problem()
+}
+
+/// Messages without an id get a random one, so that SQS doesn't drop a message with the same body.
+fn deduplication_id(id: Option<&str>) -> String {
+    id.map_or_else(|| format!("{:032x}", rand::random::<u128>()), to_fifo_id)
+}
+
+/// Returns the text if a FIFO queue accepts it as an id, and otherwise its hash.
+fn to_fifo_id(text: &str) -> String {
+    let allowed = text.bytes().all(|byte| byte.is_ascii_graphic());
+    if allowed && (1..=MAX_ID_LENGTH).contains(&text.len()) {
+        return text.to_owned();
+    }
+    hash_key(text)
+}
+
+#[cfg(test)]
+#[path = "outgoing_tests.rs"]
+mod tests;

@@ -1,0 +1,19 @@
+//! Tests of this broker's keys in the configuration. They need no server.
+#![allow(
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
+
+#[path = "../../../../config/tests/config/common.rs"]
+mod common;
+mod sqs;
+
+use pumphouse_config::Transports;
+
+fn transports() -> Transports {
+    Transports::new()
+        .with(pumphouse_embedded::EmbeddedTransport::default())
+        .with(pumphouse_sqs::SqsTransport::default())
+}
