@@ -27,7 +27,7 @@ pub(crate) fn is_terminal() -> bool {
 
 /// Loads the configuration and its warnings.
 pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
-    pumphouse_config::load(path, &crate::transports::all()).map_err(|findings| {
+    pumphouse_config::load(path, &crate::brokers::all()).map_err(|findings| {
         // Lines of the file may contain secrets, so they must not reach a log.
         let is_terminal = std::io::stderr().is_terminal();
         InvalidConfig(if is_terminal { findings.render(true) } else { findings.to_string() })
@@ -39,7 +39,7 @@ pub(crate) fn log(config: &Config) -> Result<()> {
     let format = config.host.log.format;
     let filter = filter(config.host.log.level);
 
-    let mut directives: Vec<_> = config.transports.iter().map(|it| it.info().log_filter).collect();
+    let mut directives: Vec<_> = config.brokers.iter().map(|it| it.info().log_filter).collect();
     directives.retain(|directive| !directive.is_empty());
     directives.extend([AUDIT, OPENTELEMETRY]);
     Ok(init_logs(&LogSettings { format, filter, library_filter: directives.join(",") })?)

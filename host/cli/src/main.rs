@@ -6,12 +6,12 @@
 #![recursion_limit = "256"]
 
 mod args;
+mod brokers;
 mod commands;
 mod exit;
 mod host;
 mod store;
 mod traces;
-mod transports;
 
 use std::process::ExitCode;
 

@@ -3,15 +3,15 @@
 //! [`load()`] reads a file, [`parse`] reads a text, and [`check`] also checks the component files.
 //! They return a [`Loaded`] configuration with its warnings, or all [`Diagnostics`].
 //!
-//! The crate knows no broker. Each of the given [`Transports`] reads its own keys.
+//! The crate knows no broker. Each of the given [`Brokers`] reads its own keys.
 //!
 //! ```
 //! use std::path::Path;
 //!
-//! use pumphouse_config::{Transports, parse};
+//! use pumphouse_config::{Brokers, parse};
 //!
 //! let text = "host.max_instances = 64";
-//! let loaded = parse(text, Path::new("pumphouse.toml"), &Transports::new())?;
+//! let loaded = parse(text, Path::new("pumphouse.toml"), &Brokers::new())?;
 //! assert_eq!(loaded.config.host.max_instances, 64);
 //! # Ok::<(), pumphouse_config::Diagnostics>(())
 //! ```
@@ -32,9 +32,7 @@ pub use analysis::changes::{Changes, Delta};
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
 pub use load::{CheckDatabaseUrl, Loaded, check, load, parse};
-pub use pumphouse_broker_common::{
-    ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transports,
-};
+pub use pumphouse_broker_common::{Brokers, ConnectionConfig, Endpoint, SinkConfig, SourceConfig};
 pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, parse_size};
 pub use pumphouse_reader::{Code, Diagnostic, Diagnostics, Secret, SecretError, Setting};
 pub use sections::binding::Binding;

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
-use pumphouse_broker_common::Transports;
+use pumphouse_broker_common::Brokers;
 use pumphouse_contract::Severity;
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_reader::{Secret, SecretError};
@@ -35,8 +35,8 @@ pub struct Loaded {
 ///
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
-pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics> {
-    parse_and_check(&read_text(path)?, path, transports, |config, report| {
+pub fn load(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
+    parse_and_check(&read_text(path)?, path, brokers, |config, report| {
         report.check_files();
         check_subscriptions(config, report);
     })
@@ -58,11 +58,11 @@ fn check_subscriptions(config: &Config, report: &Report<'_>) {
 /// Those of [`load`], and also missing or unusable components.
 pub fn check(
     path: &Path,
-    transports: &Transports,
+    brokers: &Brokers,
     check_url: Option<CheckDatabaseUrl>,
     check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
 ) -> Result<Loaded, Diagnostics> {
-    parse_and_check(&read_text(path)?, path, transports, |config, report| {
+    parse_and_check(&read_text(path)?, path, brokers, |config, report| {
         report.check_files();
         check_admin_token(config, report);
         if let Some(url) = &config.host.store {
@@ -162,18 +162,18 @@ fn check_grants(handler: &HandlerConfig, used: &BTreeSet<&str>, report: &Report<
 ///
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
-pub fn parse(text: &str, path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics> {
-    parse_and_check(text, path, transports, |_, _| {})
+pub fn parse(text: &str, path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
+    parse_and_check(text, path, brokers, |_, _| {})
 }
 
 fn parse_and_check(
     text: &str,
     path: &Path,
-    transports: &Transports,
+    brokers: &Brokers,
     check_files: impl FnOnce(&Config, &Report<'_>),
 ) -> Result<Loaded, Diagnostics> {
     let report = Report::new(path, text);
-    let Some(mut config) = read_document(&report, |root| Config::read(root, transports)) else {
+    let Some(mut config) = read_document(&report, |root| Config::read(root, brokers)) else {
         return Err(report.finish());
     };
 

@@ -10,7 +10,7 @@ use crate::message::TYPE_HEADER;
 use crate::ports::{PublishError, Sink};
 use crate::{Count, Headers, Message, Reason, Timestamp};
 
-/// The names of the rejection metadata. They are the same on every transport. `publish` refuses
+/// The names of the rejection metadata. They are the same on every broker. `publish` refuses
 /// headers with these names.
 pub mod names {
     /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is
@@ -93,7 +93,7 @@ pub struct Outgoing {
     pub content_type: Option<String>,
     /// Messages with the same key stay in order.
     pub ordering_key: Option<String>,
-    /// A broker that deduplicates drops the second of two messages with the same id. Transports may
+    /// A broker that deduplicates drops the second of two messages with the same id. Brokers may
     /// hash it.
     pub deduplication_id: Option<String>,
     /// The broker delivers the message only after this time. Never zero.
@@ -135,7 +135,7 @@ impl Outgoing {
     }
 }
 
-/// The rejection metadata of a copy. Transports write it as headers, or pack it if their brokers
+/// The rejection metadata of a copy. Brokers write it as headers, or pack it if their brokers
 /// allow few headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectionMetadata {

@@ -13,15 +13,15 @@ use crate::policy::{Backoff, Budget, Destinations, Jitter};
 /// A source or destination. Two spellings of the same queue have the same address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
-    /// The transport's key in the configuration, for example `sqs`.
-    pub transport: &'static str,
+    /// The broker's key in the configuration, for example `sqs`.
+    pub broker: &'static str,
     /// The canonical name.
     pub name: String,
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.transport, self.name)
+        write!(f, "{} {}", self.broker, self.name)
     }
 }
 

@@ -1,7 +1,7 @@
 use super::*;
 
 fn queue(name: &str) -> Address {
-    Address { transport: "embedded", name: name.into() }
+    Address { broker: "embedded", name: name.into() }
 }
 
 fn valid(name: &str) -> SubscriptionInfo {

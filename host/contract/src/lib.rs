@@ -1,4 +1,4 @@
-//! The delivery contract: the rules that every transport, pump and handler of Pumphouse follows.
+//! The delivery contract: the rules that every broker, pump and handler of Pumphouse follows.
 //!
 //! This crate knows no broker, no WebAssembly and no async runtime. The pure functions [`admit`]
 //! and [`decide()`] decide what happens to a message. The [`ports`] are the traits that connect a

@@ -40,7 +40,7 @@ impl Reason {
     /// Every reason.
     pub const ALL: [Self; 3] = [Self::Unacceptable, Self::DeliveryError, Self::None];
 
-    /// The name in `rejectionReason`, the same on every transport.
+    /// The name in `rejectionReason`, the same on every broker.
     #[must_use]
     pub fn wire_name(self) -> &'static str {
         match self {

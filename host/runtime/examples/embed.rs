@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports, WorkerProgram, run_worker};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, WorkerProgram, run_worker};
 
 const CONFIG: &str = r#"
     host = { state = "../../target/embed", admin.listen = "off" }
@@ -33,8 +33,8 @@ async fn run_host(worker: Option<WorkerProgram>) -> Result<(), Box<dyn std::erro
 
     // Relative paths start at the directory of this path. `load` would read a file instead.
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("pumphouse.toml");
-    let transports = Transports::new().with(EmbeddedTransport::default());
-    let config = pumphouse_config::parse(CONFIG, &path, &transports)?.config;
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
+    let config = pumphouse_config::parse(CONFIG, &path, &brokers)?.config;
     let mut builder = Host::builder(config);
     if let Some(program) = worker {
         builder = builder.worker_program(program);

@@ -16,13 +16,13 @@ impl Catalog for Registry {
     fn destinations(&self) -> Vec<DestinationInfo> {
         let describe = |(name, destination): (&String, &RejectionDestination)| {
             let tenants: BTreeSet<_> = destination.subscriptions.values().collect();
-            let transport = destination.reader.endpoint.transport();
+            let broker = destination.reader.endpoint.broker();
             DestinationInfo {
                 name: name.clone(),
                 subscriptions: destination.subscriptions.keys().cloned().collect(),
                 has_several_tenants: tenants.len() > 1,
-                reports_depth: transport.reports_depth,
-                max_silence: transport.max_silence,
+                reports_depth: broker.reports_depth,
+                max_silence: broker.max_silence,
             }
         };
         self.active().destinations.iter().map(describe).collect()

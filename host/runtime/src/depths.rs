@@ -113,7 +113,7 @@ async fn watch(
 
 /// Whether the broker reports the source's depth if the host asks for it.
 pub(crate) fn is_measured_by_request(source: &SourceConfig) -> bool {
-    !source.endpoint.connection.is_embedded() && source.endpoint.transport().reports_depth
+    !source.endpoint.connection.is_embedded() && source.endpoint.broker().reports_depth
 }
 
 /// Measures a source in the background, until its subscription stops. If a request fails, the depth

@@ -2,11 +2,11 @@
 //! `pumphouse run` and the conformance suite both use it.
 //!
 //! ```no_run
-//! use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+//! use pumphouse_runtime::{EmbeddedBroker, Host, Brokers};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let transports = Transports::new().with(EmbeddedTransport::default());
-//! let config = pumphouse_config::load("pumphouse.toml".as_ref(), &transports)?.config;
+//! let brokers = Brokers::new().with(EmbeddedBroker::default());
+//! let config = pumphouse_config::load("pumphouse.toml".as_ref(), &brokers)?.config;
 //!
 //! let host = Host::builder(config).start().await?;
 //! tokio::signal::ctrl_c().await?;
@@ -68,9 +68,9 @@ pub use error::{Error, Result};
 pub use handlers::to_spec;
 pub use host::Host;
 pub use private::make_private;
-pub use pumphouse_broker_common::Transports;
+pub use pumphouse_broker_common::Brokers;
 pub use pumphouse_contract::store::Store;
-pub use pumphouse_embedded::EmbeddedTransport;
+pub use pumphouse_embedded::EmbeddedBroker;
 pub use pumphouse_pump::Stopped;
 pub use pumphouse_sandbox::{WorkerProgram, run_worker};
 pub use reload::log_warnings;

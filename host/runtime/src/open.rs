@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
-use pumphouse_broker_common::{BrokerInfo, OpenError};
+use pumphouse_broker_common::{OpenError, SourceInfo};
 use pumphouse_config::{Config, Subscription};
 use pumphouse_contract::ports::Capabilities;
 use pumphouse_contract::{Rule, SubscriptionInfo, review};
@@ -103,12 +103,12 @@ pub(crate) fn log_broker_findings(offline: &SubscriptionInfo, online: &Subscript
 pub(crate) fn with_broker_info(
     facts: &SubscriptionInfo,
     subscription: &Subscription,
-    info: &BrokerInfo,
+    info: &SourceInfo,
     capabilities: &Capabilities,
 ) -> SubscriptionInfo {
-    let BrokerInfo { native_limit, advisory_limit, retention, .. } = info;
+    let SourceInfo { native_limit, advisory_limit, retention, .. } = info;
     let counts = capabilities.count_advances;
-    let counting_advice = subscription.source.endpoint.transport().counting_advice;
+    let counting_advice = subscription.source.endpoint.broker().counting_advice;
 
     SubscriptionInfo {
         native_limit: if counts { native_limit.or(facts.native_limit) } else { None },

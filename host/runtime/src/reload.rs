@@ -16,8 +16,8 @@ use crate::{databases, handlers};
 /// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
 pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry) -> Result<()> {
     let old = registry.active();
-    let (file, transports) = (path.to_owned(), old.config.transports.clone());
-    let loaded = run_blocking(move || pumphouse_config::load(&file, &transports)).await?;
+    let (file, brokers) = (path.to_owned(), old.config.brokers.clone());
+    let loaded = run_blocking(move || pumphouse_config::load(&file, &brokers)).await?;
     let loaded = loaded.map_err(Error::Config)?;
     log_warnings(&loaded);
 

@@ -34,7 +34,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time that a receive waits for messages.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
-/// How much longer than its wait a receive may take. Shorter than every transport's own timeout, so
+/// How much longer than its wait a receive may take. Shorter than every broker's own timeout, so
 /// that a request without an answer counts as a receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::Handlers;
-use pumphouse_runtime::{ComponentWatcher, EmbeddedTransport, Fallback, Host, Transports};
+use pumphouse_runtime::{Brokers, ComponentWatcher, EmbeddedBroker, Fallback, Host};
 use pumphouse_sandbox::{
     CompileMode, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
@@ -309,8 +309,8 @@ async fn a_reload_never_keeps_a_file_for_a_handler_that_takes_uploads() {
     fs::write(dir.path().join("orders.wasm"), version(1)).unwrap();
     configure(r#"component = "orders.wasm""#);
 
-    let transports = Transports::new().with(EmbeddedTransport::default());
-    let config = pumphouse_config::load(&path, &transports).unwrap().config;
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
+    let config = pumphouse_config::load(&path, &brokers).unwrap().config;
     let sandbox = common::small();
     let host = Host::builder(config).sandbox(sandbox.clone()).start().await.unwrap();
     eventually("the file is loaded", || !sandbox.list()[0].digest.is_empty()).await;

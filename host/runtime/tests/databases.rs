@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Database, DatabaseGrant, DatabaseUnavailable, Databases, Mark,
 };
-use pumphouse_runtime::{Builder, EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{Brokers, Builder, EmbeddedBroker, Host};
 use tempfile::TempDir;
 
 const GRANT: &str = "database.url.file = 'url'";
@@ -89,8 +89,8 @@ impl Fixture {
     }
 
     fn builder(&self) -> Builder {
-        let transports = Transports::new().with(EmbeddedTransport::default());
-        Host::builder(pumphouse_config::load(&self.path(), &transports).unwrap().config)
+        let brokers = Brokers::new().with(EmbeddedBroker::default());
+        Host::builder(pumphouse_config::load(&self.path(), &brokers).unwrap().config)
     }
 }
 

@@ -21,7 +21,7 @@ use std::time::Duration;
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::isolation::Isolation;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
 use pumphouse_sandbox::WorkerProgram;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -49,8 +49,8 @@ fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
         handler = "shop/orders"
         "#
     );
-    let transports = Transports::new().with(EmbeddedTransport::default());
-    let loaded = pumphouse_config::parse(&text, &directory.join("p.toml"), &transports);
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
+    let loaded = pumphouse_config::parse(&text, &directory.join("p.toml"), &brokers);
     Ok((loaded.unwrap().config, address))
 }
 
@@ -89,7 +89,7 @@ async fn a_host_waits_up_to_five_minutes_for_its_first_compilation() -> Result<(
 async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
     let (config, address) = configure(directory.path())?;
-    let store = EmbeddedTransport::directory(&config.host.state).join("broker.sqlite");
+    let store = EmbeddedBroker::directory(&config.host.state).join("broker.sqlite");
 
     let host = Host::builder(config).start().await?;
     let response = get_readiness(address).await?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use pumphouse_contract::ports::Handler;
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use crate::guests::Guest;
@@ -61,9 +61,9 @@ async fn measure_memory(
     let messages = options.scaled(MEMORY_MESSAGES);
     let [mut native, mut fresh, mut bare] = [(); 3].map(|()| Series::default());
     for _ in 0..options.scaled(ROUNDS) {
-        native.add(drain(Broker::memory(clock()), Arc::new(Native), messages).await?);
-        fresh.add(drain(Broker::memory(clock()), wasip2.clone(), messages).await?);
-        bare.add(drain(Broker::memory(clock()), without_wasi.clone(), messages).await?);
+        native.add(drain(EmbeddedQueues::memory(clock()), Arc::new(Native), messages).await?);
+        fresh.add(drain(EmbeddedQueues::memory(clock()), wasip2.clone(), messages).await?);
+        bare.add(drain(EmbeddedQueues::memory(clock()), without_wasi.clone(), messages).await?);
     }
     Ok(vec![
         Line::median("pump, memory, native: messages", "/s", &native, RATE),
@@ -97,11 +97,15 @@ async fn drain_durable(handler: Arc<dyn Handler>, messages: usize) -> Result<Sam
     let executable = std::env::current_exe()?;
     let disk = executable.parent().unwrap_or(Path::new("."));
     let folder = tempfile::tempdir_in(disk).context("creating a state folder")?;
-    drain(Broker::open(folder.path(), clock()).await?, handler, messages).await
+    drain(EmbeddedQueues::open(folder.path(), clock()).await?, handler, messages).await
 }
 
 /// Publishes all messages, then measures how long the pump takes to handle them.
-async fn drain(broker: Broker, handler: Arc<dyn Handler>, messages: usize) -> Result<Sample> {
+async fn drain(
+    broker: EmbeddedQueues,
+    handler: Arc<dyn Handler>,
+    messages: usize,
+) -> Result<Sample> {
     broker.create(QUEUE).await?;
     let sink = broker.sink(QUEUE)?;
     let published = stream::iter(0..messages).map(|_| sink.publish(message::outgoing()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use async_trait::async_trait;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Sink, Source};
 
@@ -17,10 +17,10 @@ use pumphouse_contract::ports::{Sink, Source};
 /// subscription.
 #[async_trait]
 pub trait Backend: Send + Sync {
-    /// The transport that hosts use.
-    fn transport(&self) -> Arc<dyn Transport>;
+    /// The broker that hosts use.
+    fn broker(&self) -> Arc<dyn Broker>;
 
-    /// The keys in the transport's section of a host's configuration, as lines of TOML.
+    /// The keys in the broker's section of a host's configuration, as lines of TOML.
     fn section_keys(&self) -> String {
         String::new()
     }
@@ -113,7 +113,7 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Counts the [allocations](crate::count_allocations) when the transport reads a delivery count
+    /// Counts the [allocations](crate::count_allocations) when the broker reads a delivery count
     /// from a response. `None` if it has no responses to read.
     ///
     /// # Errors

@@ -85,7 +85,7 @@ impl Fixture {
     }
 
     pub(crate) fn address(&self, queue: &str) -> Address {
-        Address { transport: self.backend().transport().info().key, name: queue.to_owned() }
+        Address { broker: self.backend().broker().info().key, name: queue.to_owned() }
     }
 
     /// Creates a source and both destinations.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use pumphouse_broker_common::Transports;
+use pumphouse_broker_common::Brokers;
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use tracing::Level;
 
 use crate::backend::{Fault, Role};
-use crate::faulty_transport::{Faults, FaultyTransport};
+use crate::faulty_broker::{Faults, FaultyBroker};
 use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
@@ -233,15 +233,14 @@ fn read_config(
     directory: &TempDir,
     faults: &Arc<Faults>,
 ) -> Result<Config> {
-    let transport = FaultyTransport {
-        inner: queues.fixture.backend().transport(),
+    let broker = FaultyBroker {
+        inner: queues.fixture.backend().broker(),
         faults: faults.clone(),
         timeouts: queues.fixture.timeouts(),
     };
-    let transports = Transports::new().with(transport);
+    let brokers = Brokers::new().with(broker);
     let text = options.to_toml(queues);
-    let loaded =
-        pumphouse_config::parse(&text, &directory.path().join("pumphouse.toml"), &transports);
+    let loaded = pumphouse_config::parse(&text, &directory.path().join("pumphouse.toml"), &brokers);
     let mut config = loaded.map_err(|errors| anyhow!("{errors}\n{text}"))?.config;
 
     for handler in config.handlers.values_mut() {

@@ -17,14 +17,14 @@
 //! `tests/own_broker` is a complete example.
 //!
 //! Each case runs in both dispatch modes. It starts a real host from a configuration text, with
-//! your transport and a WebAssembly handler. A trial is named
+//! your broker and a WebAssembly handler. A trial is named
 //! `rule/configuration/dispatch[/server]`, such as `C-4/SQS FIFO/sequential/elasticmq`.
 
 mod allocations;
 mod backend;
 mod cases;
 mod configuration;
-mod faulty_transport;
+mod faulty_broker;
 mod fixture;
 mod host;
 mod logs;

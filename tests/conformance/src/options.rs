@@ -142,7 +142,7 @@ impl HostOptions {
 
         let mut lines = vec![
             "[host]\nadmin.listen = 'off'\nshutdown_timeout = '20s'".to_owned(),
-            format!("[{}]", backend.transport().info().key),
+            format!("[{}]", backend.broker().info().key),
             backend.section_keys(),
             self.handler_sections(queues),
             format!("[subscriptions.{name}]"),
@@ -189,7 +189,7 @@ impl HostOptions {
     }
 
     fn handler_section(&self, queues: &Queues, name: &str) -> String {
-        // A transport may derive its lease from the deadline, plus a margin of ten seconds. The
+        // A broker may derive its lease from the deadline, plus a margin of ten seconds. The
         // handlers' deadlines add up.
         let deadline = if self.short_lease { 1 } else { 20_000 / self.bindings.len().max(1) };
         let lines = [

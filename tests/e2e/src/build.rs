@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// Environment variable with the path of a prebuilt binary. It needs the same transports as this
+/// Environment variable with the path of a prebuilt binary. It needs the same brokers as this
 /// crate.
 const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
 
@@ -23,7 +23,7 @@ pub fn root() -> PathBuf {
     root.canonicalize().expect("the repository")
 }
 
-/// The `pumphouse` binary from `PUMPHOUSE_BINARY`, or one built with the same transports as this
+/// The `pumphouse` binary from `PUMPHOUSE_BINARY`, or one built with the same brokers as this
 /// crate.
 ///
 /// Returns a hard link that only this test process uses. Another build can't replace the binary

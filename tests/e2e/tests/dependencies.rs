@@ -8,14 +8,14 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The workspace crates on which a broker may depend.
-const TRANSPORT: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
+const BROKER: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
 
 /// The workspace crates on which each crate of the host may depend.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-contract", &[]),
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-dead-letters", &["pumphouse-contract", "pumphouse-pump"]),
-    ("pumphouse-embedded", TRANSPORT),
+    ("pumphouse-embedded", BROKER),
     ("pumphouse-http", &["pumphouse-contract"]),
     ("pumphouse-features", &[]),
     ("pumphouse-sandbox", &["pumphouse-contract", "pumphouse-features", "pumphouse-http"]),
@@ -27,9 +27,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract"]),
-    ("pumphouse-sqs", TRANSPORT),
-    ("pumphouse-pubsub", TRANSPORT),
-    ("pumphouse-rocketmq", TRANSPORT),
+    ("pumphouse-sqs", BROKER),
+    ("pumphouse-pubsub", BROKER),
+    ("pumphouse-rocketmq", BROKER),
     (
         "pumphouse",
         &[

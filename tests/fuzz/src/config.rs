@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use pumphouse_config::{Transports, parse};
+use pumphouse_config::{Brokers, parse};
 
 /// Parses any text as a configuration.
 ///
@@ -11,7 +11,7 @@ use pumphouse_config::{Transports, parse};
 /// If the parser refuses a text without an error, or reports a line beyond the text.
 pub fn config(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
-    match parse(&text, Path::new("fuzzed.toml"), &transports()) {
+    match parse(&text, Path::new("fuzzed.toml"), &brokers()) {
         Ok(loaded) => {
             assert_eq!(loaded.warnings.errors(), 0);
             let rows: Vec<_> =
@@ -28,14 +28,14 @@ pub fn config(data: &[u8]) {
     }
 }
 
-fn transports() -> Transports {
-    let mut transports = Transports::new();
-    transports.add(pumphouse_embedded::EmbeddedTransport::default());
+fn brokers() -> Brokers {
+    let mut brokers = Brokers::new();
+    brokers.add(pumphouse_embedded::EmbeddedBroker::default());
     #[cfg(feature = "sqs")]
-    transports.add(pumphouse_sqs::SqsTransport::default());
+    brokers.add(pumphouse_sqs::SqsBroker::default());
     #[cfg(feature = "pubsub")]
-    transports.add(pumphouse_pubsub::PubsubTransport::default());
+    brokers.add(pumphouse_pubsub::PubsubBroker::default());
     #[cfg(feature = "rocketmq")]
-    transports.add(pumphouse_rocketmq::RocketmqTransport::default());
-    transports
+    brokers.add(pumphouse_rocketmq::RocketmqBroker::default());
+    brokers
 }

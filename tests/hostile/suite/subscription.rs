@@ -10,7 +10,7 @@ use pumphouse_contract::ports::{Event, Handler, Observer, Queues, Sink};
 use pumphouse_contract::{
     Backoff, Budget, Jitter, LeaseBudget, Message, OnFault, Outgoing, Policy,
 };
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 
 use crate::calls::{Calls, RecordingHandler};
@@ -37,7 +37,7 @@ const LEASE: LeaseBudget = LeaseBudget {
 
 pub(crate) struct TestSubscription {
     pub(crate) calls: Arc<Calls>,
-    broker: Broker,
+    broker: EmbeddedQueues,
     pump: Pump,
 }
 
@@ -52,7 +52,7 @@ impl TestSubscription {
         change: impl FnOnce(&mut Subscription, Arc<dyn Sink>),
     ) -> Result<Self> {
         let clock = Arc::new(SystemClock::new());
-        let broker = Broker::memory(clock.clone());
+        let broker = EmbeddedQueues::memory(clock.clone());
         for queue in [SOURCE, DEAD, INVALID, GRANTED] {
             broker.create(queue).await?;
         }

@@ -1,4 +1,4 @@
-//! Sample messages and helpers for the tests of the transports.
+//! Sample messages and helpers for the tests of the brokers.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};

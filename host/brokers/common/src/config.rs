@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use pumphouse_contract::ports::Capabilities;
 
-use crate::{EMBEDDED, Provision, ProvisionError, Settings, TransportInfo};
+use crate::{BrokerInfo, EMBEDDED, Provision, ProvisionError, Settings};
 
-/// What a transport has read from the section of one connection.
+/// What a broker has read from the section of one connection.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Section {
     /// The broker's own settings.
@@ -28,7 +28,7 @@ pub struct Section {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionConfig {
     /// The kind of broker.
-    pub transport: TransportInfo,
+    pub broker: BrokerInfo,
     /// `None` for the default connection, `[KEY]`.
     pub name: Option<String>,
     /// What to do about its queues and topics at the start.
@@ -43,13 +43,13 @@ impl ConnectionConfig {
     /// # Errors
     /// They have another type, because the connection belongs to another broker.
     pub fn settings<T: Any>(&self) -> Result<&T, ProvisionError> {
-        self.section.settings.get().ok_or_else(|| foreign_settings(self.transport.key))
+        self.section.settings.get().ok_or_else(|| foreign_settings(self.broker.key))
     }
 
     /// Whether this is the embedded broker.
     #[must_use]
     pub fn is_embedded(&self) -> bool {
-        self.transport.key == EMBEDDED
+        self.broker.key == EMBEDDED
     }
 
     /// Whether both connections reach the same broker, as far as their sections show.
@@ -59,7 +59,7 @@ impl ConnectionConfig {
             connection.section.servers.iter().map(|server| normalize_server(server)).collect()
         };
         let (ours, theirs) = (servers(self), servers(other));
-        self.transport.key == other.transport.key
+        self.broker.key == other.broker.key
             && (ours == theirs || ours.iter().any(|server| theirs.contains(server)))
     }
 
@@ -159,8 +159,8 @@ impl Endpoint {
 
     /// The kind of its broker.
     #[must_use]
-    pub fn transport(&self) -> &TransportInfo {
-        &self.connection.transport
+    pub fn broker(&self) -> &BrokerInfo {
+        &self.connection.broker
     }
 
     /// The broker's own settings.
@@ -175,7 +175,7 @@ impl Endpoint {
 impl fmt::Display for Endpoint {
     /// `embedded orders`. On a named connection, `Acme orders@europe`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.transport().name, self.connection.qualify(&self.short_name))
+        write!(f, "{} {}", self.broker().name, self.connection.qualify(&self.short_name))
     }
 }
 

@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{BoxFuture, Queues, Sink, Source};
 
 use crate::{ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
 
-/// What the host gives to a transport that connects.
+/// What the host gives to a broker that connects.
 #[derive(Clone)]
 pub struct ConnectContext {
     /// The host's clock.
@@ -124,20 +124,20 @@ pub struct OpenSource {
     /// The source.
     pub source: Arc<dyn Source>,
     /// Its settings at the broker.
-    pub info: BrokerInfo,
+    pub info: SourceInfo,
 }
 
 impl OpenSource {
     /// A source about which the broker reported nothing.
     pub fn new(source: Arc<dyn Source>) -> Self {
-        Self { source, info: BrokerInfo::default() }
+        Self { source, info: SourceInfo::default() }
     }
 }
 
 /// The settings that the broker reported for a source. Each is `None` if it isn't set or is
 /// unknown.
 #[derive(Debug, Clone, Default)]
-pub struct BrokerInfo {
+pub struct SourceInfo {
     /// The broker's own delivery limit.
     pub native_limit: Option<u32>,
     /// The number of deliveries after which other clients of the source give up.
@@ -167,7 +167,7 @@ impl OpenError {
         Self { is_retryable: false, message: message.to_string() }
     }
 
-    /// Adds the connection's name, if it has one. The host calls this, so transports needn't.
+    /// Adds the connection's name, if it has one. The host calls this, so brokers needn't.
     #[must_use]
     pub fn with_connection(self, connection: &ConnectionConfig) -> Self {
         Self { message: connection.prefix_problem(self.message), ..self }

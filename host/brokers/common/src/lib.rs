@@ -1,7 +1,7 @@
 //! The traits that a broker implements, and code that all brokers share.
 //!
-//! A [`Transport`] reads its broker's keys into plain data, and creates a [`Connection`]. The
-//! connection opens sources and destinations. This is a whole transport, apart from its `Source`
+//! A [`Broker`] reads its broker's keys into plain data, and creates a [`Connection`]. The
+//! connection opens sources and destinations. This is a whole broker, apart from its `Source`
 //! and its `Sink`:
 //!
 //! ```
@@ -18,9 +18,9 @@
 //!     sink: Arc<dyn Sink>,
 //! }
 //!
-//! impl Transport for Acme {
-//!     fn info(&self) -> TransportInfo {
-//!         TransportInfo::new("acme")
+//! impl Broker for Acme {
+//!     fn info(&self) -> BrokerInfo {
+//!         BrokerInfo::new("acme")
 //!     }
 //!
 //!     fn read_source(
@@ -60,7 +60,7 @@
 //!
 //! The rest helps to implement a `Source` and a `Sink`:
 //!
-//! - [`CallError`] is a failed call to a broker. A transport classifies it, and this crate converts
+//! - [`CallError`] is a failed call to a broker. A broker classifies it, and this crate converts
 //!   it for the pump.
 //! - [`with_timeout`] and [`Timeouts`] limit how long calls take.
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
@@ -71,27 +71,27 @@
 
 pub mod attributes;
 pub mod batch;
+mod broker;
 mod config;
 mod connection;
 pub mod environment;
 mod error;
 pub mod packed;
 mod settings;
-mod transport;
 
 use std::fmt;
 use std::time::Duration;
 
+pub use broker::{Broker, BrokerInfo, Brokers, EMBEDDED, NativeKeys, SubscriptionView};
 pub use config::{
     ConnectionConfig, Endpoint, NativePolicy, Resource, Section, SinkConfig, SourceConfig,
 };
-pub use connection::{BrokerInfo, ConnectContext, Connection, OpenError, OpenSource};
+pub use connection::{ConnectContext, Connection, OpenError, OpenSource, SourceInfo};
 pub use error::{
     CallError, ErrorKind, MISSING_ADVICE, ProvisionError, describe_missing, none_if_missing,
     with_timeout,
 };
 pub use settings::Settings;
-pub use transport::{EMBEDDED, NativeKeys, SubscriptionView, Transport, TransportInfo, Transports};
 
 /// What to do about queues, topics, subscriptions and consumer groups before using them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -116,7 +116,7 @@ impl fmt::Display for Provision {
     }
 }
 
-/// How long requests may take. After that, the transport gives up.
+/// How long requests may take. After that, the broker gives up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timeouts {
     /// Connecting, unless the broker's client has its own limit.

@@ -1,207 +1,156 @@
-//! The broker: its queues, and how it opens and closes.
+//! `[embedded]`, and the broker's queues as sources and destinations of a host.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use pumphouse_contract::copy::reserved_names;
-use pumphouse_contract::ports::{
-    BoxFuture, Depth, PublishError, QueuedMessage, Queues, Sink, Source,
+use pumphouse_broker_common::{
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, EMBEDDED, Endpoint,
+    OpenError, OpenSource, Provision, Section, SourceConfig, SourceInfo,
 };
-use pumphouse_contract::{Clock, Outgoing};
+use pumphouse_contract::ports::{BoxFuture, Queues, Sink};
+use pumphouse_contract::with_causes;
+use pumphouse_reader::Table;
+use pumphouse_reader::parser::{is_name, one_of, string};
 
-use crate::backend::Backend;
-use crate::disk::Disk;
-use crate::error::{BrokerError, NO_SUCH_QUEUE, StoreError};
-use crate::limits::{Limits, MAX_PEEK_BYTES, MAX_PEEK_MESSAGES};
-use crate::queue::QueueMap;
-use crate::queue::index::PeekedMessage;
-use crate::quota::Quota;
-use crate::sink::QueueSink;
-use crate::source::QueueSource;
+use crate::{CAPABILITIES, EmbeddedQueues, Limits};
 
-const MAX_NAME_BYTES: usize = 255;
+const MAX_QUEUE_LEN: usize = 120;
 
-/// The embedded broker. Clones share the same queues.
-#[derive(Clone)]
-pub struct Broker(Arc<Backend>);
+/// The embedded broker as a [`Broker`]. By default, each host opens its own broker.
+#[derive(Debug, Clone, Default)]
+pub struct EmbeddedBroker {
+    shared: Option<EmbeddedQueues>,
+}
 
-impl std::fmt::Debug for Broker {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Broker").field("queues", &self.queues()).finish_non_exhaustive()
+impl EmbeddedBroker {
+    /// Makes hosts use a broker that is already open. They don't close it.
+    #[must_use]
+    pub fn sharing(broker: EmbeddedQueues) -> Self {
+        Self { shared: Some(broker) }
+    }
+
+    /// The directory of the durable broker, within a host's state directory.
+    #[must_use]
+    pub fn directory(state_directory: &Path) -> PathBuf {
+        state_directory.join("broker")
     }
 }
 
-impl Broker {
-    /// Creates a broker in memory with the limits [`Limits::MEMORY`]. Its messages are lost when it
-    /// is dropped.
-    #[must_use]
-    pub fn memory(clock: Arc<dyn Clock>) -> Self {
-        Self::memory_with_limits(clock, Limits::MEMORY)
-    }
-
-    /// Creates a broker in memory with the given limits.
-    #[must_use]
-    pub fn memory_with_limits(clock: Arc<dyn Clock>, limits: Limits) -> Self {
-        Self(Backend::new(clock, QueueMap::default(), Quota::new(limits), None))
-    }
-
-    /// Opens the durable broker of a state directory with the limits [`Limits::DURABLE`]. Creates
-    /// the directory if it doesn't exist, and locks it until the broker is closed.
-    ///
-    /// Messages that an earlier process had received but not settled are available again. Delays
-    /// continue.
-    ///
-    /// # Errors
-    /// Fails if another host uses the directory, if the directory can't be used, or if its store is
-    /// damaged or was written by a newer version.
-    pub async fn open(directory: &Path, clock: Arc<dyn Clock>) -> Result<Self, BrokerError> {
-        Self::open_with_limits(directory, clock, Limits::DURABLE).await
-    }
-
-    /// Opens the durable broker with the given limits.
-    ///
-    /// # Errors
-    /// Fails like [`Self::open`].
-    pub async fn open_with_limits(
-        directory: &Path,
-        clock: Arc<dyn Clock>,
-        limits: Limits,
-    ) -> Result<Self, BrokerError> {
-        let directory = directory.to_owned();
-        let task = tokio::task::spawn_blocking(move || {
-            let quota = Quota::new(limits);
-            let (disk, queues) = Disk::open(&directory, Arc::clone(&clock), &quota)?;
-            Ok(Self(Backend::new(clock, queues, quota, Some(disk))))
-        });
-        task.await.map_err(|_| StoreError::Closed)?
-    }
-
-    /// Creates a queue. Does nothing if it exists.
-    ///
-    /// # Errors
-    /// Fails if the name isn't valid, or if the store can't save the queue.
-    pub async fn create(&self, queue: &str) -> Result<(), BrokerError> {
-        check_name(queue)?;
-        self.0.ensure_open()?;
-        if self.exists(queue) {
-            return Ok(());
+impl Broker for EmbeddedBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
+            reports_first_delivery: true,
+            reports_depth: true,
+            max_silence: Duration::ZERO,
+            ..BrokerInfo::new(EMBEDDED)
         }
-        Ok(self.0.create_queue(queue).await?)
     }
 
-    /// Whether the queue exists.
-    #[must_use]
-    pub fn exists(&self, queue: &str) -> bool {
-        self.0.queues.get(queue).is_some()
+    fn read_section(&self, section: &Table<'_>) -> Section {
+        let is_volatile = section.optional("mode", one_of([("durable", false), ("memory", true)]));
+        Section { is_volatile: is_volatile.unwrap_or(false), ..Section::default() }
     }
 
-    /// The names of all queues, sorted.
-    #[must_use]
-    pub fn queues(&self) -> Vec<String> {
-        self.0.queues.names()
+    fn read_source(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<SourceConfig> {
+        let queue = keys.required("queue", string("queue name", parse_queue))?;
+        Some(SourceConfig::new(Endpoint::new(connection, &queue), CAPABILITIES))
     }
 
-    /// The number of messages in a queue and the age of the oldest. `None` if the queue doesn't
-    /// exist.
-    #[must_use]
-    pub fn depth(&self, queue: &str) -> Option<Depth> {
-        self.0.queues.get(queue).map(|queue| self.0.depth(&queue))
-    }
-
-    /// A source that receives from a queue. The queue may be created later. Until then, receiving
-    /// fails.
-    ///
-    /// # Errors
-    /// Fails if the name isn't valid or the broker is closed.
-    pub fn source(&self, queue: &str) -> Result<Arc<dyn Source>, BrokerError> {
-        check_name(queue)?;
-        self.0.ensure_open()?;
-        Ok(Arc::new(QueueSource::new(Arc::clone(&self.0), queue)))
-    }
-
-    /// A sink that publishes to a queue. The queue may be created later. Until then, publishing
-    /// fails.
-    ///
-    /// # Errors
-    /// Fails if the name isn't valid or the broker is closed.
-    pub fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>, BrokerError> {
-        check_name(queue)?;
-        self.0.ensure_open()?;
-        Ok(Arc::new(QueueSink::new(Arc::clone(&self.0), queue)))
-    }
-
-    /// Why the store failed. `None` if it works. A failed store works again only after a restart.
-    #[must_use]
-    pub fn problem(&self) -> Option<String> {
-        self.0.disk.as_ref()?.writer.failure().map(ToString::to_string)
-    }
-
-    /// Completes pending operations, rejects new ones and unlocks the state directory. Receivers
-    /// that wait for messages stop waiting. Deliveries that aren't settled yet will be delivered
-    /// again.
-    pub async fn close(&self) {
-        self.0.close().await;
-    }
-}
-
-impl Queues for Broker {
-    fn publish<'a>(
+    fn connect<'a>(
         &'a self,
-        queue: &'a str,
-        message: Outgoing,
-    ) -> BoxFuture<'a, Result<String, PublishError>> {
-        Box::pin(async move {
-            let refused = |text: String| PublishError::Refused(queue.to_owned(), text);
-            let names = reserved_names(&message.headers).join(", ");
-            if !names.is_empty() {
-                return Err(refused(format!("headers of dead letters are reserved: {names}")));
-            }
-            self.sink(queue).map_err(|error| refused(error.to_string()))?.publish(message).await
-        })
-    }
-
-    fn peek<'a>(
-        &'a self,
-        name: &'a str,
-        max: usize,
-    ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
-        Box::pin(async move {
-            let missing = || PublishError::Missing(name.to_owned(), NO_SUCH_QUEUE.into());
-            let queue = self.0.queues.get(name).ok_or_else(missing)?;
-            match self.0.peek(&queue, max.min(MAX_PEEK_MESSAGES)).await {
-                Ok(batch) => Ok(limit_bytes(batch)),
-                Err(error) => Err(PublishError::Unavailable(name.to_owned(), error.to_string())),
-            }
+        config: &'a ConnectionConfig,
+        context: &'a ConnectContext,
+    ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
+        Box::pin(async {
+            let broker = match &self.shared {
+                Some(broker) => broker.clone(),
+                None if config.section.is_volatile => EmbeddedQueues::memory(context.clock.clone()),
+                None => open_durable(context).await?,
+            };
+            let connection = EmbeddedConnection { broker, is_shared: self.shared.is_some() };
+            Ok(Arc::new(connection) as Arc<dyn Connection>)
         })
     }
 }
 
-/// The first messages that fit into [`MAX_PEEK_BYTES`], but at least one.
-fn limit_bytes(batch: Vec<PeekedMessage>) -> Vec<QueuedMessage> {
-    let mut messages = Vec::new();
-    let mut bytes = 0;
-    for PeekedMessage { message, deliveries, state, .. } in batch {
-        let Some(message) = message else { continue };
-        if bytes > 0 && bytes + message.footprint() > MAX_PEEK_BYTES {
-            break;
-        }
-        bytes += message.footprint();
-        messages.push(QueuedMessage { message, deliveries, state });
+fn parse_queue(name: &str) -> Result<String, String> {
+    if !is_name(name, "-_.", MAX_QUEUE_LEN) {
+        return Err(format!(
+            "invalid queue name {name:?}; use letters, digits, `-`, `_` and `.`, at most {MAX_QUEUE_LEN}"
+        ));
     }
-
-    messages
+    Ok(name.to_owned())
 }
 
-fn check_name(name: &str) -> Result<(), BrokerError> {
-    let problem = if name.is_empty() {
-        "it is empty"
-    } else if name.len() > MAX_NAME_BYTES {
-        "it is longer than 255 bytes"
-    } else if name.chars().any(char::is_control) {
-        "it contains a control character"
-    } else {
-        return Ok(());
-    };
+async fn open_durable(context: &ConnectContext) -> Result<EmbeddedQueues, OpenError> {
+    let directory = EmbeddedBroker::directory(&context.state_directory);
+    EmbeddedQueues::open(&directory, context.clock.clone()).await.map_err(|error| {
+        OpenError::fatal(format!("the embedded broker can't be opened: {}", with_causes(&error)))
+    })
+}
 
-    Err(BrokerError::InvalidName(name.chars().take(MAX_NAME_BYTES).collect(), problem))
+struct EmbeddedConnection {
+    broker: EmbeddedQueues,
+    is_shared: bool,
+}
+
+impl Connection for EmbeddedConnection {
+    fn open_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async {
+            let queue = &source.endpoint.name;
+            self.broker.create(queue).await.map_err(OpenError::fatal)?;
+
+            // Both stores have this limit.
+            let max_message_bytes = Some(Limits::MEMORY.message_bytes);
+            Ok(OpenSource {
+                source: self.broker.source(queue).map_err(OpenError::fatal)?,
+                info: SourceInfo { max_message_bytes, ..SourceInfo::default() },
+            })
+        })
+    }
+
+    fn open_sink<'a>(
+        &'a self,
+        sink: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
+        Box::pin(async {
+            if sink.provision != Provision::Assume {
+                self.broker.create(&sink.name).await.map_err(OpenError::fatal)?;
+            }
+            self.broker.sink(&sink.name).map_err(OpenError::fatal)
+        })
+    }
+
+    fn queues(&self) -> Option<Arc<dyn Queues>> {
+        Some(Arc::new(self.broker.clone()))
+    }
+
+    fn depths(&self) -> BTreeMap<String, u64> {
+        let with_depth = |queue: String| {
+            let messages = self.broker.depth(&queue)?.messages?;
+            Some((queue, messages))
+        };
+        self.broker.queues().into_iter().filter_map(with_depth).collect()
+    }
+
+    fn has_failed(&self) -> bool {
+        self.broker.problem().is_some()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if !self.is_shared {
+                self.broker.close().await;
+            }
+        })
+    }
 }

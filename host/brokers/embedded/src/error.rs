@@ -1,4 +1,4 @@
-//! Errors of the broker itself. Errors about a single message are defined with the transport
+//! Errors of the broker itself. Errors about a single message are defined with the broker
 //! traits.
 
 use std::path::PathBuf;

@@ -10,12 +10,12 @@
 //! use std::sync::Arc;
 //! use std::time::Duration;
 //!
-//! use pumphouse_embedded::Broker;
+//! use pumphouse_embedded::EmbeddedQueues;
 //! use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 //! use pumphouse_contract::{Clock, Outgoing};
 //!
 //! # async fn example(clock: Arc<dyn Clock>) -> Result<(), Box<dyn std::error::Error>> {
-//! let broker = Broker::memory(clock);
+//! let broker = EmbeddedQueues::memory(clock);
 //! broker.create("orders").await?;
 //! broker.sink("orders")?.publish(Outgoing { body: "hello".into(), ..Outgoing::default() }).await?;
 //!
@@ -49,16 +49,16 @@ mod backend;
 mod broker;
 mod disk;
 mod error;
+mod handle;
 mod limits;
 mod queue;
 mod quota;
 mod sink;
 mod source;
-mod transport;
 
-pub use broker::Broker;
+pub use broker::EmbeddedBroker;
 pub use error::{BrokerError, StoreError};
+pub use handle::EmbeddedQueues;
 pub use limits::Limits;
 pub use sink::message_size;
 pub use source::CAPABILITIES;
-pub use transport::EmbeddedTransport;

@@ -189,7 +189,7 @@ impl Source for QueueSource {
         self.is_paused.send_replace(is_paused);
     }
 
-    /// There is no connection to close. `Broker::close` closes the broker.
+    /// There is no connection to close. `EmbeddedQueues::close` closes the broker.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

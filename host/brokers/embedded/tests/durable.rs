@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Action, Queues, ReceiveRequest, SettleFailure, Settlement};
-use pumphouse_embedded::{Broker, BrokerError, Limits};
+use pumphouse_embedded::{BrokerError, EmbeddedQueues, Limits};
 use support::*;
 
 const FILE: &str = "broker.sqlite";
@@ -190,7 +190,7 @@ async fn a_dropped_call_loses_nothing() {
 }
 
 async fn expect_open_error(directory: &Path) -> BrokerError {
-    Broker::open(directory, TestClock::start()).await.unwrap_err()
+    EmbeddedQueues::open(directory, TestClock::start()).await.unwrap_err()
 }
 
 #[tokio::test]
@@ -210,7 +210,7 @@ async fn dropping_a_broker_unlocks_its_directory() {
     drop((broker, source, sink));
     let directory = directory.unwrap();
     for _ in 0..100 {
-        match Broker::open(directory.path(), clock.clone()).await {
+        match EmbeddedQueues::open(directory.path(), clock.clone()).await {
             Ok(broker) => return assert!(broker.exists(QUEUE)),
             Err(BrokerError::InUse { .. }) => tokio::time::sleep(Duration::from_millis(50)).await,
             Err(error) => panic!("{error}"),
@@ -234,7 +234,7 @@ async fn a_store_of_a_newer_version_is_refused_and_left_alone() {
     assert!(matches!(error, BrokerError::Newer { found: 99, supported: 1, .. }), "{error}");
     assert!(error.to_string().contains("newer"), "{error}");
     set_version(1);
-    let broker = Broker::open(directory.path(), queue.clock).await.unwrap();
+    let broker = EmbeddedQueues::open(directory.path(), queue.clock).await.unwrap();
     assert!(broker.exists(QUEUE));
 }
 
@@ -275,7 +275,7 @@ async fn an_unusable_directory_is_reported_and_a_missing_one_is_created() {
         matches!(&error, BrokerError::Directory { directory, .. } if directory.ends_with("state"))
     );
     let nested = directory.path().join("a/b/c");
-    let broker = Broker::open(&nested, TestClock::start()).await.unwrap();
+    let broker = EmbeddedQueues::open(&nested, TestClock::start()).await.unwrap();
     broker.close().await;
 }
 
@@ -289,7 +289,7 @@ async fn damaged_headers_make_a_message_undecodable() {
     let connection = rusqlite::Connection::open(directory.path().join(FILE)).unwrap();
     connection.execute("UPDATE message SET headers = x'ff0102'", []).unwrap();
     drop(connection);
-    let broker = Broker::open(directory.path(), queue.clock.clone()).await.unwrap();
+    let broker = EmbeddedQueues::open(directory.path(), queue.clock.clone()).await.unwrap();
     let queue = TestQueue::new(broker, queue.clock, Some(directory)).await;
     let delivery = queue.receive_one(LONG).await;
     assert!(delivery.undecodable.as_ref().is_some_and(|why| why.contains("headers")));

@@ -105,6 +105,6 @@ async fn a_broker_erases_them_after_a_crash() {
     }
 
     let _broker =
-        pumphouse_embedded::Broker::open(crashed.path(), TestClock::start()).await.unwrap();
+        pumphouse_embedded::EmbeddedQueues::open(crashed.path(), TestClock::start()).await.unwrap();
     wait_until_erased(crashed.path()).await;
 }

@@ -12,7 +12,7 @@ mod support;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::PublishError;
 use pumphouse_contract::{Message, Outgoing};
-use pumphouse_embedded::{Broker, Limits};
+use pumphouse_embedded::{EmbeddedQueues, Limits};
 use support::*;
 
 const FEW_MESSAGES: Limits = Limits { messages: 30, ..Limits::MEMORY };
@@ -20,7 +20,7 @@ const FEW_BYTES: Limits = Limits { memory_bytes: 100_000, ..Limits::MEMORY };
 
 async fn in_memory(limits: Limits) -> TestQueue {
     let clock = TestClock::start();
-    TestQueue::new(Broker::memory_with_limits(clock.clone(), limits), clock, None).await
+    TestQueue::new(EmbeddedQueues::memory_with_limits(clock.clone(), limits), clock, None).await
 }
 
 /// A queue for each limit of each broker.
@@ -97,7 +97,8 @@ async fn dead_letters_still_count_after_a_restart() {
     queue.broker.close().await;
 
     let directory = queue.directory.as_ref().unwrap().path();
-    let broker = Broker::open_with_limits(directory, queue.clock.clone(), FEW_MESSAGES).await;
+    let broker =
+        EmbeddedQueues::open_with_limits(directory, queue.clock.clone(), FEW_MESSAGES).await;
     let queue = TestQueue::new(broker.unwrap(), queue.clock.clone(), None).await;
     assert_eq!(queue.fill(QUEUE, "a").await, 0);
     assert!(queue.fill("other", "a").await > 0);

@@ -22,7 +22,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use pumphouse_contract::ports::{
     Action, PublishError, ReceiveError, ReceiveRequest, SettleFailure,
 };
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use support::*;
 
 const ROLE: &str = "PUMPHOUSE_BROKER_TEST_ROLE";
@@ -86,7 +86,7 @@ async fn open_after_delays(directory: &Path) -> TestQueue {
 }
 
 async fn open_with_clock(directory: &Path, clock: Arc<TestClock>) -> TestQueue {
-    let broker = Broker::open(directory, clock.clone()).await.unwrap();
+    let broker = EmbeddedQueues::open(directory, clock.clone()).await.unwrap();
     TestQueue::new(broker, clock, None).await
 }
 
@@ -236,13 +236,13 @@ fn second_host() -> Result<(), Failed> {
     let directory = tempfile::tempdir()?;
     let mut host = ChildHost::start("to-be-killed", directory.path());
     host.next().unwrap();
-    let opened = runtime().block_on(Broker::open(directory.path(), TestClock::start()));
+    let opened = runtime().block_on(EmbeddedQueues::open(directory.path(), TestClock::start()));
     let error = opened.unwrap_err().to_string();
     assert!(error.contains(&format!("process {}", host.child.id())), "{error}");
     host.child.kill()?;
     host.child.wait()?;
     // A lock that outlives its process would lock out every later host.
-    let opened = runtime().block_on(Broker::open(directory.path(), TestClock::start()));
+    let opened = runtime().block_on(EmbeddedQueues::open(directory.path(), TestClock::start()));
     opened.map(drop)?;
     Ok(())
 }
@@ -427,7 +427,7 @@ async fn on_a_read_only_disk(directory: &Path) {
     let id = first.publish(None, "a").await;
     first.broker.close().await;
     mount(&["-o", "remount,bind,ro"], directory);
-    let error = Broker::open(directory, TestClock::start()).await.unwrap_err();
+    let error = EmbeddedQueues::open(directory, TestClock::start()).await.unwrap_err();
     let text = format!("{error}: {:?}", std::error::Error::source(&error).map(ToString::to_string));
     assert!(text.contains(&directory.display().to_string()), "{text}");
     assert!(text.to_lowercase().contains("read-only"), "{text}");

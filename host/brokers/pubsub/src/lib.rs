@@ -4,14 +4,14 @@
 //! [`Sink`] of a topic, and first creates or checks them as [`Provision`] says. Settlements and
 //! publishes aren't retried here: the pump does that. [`Timeouts`] limit every call.
 //!
-//! A host uses it through [`PubsubTransport`]:
+//! A host uses it through [`PubsubBroker`]:
 //!
 //! ```
-//! use pumphouse_pubsub::PubsubTransport;
-//! use pumphouse_broker_common::Transports;
+//! use pumphouse_pubsub::PubsubBroker;
+//! use pumphouse_broker_common::Brokers;
 //!
-//! let transports = Transports::new().with(PubsubTransport::default());
-//! assert_eq!(transports.keys(), ["pubsub"]);
+//! let brokers = Brokers::new().with(PubsubBroker::default());
+//! assert_eq!(brokers.keys(), ["pubsub"]);
 //! ```
 //!
 //! - The delivery count is `delivery_attempt`. Pub/Sub reports it only for subscriptions with a
@@ -20,6 +20,7 @@
 //! - A dead letter carries its metadata as attributes. `outgoing.rs` describes how other headers
 //!   are packed.
 
+mod broker;
 mod calls;
 mod client;
 mod config;
@@ -35,7 +36,6 @@ mod settings;
 mod settle;
 mod sink;
 mod stream;
-mod transport;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +43,7 @@ use std::time::Duration;
 pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 use pumphouse_contract::ports::{Capabilities, Counter, Ordering, Sink, Source};
 
+pub use crate::broker::PubsubBroker;
 pub use crate::client::{Pubsub, PubsubError};
 pub use crate::incoming::broker_count;
 use crate::provision::destination::warn_if_expiring;
@@ -53,7 +54,6 @@ pub use crate::settings::{
 use crate::settle::{MAX_BATCH, MAX_DELAY, Settler};
 use crate::sink::PubsubSink;
 use crate::stream::StreamSource;
-pub use crate::transport::PubsubTransport;
 
 /// The maximum number of messages per receive.
 const MAX_RECEIVE_BATCH: usize = 100;

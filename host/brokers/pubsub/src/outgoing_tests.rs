@@ -103,7 +103,7 @@ fn c_11_invalid_attributes_are_packed() {
         (PACKED, HeaderValue::from("a sender's own")),
         ("pumphouse-7", HeaderValue::from("a sender's own")),
         (ENCODING, HeaderValue::from(EMPTY)),
-        ("pumphouse-types", HeaderValue::from("another transport's")),
+        ("pumphouse-types", HeaderValue::from("another broker's")),
     ]
     .into_iter()
     .collect();
@@ -185,7 +185,7 @@ fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
     assert!(text.contains("10000000"), "{text}");
 }
 
-/// Other transports allow longer keys.
+/// Other brokers allow longer keys.
 #[test]
 fn c_11_a_key_that_is_too_long_is_hashed_and_kept() {
     let key = "k".repeat(MAX_KEY_BYTES + 1);

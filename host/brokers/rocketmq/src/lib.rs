@@ -4,14 +4,14 @@
 //! the [`Sink`] for a topic. [`Provision`] says whether it creates or checks them first. The pump
 //! retries settlements and publishes, this crate doesn't. [`Timeouts`] limit all calls.
 //!
-//! A host uses it through [`RocketmqTransport`]:
+//! A host uses it through [`RocketmqBroker`]:
 //!
 //! ```
-//! use pumphouse_rocketmq::RocketmqTransport;
-//! use pumphouse_broker_common::Transports;
+//! use pumphouse_rocketmq::RocketmqBroker;
+//! use pumphouse_broker_common::Brokers;
 //!
-//! let transports = Transports::new().with(RocketmqTransport::default());
-//! assert_eq!(transports.keys(), ["rocketmq"]);
+//! let brokers = Brokers::new().with(RocketmqBroker::default());
+//! assert_eq!(brokers.keys(), ["rocketmq"]);
 //! ```
 //!
 //! - The delivery count is the broker's number of redeliveries plus one.
@@ -23,6 +23,7 @@
 #![recursion_limit = "256"]
 
 mod access_keys;
+mod broker;
 mod calls;
 mod capabilities;
 mod client;
@@ -37,7 +38,6 @@ mod settings;
 mod signer;
 mod sink;
 mod source;
-mod transport;
 mod wire;
 
 use std::sync::Arc;
@@ -46,6 +46,7 @@ pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 use pumphouse_contract::ports::{Sink, Source};
 
 pub use crate::access_keys::AccessKeys;
+pub use crate::broker::RocketmqBroker;
 pub use crate::capabilities::capabilities;
 pub use crate::client::{Rocketmq, RocketmqError};
 pub use crate::config::RocketmqSection;
@@ -55,7 +56,6 @@ pub use crate::settings::{
 };
 use crate::sink::TopicSink;
 use crate::source::PopSource;
-pub use crate::transport::RocketmqTransport;
 pub use crate::wire::incoming::broker_count;
 
 impl Rocketmq {

@@ -12,7 +12,7 @@ pub(crate) const DELAY_MILLIS: &str = "TIMER_DELAY_MS";
 pub(crate) const ID: &str = "UNIQ_KEY";
 
 /// Properties with which RocketMQ and its clients route, delay, count and trace a message. They
-/// aren't headers of a received message. If an original from another transport has a header with
+/// aren't headers of a received message. If an original from another broker has a header with
 /// such a name, its copy can't have it as a property, because RocketMQ would act on it. For
 /// example, it would delay the copy.
 pub(crate) const SYSTEM: [&str; 59] = [

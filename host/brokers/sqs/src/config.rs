@@ -12,22 +12,20 @@ use pumphouse_reader::{Code, Parser, Problem, Report, Table};
 
 use crate::name::is_fifo;
 use crate::settings::{region_of, short_name};
-use crate::{
-    CAPABILITIES, Envelope, NativeRedrive, SinkSpec, SourceSpec, SqsSettings, SqsTransport,
-};
+use crate::{CAPABILITIES, Envelope, NativeRedrive, SinkSpec, SourceSpec, SqsBroker, SqsSettings};
 
 const FIFO_SUFFIX: &str = ".fifo";
 const MAX_QUEUE_LEN: usize = 80;
 const MAX_TOPIC_LEN: usize = 256;
 
-pub(crate) fn read_section(table: &Table<'_>, transport: &SqsTransport) -> Section {
+pub(crate) fn read_section(table: &Table<'_>, broker: &SqsBroker) -> Section {
     let text = |allowed| string(allowed, |text| Ok(text.to_owned()));
     let settings = SqsSettings {
         region: table.optional("region", text("text")),
         endpoint: table.optional("endpoint", url()),
         profile: table.optional("profile", text("profile name")),
-        credentials: transport.credentials.clone(),
-        timeouts: transport.timeouts,
+        credentials: broker.credentials.clone(),
+        timeouts: broker.timeouts,
     };
 
     Section {

@@ -4,14 +4,14 @@
 //! opens it as a [`Source`] or a [`Sink`]. Nothing here retries: the caller, the message loop in
 //! `host/pump`, does. [`Timeouts`] limit every call.
 //!
-//! A host uses it through [`SqsTransport`]:
+//! A host uses it through [`SqsBroker`]:
 //!
 //! ```
-//! use pumphouse_sqs::SqsTransport;
-//! use pumphouse_broker_common::Transports;
+//! use pumphouse_sqs::SqsBroker;
+//! use pumphouse_broker_common::Brokers;
 //!
-//! let transports = Transports::new().with(SqsTransport::default());
-//! assert_eq!(transports.keys(), ["sqs"]);
+//! let brokers = Brokers::new().with(SqsBroker::default());
+//! assert_eq!(brokers.keys(), ["sqs"]);
 //! ```
 //!
 //! - The delivery count is `ApproximateReceiveCount` minus one. It can be too high, because SQS
@@ -23,6 +23,7 @@
 //!
 //! [`StsClient`] assumes the handlers' roles. It is here because it shares the SDK and its setup.
 
+mod broker;
 mod calls;
 mod client;
 mod config;
@@ -38,7 +39,6 @@ mod settle;
 mod sink;
 mod source;
 mod sts;
-mod transport;
 mod wire;
 
 use std::sync::Arc;
@@ -47,6 +47,7 @@ pub use pumphouse_broker_common::attributes::{ENCODING, PACKED};
 pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 use pumphouse_contract::ports::{Sink, Source};
 
+pub use crate::broker::SqsBroker;
 pub use crate::client::{Sqs, SqsError};
 pub use crate::settings::{
     Envelope, NativeRedrive, QueueProperties, SinkSpec, SourceSpec, SqsSettings, StaticCredentials,
@@ -55,7 +56,6 @@ use crate::sink::SqsSink;
 pub use crate::source::CAPABILITIES;
 use crate::source::SqsSource;
 pub use crate::sts::StsClient;
-pub use crate::transport::SqsTransport;
 pub use crate::wire::aws_cli::AwsCliMessage;
 pub use crate::wire::incoming::broker_count;
 

@@ -7,7 +7,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, CommandFactory, Error, FromArgMatches};
 
 use super::{Arguments, quote};
-use crate::{host, transports};
+use crate::{brokers, host};
 
 pub(super) const GROUPS: [(&str, &[&str]); 4] = [
     ("Develop", &["new", "dev", "test", "build"]),
@@ -29,7 +29,7 @@ pub(crate) fn parse() -> Result<Arguments, Error> {
 
 pub(super) fn command() -> Command {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
-        let brokers = transports::all().keys().join(", ");
+        let brokers = brokers::all().keys().join(", ");
         format!("{} (brokers: {brokers}; handlers: {})", env!("CARGO_PKG_VERSION"), host::WIT)
     });
 

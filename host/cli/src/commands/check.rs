@@ -9,12 +9,12 @@ use crate::args::Check;
 use crate::commands::hosts::LIMITS_NOTE;
 use crate::commands::render::count;
 use crate::exit::{Exit, print};
-use crate::{host, store, transports};
+use crate::{brokers, host, store};
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
-    let (path, transports) = (arguments.config.path(), transports::all());
-    let result = pumphouse_config::check(path, &transports, store::CHECK_URL, |handler| {
-        if handler.grants.aws_role.is_some() && transports::sts().is_none() {
+    let (path, brokers) = (arguments.config.path(), brokers::all());
+    let result = pumphouse_config::check(path, &brokers, store::CHECK_URL, |handler| {
+        if handler.grants.aws_role.is_some() && brokers::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.to_owned());
         }
         let HandlerConfig { component: Some(component), grants, limits, .. } = handler else {

@@ -12,7 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::args::Run;
 use crate::exit::Exit;
 use crate::traces::Traces;
-use crate::{host, store, transports};
+use crate::{brokers, host, store};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     let path = arguments.config.path();
@@ -70,7 +70,7 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
     let store_url = config.host.store.clone();
     let mut builder = Host::builder(config)
         .worker_program(host::worker_program())
-        .sts(transports::sts())
+        .sts(brokers::sts())
         .tracer(traces.tracer())
         .paused(arguments.paused);
 

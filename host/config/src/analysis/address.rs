@@ -134,7 +134,7 @@ impl<'a> Addresses<'a> {
 
 fn to_address(connection: &ConnectionConfig, prefix: &str, name: &str) -> Address {
     let name = connection.qualify(&format!("{prefix}{name}"));
-    Address { transport: connection.transport.key, name }
+    Address { broker: connection.broker.key, name }
 }
 
 /// The topic of a source that is a separate resource, and not the queue or topic itself.

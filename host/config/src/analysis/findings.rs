@@ -35,7 +35,7 @@ fn to_facts(
     addresses: &Addresses<'_>,
 ) -> SubscriptionInfo {
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
-    let counting_advice = subscription.source.endpoint.transport().counting_advice;
+    let counting_advice = subscription.source.endpoint.broker().counting_advice;
 
     SubscriptionInfo {
         name: subscription.name.clone(),

@@ -35,8 +35,8 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
         });
     }
 
-    for transport in config.transports.iter() {
-        transport.review(&mut views, report);
+    for broker in config.brokers.iter() {
+        broker.review(&mut views, report);
     }
 }
 
@@ -97,7 +97,7 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
     }
     if *ordering == Some(Ordering::Key) && source.capabilities.ordering == Ordering::None {
         let source = &source.endpoint;
-        let remedy = source.transport().ordering_advice;
+        let remedy = source.broker().ordering_advice;
         let message = format!("{source} is unordered; for `ordering = \"key\"`, {remedy}");
         report.error(&subscription.key_path("ordering"), Problem::new(Code::S1, message));
     }
@@ -115,7 +115,7 @@ fn check_backoff(subscription: &Subscription, report: &Report<'_>) {
 
 fn check_native_loop(subscription: &Subscription, addresses: &Addresses<'_>, report: &Report<'_>) {
     let Some(destination) = subscription.source.native_dead_letter() else { return };
-    let Some(keys) = destination.endpoint.transport().native_keys else { return };
+    let Some(keys) = destination.endpoint.broker().native_keys else { return };
 
     if addresses.resolve(&destination.endpoint) == addresses.resolve_source(&subscription.source) {
         let key = subscription.key_path(&format!("native.dead_letter.{}", keys.dead_letter));
@@ -139,7 +139,7 @@ fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     if backoff.max > max_delay {
         let message = format!(
             "{} can't delay a message for {}: at most {}{reason}",
-            subscription.source.endpoint.transport().key,
+            subscription.source.endpoint.broker().key,
             format_duration(backoff.max),
             format_duration(max_delay)
         );
@@ -168,7 +168,7 @@ fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
         format_duration(lease.deadline),
         format_duration(lease.length()),
         subscription.name,
-        subscription.source.endpoint.transport().key,
+        subscription.source.endpoint.broker().key,
         format_duration(capabilities.max_lease),
         format_duration(capabilities.max_lease.saturating_sub(margin))
     );

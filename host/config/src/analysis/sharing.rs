@@ -37,7 +37,7 @@ fn check_sources(subscriptions: &[&Subscription], addresses: &Addresses<'_>, rep
             continue;
         }
 
-        let separate = source.endpoint.transport().reader_noun;
+        let separate = source.endpoint.broker().reader_noun;
         let message = format!(
             "subscription `{}` reads {} too, so each message reaches either {} or {}; give each its own {separate}",
             first.name,
@@ -176,7 +176,7 @@ fn check_topics(subscriptions: &[&Subscription], addresses: &Addresses<'_>, repo
             if *first_address != address {
                 let message = format!(
                     "{} {} can't read topic {}, because `{first_key}` needs it for another topic; name another `subscription` in one of them",
-                    topic.transport().reader_noun,
+                    topic.broker().reader_noun,
                     source.endpoint.name,
                     topic.name
                 );

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use pumphouse_broker_common::{ConnectionConfig, EMBEDDED, Provision, Transport, Transports};
+use pumphouse_broker_common::{Broker, Brokers, ConnectionConfig, EMBEDDED, Provision};
 use pumphouse_reader::parser::{one_of, string};
 use pumphouse_reader::{Code, Problem, Table, list_names, nearest};
 
 const CONNECTIONS: &str = "connections";
 
 /// A kind of broker with the connections that the file defines for it.
-pub(super) struct Broker<'a> {
-    pub(super) transport: &'a dyn Transport,
+pub(super) struct BrokerSection<'a> {
+    pub(super) broker: &'a dyn Broker,
     pub(super) key: &'static str,
     /// `[KEY]`. It has default values if the file has no such section.
     pub(super) default: Arc<ConnectionConfig>,
@@ -19,28 +19,28 @@ pub(super) struct Broker<'a> {
     pub(super) named: Vec<Arc<ConnectionConfig>>,
 }
 
-impl<'a> Broker<'a> {
-    pub(super) fn read_all(root: &Table<'_>, transports: &'a Transports) -> Vec<Self> {
-        let brokers: Vec<_> = transports.iter().map(|it| Self::read(root, it.as_ref())).collect();
-        check_tables(root, &brokers);
-        brokers
+impl<'a> BrokerSection<'a> {
+    pub(super) fn read_all(root: &Table<'_>, brokers: &'a Brokers) -> Vec<Self> {
+        let sections: Vec<_> = brokers.iter().map(|it| Self::read(root, it.as_ref())).collect();
+        check_tables(root, &sections);
+        sections
     }
 
-    fn read(root: &Table<'_>, transport: &'a dyn Transport) -> Self {
-        let key = transport.info().key;
+    fn read(root: &Table<'_>, broker: &'a dyn Broker) -> Self {
+        let key = broker.info().key;
         let section = root.table(key);
         section.allow_only(CONNECTIONS);
-        let default = read_connection(&section, transport, None);
+        let default = read_connection(&section, broker, None);
 
         let mut named = Vec::new();
         if key != EMBEDDED {
             section.named_tables(CONNECTIONS, |name, table| {
-                named.push(read_connection(table, transport, Some(name)));
+                named.push(read_connection(table, broker, Some(name)));
             });
         }
 
         let has_default_section = section.exists() && !section.keys().eq([CONNECTIONS]);
-        Self { transport, key, default, has_default_section, named }
+        Self { broker, key, default, has_default_section, named }
     }
 
     /// Reads `connection` of a source or destination. `None` if it's wrong.
@@ -77,29 +77,24 @@ impl<'a> Broker<'a> {
 
 fn read_connection(
     table: &Table<'_>,
-    transport: &dyn Transport,
+    broker: &dyn Broker,
     name: Option<&str>,
 ) -> Arc<ConnectionConfig> {
     use Provision::{Assume, Create, Validate};
 
-    let (info, section) = (transport.info(), transport.read_section(table));
+    let (info, section) = (broker.info(), broker.read_section(table));
     let provision = if info.key == EMBEDDED {
         Create
     } else {
         let choices = one_of([("create", Create), ("validate", Validate), ("assume", Assume)]);
         table.optional("provision", choices).unwrap_or_default()
     };
-    Arc::new(ConnectionConfig {
-        transport: info,
-        name: name.map(str::to_owned),
-        provision,
-        section,
-    })
+    Arc::new(ConnectionConfig { broker: info, name: name.map(str::to_owned), provision, section })
 }
 
 /// Explains unknown keys in `parent` and in the brokers' tables within it, after they were read.
-pub(super) fn check_tables(parent: &Table<'_>, brokers: &[Broker<'_>]) {
-    let names = || brokers.iter().map(|broker| broker.key);
+pub(super) fn check_tables(parent: &Table<'_>, sections: &[BrokerSection<'_>]) {
+    let names = || sections.iter().map(|broker| broker.key);
     parent.set_unknown_key_hint(format!("the brokers of this build are {}", list_names(names())));
 
     for name in names() {

@@ -5,24 +5,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectionConfig, Endpoint, SinkConfig, SourceConfig,
 };
 use pumphouse_reader::{Code, Problem, Table};
 
-use super::connection::{Broker, check_tables};
+use super::connection::{BrokerSection, check_tables};
 
 pub(super) fn read_source(
     subscription: &Table<'_>,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
 ) -> Option<SourceConfig> {
-    let syntax = || describe_syntax(brokers, |info| info.source_keys);
+    let syntax = || describe_syntax(sections, |info| info.source_keys);
     if subscription.exists() && !subscription.has("source") {
         let problem = Problem::new(Code::Missing, "`source` is missing");
         subscription.error("source", problem.with_allowed(syntax()));
     }
 
-    read_key(subscription, "source", brokers, syntax, |transport, keys, connection| {
-        transport.read_source(keys, connection)
+    read_key(subscription, "source", sections, syntax, |broker, keys, connection| {
+        broker.read_source(keys, connection)
     })
 }
 
@@ -30,27 +30,27 @@ pub(super) fn read_sink(
     subscription: &Table<'_>,
     key: &'static str,
     source: Option<&SourceConfig>,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
 ) -> Option<SinkConfig> {
-    let syntax = || describe_syntax(brokers, |info| info.sink_keys);
-    read_key(subscription, key, brokers, syntax, |transport, keys, connection| {
-        transport.read_sink(keys, connection, source)
+    let syntax = || describe_syntax(sections, |info| info.sink_keys);
+    read_key(subscription, key, sections, syntax, |broker, keys, connection| {
+        broker.read_sink(keys, connection, source)
     })
 }
 
 pub(super) fn read_publish_grants(
     grants: &Table<'_>,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
 ) -> BTreeMap<String, Endpoint> {
     let mut destinations = BTreeMap::new();
     grants.named_tables("publish", |name, table| {
-        let syntax = || describe_syntax(brokers, |info| info.sink_keys);
+        let syntax = || describe_syntax(sections, |info| info.sink_keys);
         if let Some(problem) = missing_broker(table, syntax) {
             table.table_error(problem);
         }
 
-        let destination = read_one_broker(table, name, brokers, |transport, keys, connection| {
-            transport.read_publish_grant(keys, connection)
+        let destination = read_one_broker(table, name, sections, |broker, keys, connection| {
+            broker.read_publish_grant(keys, connection)
         });
         destinations.extend(destination.map(|destination| (name.to_owned(), destination)));
     });
@@ -60,15 +60,15 @@ pub(super) fn read_publish_grants(
 fn read_key<T>(
     subscription: &Table<'_>,
     key: &'static str,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
     syntax: impl Fn() -> String,
-    read: impl Fn(&dyn Transport, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
+    read: impl Fn(&dyn Broker, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
 ) -> Option<T> {
     let table = subscription.table(key);
     if let Some(problem) = missing_broker(&table, syntax) {
         subscription.key_error(key, problem);
     }
-    read_one_broker(&table, key, brokers, read)
+    read_one_broker(&table, key, sections, read)
 }
 
 fn missing_broker(table: &Table<'_>, syntax: impl Fn() -> String) -> Option<Problem> {
@@ -80,15 +80,15 @@ fn missing_broker(table: &Table<'_>, syntax: impl Fn() -> String) -> Option<Prob
 fn read_one_broker<T>(
     table: &Table<'_>,
     key: &str,
-    brokers: &[Broker<'_>],
-    read: impl Fn(&dyn Transport, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
+    sections: &[BrokerSection<'_>],
+    read: impl Fn(&dyn Broker, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
 ) -> Option<T> {
     let mut results = Vec::new();
-    for broker in brokers {
+    for broker in sections {
         let keys = table.table(broker.key);
         let connection = broker.select(&keys);
         // Reads even if the connection is wrong, to check the other keys.
-        let result = read(broker.transport, &keys, connection.unwrap_or(&broker.default));
+        let result = read(broker.broker, &keys, connection.unwrap_or(&broker.default));
         if keys.exists() {
             results.push(connection.and(result));
         }
@@ -97,23 +97,23 @@ fn read_one_broker<T>(
             table.key_error(broker.key, Problem::new(Code::Contradiction, message));
         }
     }
-    check_tables(table, brokers);
+    check_tables(table, sections);
 
     if results.len() == 1 { results.pop()? } else { None }
 }
 
 /// Lists the shortest form for each broker, such as `{ embedded.queue = "NAME" }`.
 fn describe_syntax(
-    brokers: &[Broker<'_>],
-    required_keys: fn(&TransportInfo) -> &'static [&'static str],
+    sections: &[BrokerSection<'_>],
+    required_keys: fn(&BrokerInfo) -> &'static [&'static str],
 ) -> String {
-    let describe = |broker: &Broker<'_>| {
-        let keys = required_keys(&broker.default.transport).iter();
+    let describe = |broker: &BrokerSection<'_>| {
+        let keys = required_keys(&broker.default.broker).iter();
         let keys: Vec<_> = keys.map(|key| format!("{}.{key} = \"NAME\"", broker.key)).collect();
         format!("`{{ {} }}`", keys.join(", "))
     };
 
-    let mut forms: Vec<_> = brokers.iter().map(describe).collect();
+    let mut forms: Vec<_> = sections.iter().map(describe).collect();
     let last = forms.pop().unwrap_or_default();
     if forms.is_empty() { last } else { format!("{} or {last}", forms.join(", ")) }
 }

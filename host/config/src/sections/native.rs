@@ -3,32 +3,32 @@
 use pumphouse_broker_common::{NativeKeys, SourceConfig};
 use pumphouse_reader::{Code, Problem, Table};
 
-use super::connection::Broker;
+use super::connection::BrokerSection;
 
 /// Adds the policy to the source.
 pub(super) fn read(
     table: &Table<'_>,
     mut source: Option<&mut SourceConfig>,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
 ) {
-    let own = source.as_ref().map(|source| *source.endpoint.transport());
-    for broker in brokers {
+    let own = source.as_ref().map(|source| *source.endpoint.broker());
+    for broker in sections {
         let is_own = table.exists() && own.is_some_and(|own| own.key == broker.key);
-        broker.transport.read_native(table, if is_own { source.as_deref_mut() } else { None });
+        broker.broker.read_native(table, if is_own { source.as_deref_mut() } else { None });
     }
 
     if let Some(keys) = own.and_then(|own| own.native_keys)
         && table.exists()
     {
-        check_keys(table, keys, brokers);
+        check_keys(table, keys, sections);
     }
 }
 
 /// Requires the limit, and reports the keys that only other brokers have.
-fn check_keys(table: &Table<'_>, own: NativeKeys, brokers: &[Broker<'_>]) {
+fn check_keys(table: &Table<'_>, own: NativeKeys, sections: &[BrokerSection<'_>]) {
     let mut has_limit = false;
-    for broker in brokers {
-        let info = &broker.default.transport;
+    for broker in sections {
+        let info = &broker.default.broker;
         let Some(other) = info.native_keys else { continue };
 
         has_limit |= table.has(other.limit);

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pumphouse_broker_common::{ConnectionConfig, Transports};
+use pumphouse_broker_common::{Brokers, ConnectionConfig};
 use pumphouse_contract::settings::Limits;
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
 
-use super::connection::Broker;
+use super::connection::BrokerSection;
 use super::host::Host;
 use super::subscription::Subscription;
 use super::tenant::{HandlerConfig, Tenant};
@@ -20,7 +20,7 @@ pub struct Config {
     /// `[host]`.
     pub host: Host,
     /// The brokers that the file was read with. A reload uses them too.
-    pub transports: Transports,
+    pub brokers: Brokers,
     /// The embedded broker, and all connections that have a section or that a subscription uses.
     pub connections: Vec<Arc<ConnectionConfig>>,
     /// The tenants by name.
@@ -37,10 +37,9 @@ pub struct Config {
 impl PartialEq for Config {
     /// Ignores the digest, which changes if a default is written out.
     fn eq(&self, other: &Self) -> bool {
-        let Self { host, transports, connections, tenants, handlers, subscriptions, digest: _ } =
-            self;
+        let Self { host, brokers, connections, tenants, handlers, subscriptions, digest: _ } = self;
         *host == other.host
-            && *transports == other.transports
+            && *brokers == other.brokers
             && *connections == other.connections
             && *tenants == other.tenants
             && *handlers == other.handlers
@@ -49,21 +48,21 @@ impl PartialEq for Config {
 }
 
 impl Config {
-    pub(crate) fn read(root: &Table<'_>, transports: &Transports) -> Self {
+    pub(crate) fn read(root: &Table<'_>, brokers: &Brokers) -> Self {
         let host = Host::read(&root.table("host"));
-        let brokers = Broker::read_all(root, transports);
-        let (tenants, handlers) = read_tenants(root, &brokers);
+        let sections = BrokerSection::read_all(root, brokers);
+        let (tenants, handlers) = read_tenants(root, &sections);
 
         let mut subscriptions = Vec::new();
         root.named_tables("subscriptions", |name, table| {
-            subscriptions.extend(Subscription::read(name, table, &brokers, &handlers));
+            subscriptions.extend(Subscription::read(name, table, &sections, &handlers));
         });
 
         // Only `pumphouse build` uses the value.
         root.table("build").optional("entry", string("`\"MODULE.FUNCTION\"`", |_| Ok(())));
 
         let mut connections = Vec::new();
-        for Broker { key, default, has_default_section, named, .. } in brokers {
+        for BrokerSection { key, default, has_default_section, named, .. } in sections {
             let used_by = subscriptions.iter().find(|subscription| {
                 subscription.endpoints().any(|it| Arc::ptr_eq(&it.connection, &default))
             });
@@ -82,8 +81,8 @@ impl Config {
             connections.extend(named);
         }
 
-        let (transports, digest) = (transports.clone(), root.digest_without("host"));
-        Self { host, transports, connections, tenants, handlers, subscriptions, digest }
+        let (brokers, digest) = (brokers.clone(), root.digest_without("host"));
+        Self { host, brokers, connections, tenants, handlers, subscriptions, digest }
     }
 
     /// Whether there are brokers, and all of them lose their messages when the process ends.
@@ -104,14 +103,14 @@ impl Config {
 
 fn read_tenants(
     root: &Table<'_>,
-    brokers: &[Broker<'_>],
+    sections: &[BrokerSection<'_>],
 ) -> (BTreeMap<String, Tenant>, BTreeMap<String, HandlerConfig>) {
     let (mut tenants, mut handlers) = (BTreeMap::new(), BTreeMap::new());
     root.named_tables("tenants", |tenant_name, table| {
         let tenant = Tenant::read(&table.table("limits"));
         table.named_tables("handlers", |name, table| {
             let handler =
-                HandlerConfig::read(tenant_name, name, table, tenant.handler_defaults, brokers);
+                HandlerConfig::read(tenant_name, name, table, tenant.handler_defaults, sections);
             handlers.insert(handler.name.clone(), handler);
         });
         tenants.insert(tenant_name.to_owned(), tenant);

@@ -15,7 +15,7 @@ use pumphouse_reader::{Parser, Table};
 
 use super::binding::{Binding, publish_grants};
 use super::condition::reject_misplaced_condition;
-use super::connection::Broker;
+use super::connection::BrokerSection;
 use super::tenant::HandlerConfig;
 use super::{endpoint, native};
 
@@ -65,10 +65,10 @@ impl Subscription {
     pub(super) fn read(
         name: &str,
         table: &Table<'_>,
-        brokers: &[Broker<'_>],
+        sections: &[BrokerSection<'_>],
         handlers: &BTreeMap<String, HandlerConfig>,
     ) -> Option<Self> {
-        let mut source = endpoint::read_source(table, brokers);
+        let mut source = endpoint::read_source(table, sections);
         let bindings = Binding::read_all(table, handlers);
         let tenant = bindings.first().and_then(|first| first.handler.split('/').next());
         let unmatched = [("reject", Unmatched::Reject), ("ack", Unmatched::Ack)];
@@ -85,12 +85,12 @@ impl Subscription {
             paused: table.optional("paused", boolean()).unwrap_or(false),
             allow_test_messages: table.optional("allow_test_messages", boolean()).unwrap_or(false),
             policy: read_policy(table),
-            dead_letter: endpoint::read_sink(table, "dead_letter", source.as_ref(), brokers),
+            dead_letter: endpoint::read_sink(table, "dead_letter", source.as_ref(), sections),
             invalid_message: endpoint::read_sink(
                 table,
                 "invalid_message",
                 source.as_ref(),
-                brokers,
+                sections,
             ),
             deduplicate: Deduplicate::read(&table.table("deduplicate")),
             reads_dead_letters: table.optional("reads_dead_letters", boolean()).unwrap_or(false),
@@ -98,7 +98,7 @@ impl Subscription {
             ordering: table.optional("ordering", one_of(orderings)),
             // Keep this last, so that all keys are read even if the source is wrong.
             source: {
-                native::read(&table.table(NATIVE), source.as_mut(), brokers);
+                native::read(&table.table(NATIVE), source.as_mut(), sections);
                 reject_misplaced_condition(table);
                 source?
             },
@@ -209,7 +209,7 @@ impl Subscription {
     /// Whether the source reveals neither the time of the first delivery nor a count to estimate it
     /// (S-3).
     pub(crate) fn window_starts_at_publication(&self) -> bool {
-        !self.source.endpoint.transport().reports_first_delivery
+        !self.source.endpoint.broker().reports_first_delivery
             && (self.reads_dead_letters || !self.counts_deliveries())
     }
 

@@ -13,7 +13,7 @@ use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
 
-use super::connection::Broker;
+use super::connection::BrokerSection;
 use super::endpoint::read_publish_grants;
 
 const PLANNED_GRANTS: [&str; 1] = ["key_value"];
@@ -98,7 +98,7 @@ impl HandlerConfig {
         name: &str,
         table: &Table<'_>,
         defaults: Limits,
-        brokers: &[Broker<'_>],
+        sections: &[BrokerSection<'_>],
     ) -> Self {
         Self {
             name: format!("{tenant}/{name}"),
@@ -106,7 +106,7 @@ impl HandlerConfig {
             component: table.optional("component", path(table.directory())),
             reuse_instances: table.optional("reuse_instances", boolean()),
             limits: read_limits(&table.table("limits"), defaults),
-            grants: Grants::read(&table.table("grants"), brokers),
+            grants: Grants::read(&table.table("grants"), sections),
         }
     }
 
@@ -159,13 +159,13 @@ pub struct Grants {
 }
 
 impl Grants {
-    fn read(table: &Table<'_>, brokers: &[Broker<'_>]) -> Self {
+    fn read(table: &Table<'_>, sections: &[BrokerSection<'_>]) -> Self {
         let grants = Self {
             logging: table.optional("logging", boolean()).unwrap_or(true),
             config: table.named_values("settings", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
-            publish: read_publish_grants(table, brokers),
+            publish: read_publish_grants(table, sections),
             database: DatabaseConfig::read(&table.table("database")),
             aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
             wasi_async: table.optional("async", boolean()).unwrap_or(false),

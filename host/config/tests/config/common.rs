@@ -1,5 +1,5 @@
 //! Helpers for tests of the configuration. The brokers' crates and `tests/config` include this file
-//! too. Each test program defines `transports`.
+//! too. Each test program defines `brokers`.
 #![allow(dead_code, reason = "each test program uses some of them")]
 
 use std::path::Path;
@@ -7,10 +7,10 @@ use std::path::Path;
 use pumphouse_config::{Code, Config, Diagnostic, Diagnostics, Loaded, parse};
 use pumphouse_contract::Severity;
 
-use crate::transports;
+use crate::brokers;
 
 pub(crate) fn try_parse(text: &str) -> Result<Loaded, Diagnostics> {
-    parse(text, Path::new("conf/pumphouse.toml"), &transports())
+    parse(text, Path::new("conf/pumphouse.toml"), &brokers())
 }
 
 pub(crate) fn parse_valid(text: &str) -> Config {

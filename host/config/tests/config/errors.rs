@@ -4,10 +4,10 @@ use std::path::Path;
 
 use pumphouse_config::{Code, check, load};
 
+use crate::brokers;
 use crate::common::{
     diagnostics, errors, parse_invalid, single_error, with_handler, with_subscription,
 };
-use crate::transports;
 
 const WRONG_IN_MANY_WAYS: &str = r#"
 [host]
@@ -185,11 +185,11 @@ fn an_unreadable_file_is_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("p.toml");
     let code =
-        |path: &Path| load(path, &transports()).expect_err("refused").iter().next().map(|d| d.code);
+        |path: &Path| load(path, &brokers()).expect_err("refused").iter().next().map(|d| d.code);
     assert_eq!(code(&path), Some(Code::Unreadable));
     assert_eq!(code(folder.path()), Some(Code::Unreadable));
     std::fs::write(&path, b"[host]\nstate = \"\xff\"\n").expect("a file");
-    let report = load(&path, &transports()).expect_err("no UTF-8");
+    let report = load(&path, &brokers()).expect_err("no UTF-8");
     let error = report.iter().next().expect("an error");
     assert_eq!((error.code, error.line, error.column), (Code::Unreadable, 2, 10));
     std::fs::write(&path, "#".repeat((16 << 20) + 1)).expect("a file");
@@ -201,15 +201,15 @@ fn a_missing_component_fails_a_check_and_not_a_start() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("p.toml");
     std::fs::write(&path, with_handler("")).expect("a file");
-    assert!(load(&path, &transports()).is_ok());
-    let report = check(&path, &transports(), None, |_| Ok([].into())).expect_err("no component");
+    assert!(load(&path, &brokers()).is_ok());
+    let report = check(&path, &brokers(), None, |_| Ok([].into())).expect_err("no component");
     let error = report.iter().next().expect("an error");
     assert_eq!(
         (error.key.as_str(), error.code, error.line),
         ("tenants.acme.handlers.orders.component", Code::MissingFile, 2)
     );
     std::fs::write(folder.path().join("orders.wasm"), b"").expect("a file");
-    assert!(check(&path, &transports(), None, |_| Ok([].into())).is_ok());
+    assert!(check(&path, &brokers(), None, |_| Ok([].into())).is_ok());
 }
 
 #[test]
@@ -231,6 +231,6 @@ fn check_refuses_a_shared_store_if_the_program_has_none() {
     let path = folder.path().join("p.toml");
     std::fs::write(&path, "host.store.env = \"DATABASE_URL\"").expect("a file");
 
-    let report = check(&path, &transports(), None, |_| Ok([].into())).expect_err("an error");
+    let report = check(&path, &brokers(), None, |_| Ok([].into())).expect_err("an error");
     assert!(report.to_string().contains("without the feature `postgres`"), "{report}");
 }

@@ -17,8 +17,8 @@ mod reading;
 mod rules;
 mod tenants;
 
-use pumphouse_config::Transports;
+use pumphouse_config::Brokers;
 
-fn transports() -> Transports {
-    Transports::new().with(pumphouse_embedded::EmbeddedTransport::default())
+fn brokers() -> Brokers {
+    Brokers::new().with(pumphouse_embedded::EmbeddedBroker::default())
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use pumphouse_config::{Secret, parse};
 use pumphouse_contract::{FaultKind, OnFault, Policy};
 
+use crate::brokers;
 use crate::common::{parse_valid, single_error, with_handler, with_subscription};
-use crate::transports;
 
 /// No limit, a backoff from 1 s to 1 min with equal jitter, no window, and a fault defers the
 /// message.
@@ -54,7 +54,7 @@ fn paths_that_need_a_shell_are_errors() {
         let text = format!(
             "host.state = {path:?}\n[tenants.a.handlers.b]\ncomponent = {path:?}\ngrants.secrets.c.file = {path:?}"
         );
-        let errors = parse(&text, Path::new("p.toml"), &transports()).expect_err("errors");
+        let errors = parse(&text, Path::new("p.toml"), &brokers()).expect_err("errors");
         let about_paths =
             errors.iter().filter(|error| error.to_string().contains("write the whole path"));
         assert_eq!(about_paths.count(), 3, "{path}");

@@ -253,7 +253,7 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
         grants.secrets.token.env = "PUMPHOUSE_TEST_UNSET"
         grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }, { host = "169.254.169.254" }]"#;
     std::fs::write(&path, text).expect("a file");
-    let build = crate::transports();
+    let build = crate::brokers();
     let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["settings", "http"].into()));
     let warnings: Vec<_> =
         loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();

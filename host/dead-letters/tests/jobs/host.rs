@@ -22,7 +22,7 @@ use pumphouse_contract::{
 use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
 };
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use tempfile::TempDir;
 
@@ -48,7 +48,7 @@ impl Host {
 
     pub(crate) async fn start_with(change: impl FnOnce(&mut Subscription)) -> Self {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-        let broker = Broker::memory(clock.clone());
+        let broker = EmbeddedQueues::memory(clock.clone());
         for queue in ["work", "dead"] {
             broker.create(queue).await.unwrap();
         }
@@ -225,7 +225,7 @@ fn settings() -> Settings {
 }
 
 pub(crate) struct TestCatalog {
-    pub(crate) broker: Broker,
+    pub(crate) broker: EmbeddedQueues,
     pump: Arc<Pump>,
     /// Whether the destination has several tenants, and the broker moves messages to it.
     pub(crate) is_shared: AtomicBool,

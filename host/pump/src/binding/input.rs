@@ -28,7 +28,7 @@ pub(crate) trait Input {
     /// Whether the source delivers the message for the first time, as far as it counts.
     fn is_first_delivery(&self) -> bool;
 
-    /// Why the transport couldn't decode the message, if it couldn't.
+    /// Why the broker couldn't decode the message, if it couldn't.
     fn decode_error(&self) -> Option<&str>;
 
     fn is_decodable(&self) -> bool {

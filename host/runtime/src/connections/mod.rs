@@ -11,13 +11,13 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use pumphouse_broker_common::{
-    BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource,
-    SinkConfig, SourceConfig,
+    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, SinkConfig,
+    SourceConfig, SourceInfo,
 };
 use pumphouse_config::{Binding, Config, Subscription};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Queues, Sink, Source};
-use pumphouse_embedded::EmbeddedTransport;
+use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
 use tokio::sync::OnceCell;
 
@@ -34,7 +34,7 @@ pub(crate) type GrantedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 /// The open source and destinations of a subscription.
 pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
-    pub(crate) broker_info: BrokerInfo,
+    pub(crate) broker_info: SourceInfo,
     pub(crate) sinks: Sinks,
     /// The destinations of its handlers, in the order of the bindings.
     pub(crate) publishes_to: Vec<GrantedSinks>,
@@ -88,7 +88,7 @@ impl Connections {
         let is_used = endpoints.any(|endpoint| endpoint.connection.is_embedded());
 
         // An earlier configuration may have left messages behind, which the host must report.
-        if is_used || EmbeddedTransport::directory(&self.context.state_directory).exists() {
+        if is_used || EmbeddedBroker::directory(&self.context.state_directory).exists() {
             slot.connect(&self.context).await?;
         }
         Ok(())
@@ -179,7 +179,7 @@ impl Connections {
     /// Fails if the source's topic is unknown, or if its connection can't be created.
     pub async fn publisher(&self, source: &SourceConfig) -> Result<Arc<dyn Sink>, OpenError> {
         let Some(publisher) = &source.publisher else {
-            let (name, key) = (&source.endpoint.name, source.endpoint.transport().key);
+            let (name, key) = (&source.endpoint.name, source.endpoint.broker().key);
             return Err(OpenError::fatal(format!(
                 "the topic of subscription {name} is unknown: set source.{key}.topic"
             )));
@@ -287,8 +287,8 @@ fn slots(config: &Config, old: &[Arc<Slot>]) -> Arc<[Arc<Slot>]> {
         if let Some(slot) = old.iter().find(|slot| is_same(&slot.config, connection)) {
             return Some(slot.clone());
         }
-        let transport = config.transports.get(connection.transport.key)?;
-        Some(Arc::new(Slot::new(connection.clone(), transport.clone())))
+        let broker = config.brokers.get(connection.broker.key)?;
+        Some(Arc::new(Slot::new(connection.clone(), broker.clone())))
     };
     config.connections.iter().filter_map(find_or_create).collect()
 }
@@ -303,7 +303,7 @@ fn endpoint(sink: &Option<SinkConfig>) -> Option<&Endpoint> {
 }
 
 /// `None` if the queue is one of the subscription's destinations, which are measured anyway.
-fn native_queue<'a>(subscription: &Subscription, info: &'a BrokerInfo) -> Option<&'a Endpoint> {
+fn native_queue<'a>(subscription: &Subscription, info: &'a SourceInfo) -> Option<&'a Endpoint> {
     let queue = info.native_queue.as_ref()?;
     let is_destination = subscription.sinks().any(|(_, sink)| {
         sink.endpoint.connection == queue.connection && sink.endpoint.short_name == queue.short_name
@@ -312,7 +312,7 @@ fn native_queue<'a>(subscription: &Subscription, info: &'a BrokerInfo) -> Option
 }
 
 /// A message that its destination refuses stays at the source, and keeps coming back (C-14).
-fn warn_about_smaller_destinations(subscription: &Subscription, info: &BrokerInfo, sinks: &Sinks) {
+fn warn_about_smaller_destinations(subscription: &Subscription, info: &SourceInfo, sinks: &Sinks) {
     let Some(source_max_bytes) = info.max_message_bytes else { return };
     for sink in [&sinks.dead_letter, &sinks.invalid_message].into_iter().flatten() {
         if let Some(max_bytes) = sink.max_message_bytes()

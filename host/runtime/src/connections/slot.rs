@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_broker_common::{ConnectContext, Connection, ConnectionConfig, OpenError, Transport};
+use pumphouse_broker_common::{Broker, ConnectContext, Connection, ConnectionConfig, OpenError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -16,7 +16,7 @@ pub(super) struct Slot {
     pub(super) config: Arc<ConnectionConfig>,
     /// Each connection has its own limit, so that a silent one can't use up that of the others.
     pub(super) depth_requests: Semaphore,
-    transport: Arc<dyn Transport>,
+    broker: Arc<dyn Broker>,
     connection: Mutex<Option<Arc<dyn Connection>>>,
     /// Locked while connecting.
     last_failure: tokio::sync::Mutex<Option<Failure>>,
@@ -28,11 +28,11 @@ struct Failure {
 }
 
 impl Slot {
-    pub(super) fn new(config: Arc<ConnectionConfig>, transport: Arc<dyn Transport>) -> Self {
+    pub(super) fn new(config: Arc<ConnectionConfig>, broker: Arc<dyn Broker>) -> Self {
         Self {
             config,
             depth_requests: Semaphore::new(MAX_DEPTH_REQUESTS),
-            transport,
+            broker,
             connection: Mutex::default(),
             last_failure: Default::default(),
         }
@@ -57,7 +57,7 @@ impl Slot {
             return Err(failure.error.clone());
         }
 
-        let result = self.transport.connect(&self.config, context).await;
+        let result = self.broker.connect(&self.config, context).await;
         let result = result.map_err(|error| error.with_connection(&self.config));
         match &result {
             Ok(connection) => *self.connection.lock() = Some(connection.clone()),

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_broker_common::{Section, Transport, TransportInfo, Transports};
+use pumphouse_broker_common::{Broker, BrokerInfo, Brokers, Section};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{Rule, review};
 use pumphouse_reader::Table;
@@ -23,9 +23,9 @@ struct Acme {
     broken: Arc<Mutex<Vec<String>>>,
 }
 
-impl Transport for Acme {
-    fn info(&self) -> TransportInfo {
-        TransportInfo { reports_depth: true, ..TransportInfo::new("acme") }
+impl Broker for Acme {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo { reports_depth: true, ..BrokerInfo::new("acme") }
     }
 
     fn read_section(&self, section: &Table<'_>) -> Section {
@@ -38,7 +38,7 @@ impl Transport for Acme {
         keys: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<SourceConfig> {
-        EmbeddedTransport::default().read_source(keys, connection)
+        EmbeddedBroker::default().read_source(keys, connection)
     }
 
     fn connect<'a>(
@@ -53,7 +53,7 @@ impl Transport for Acme {
             if config.section.servers == ["silent"] {
                 std::future::pending::<()>().await;
             }
-            EmbeddedTransport::default().connect(config, context).await
+            EmbeddedBroker::default().connect(config, context).await
         })
     }
 }
@@ -78,8 +78,8 @@ fn config(acme: &Acme, named_server: &str) -> Config {
         handler = "shop/orders"
         "#
     );
-    let transports = Transports::new().with(acme.clone());
-    pumphouse_config::parse(&text, Path::new("p.toml"), &transports).unwrap().config
+    let brokers = Brokers::new().with(acme.clone());
+    pumphouse_config::parse(&text, Path::new("p.toml"), &brokers).unwrap().config
 }
 
 async fn connect_both(connections: &Connections, config: &Config) -> Vec<Arc<dyn Connection>> {

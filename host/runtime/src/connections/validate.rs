@@ -107,14 +107,14 @@ impl Connections {
 
 #[cfg(test)]
 mod tests {
-    use pumphouse_broker_common::{CallError, ErrorKind, Section, TransportInfo};
+    use pumphouse_broker_common::{BrokerInfo, CallError, ErrorKind, Section};
 
     use super::*;
 
     #[test]
     fn only_a_difference_is_a_problem() {
         let connection = ConnectionConfig {
-            transport: TransportInfo::new("acme"),
+            broker: BrokerInfo::new("acme"),
             name: Some("us".to_owned()),
             provision: Provision::Create,
             section: Section::default(),

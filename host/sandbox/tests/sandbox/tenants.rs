@@ -8,7 +8,7 @@ use pumphouse_contract::ports::{Event, Handler, Observer};
 use pumphouse_contract::{
     Clock, FaultKind, HeaderValue, LeaseBudget, Message, Outcome, Outgoing, Policy, Usage,
 };
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
 use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
 use tokio::task::JoinSet;
@@ -237,7 +237,11 @@ impl Observer for Counters {
     }
 }
 
-async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pump, Arc<Counters>) {
+async fn pump(
+    broker: &EmbeddedQueues,
+    queue: &str,
+    handler: Arc<LoadedHandler>,
+) -> (Pump, Arc<Counters>) {
     let counters = Arc::<Counters>::default();
     let subscription = Subscription {
         name: queue.into(),
@@ -279,7 +283,7 @@ fn clock() -> Arc<dyn Clock> {
 #[tokio::test(flavor = "multi_thread")]
 async fn c_18_a_tenant_that_uses_up_its_share_receives_more_slowly() {
     let sandbox = two_threads(128);
-    let broker = Broker::memory(clock());
+    let broker = EmbeddedQueues::memory(clock());
     for (queue, body) in [("deep", "loop"), ("honest", "400000")] {
         broker.create(queue).await.expect("a queue");
         let sink = broker.sink(queue).expect("a queue");

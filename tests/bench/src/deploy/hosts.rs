@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
 use pumphouse_sandbox::WorkerProgram;
-use pumphouse_sqs::SqsTransport;
+use pumphouse_sqs::SqsBroker;
 use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
 
@@ -63,10 +63,10 @@ async fn start_host(
         "#
     );
 
-    let transport = SqsTransport { credentials: settings.credentials, ..SqsTransport::default() };
-    let transports = Transports::new().with(EmbeddedTransport::default()).with(transport);
+    let broker = SqsBroker { credentials: settings.credentials, ..SqsBroker::default() };
+    let brokers = Brokers::new().with(EmbeddedBroker::default()).with(broker);
     fs::create_dir(folder)?;
-    let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &transports)?;
+    let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &brokers)?;
 
     let host = Host::builder(config.config)
         .store(pumphouse_postgres::open(move || Ok(database_url.clone())).await?)

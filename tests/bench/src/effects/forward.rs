@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_embedded::Broker;
-use pumphouse_runtime::{EmbeddedTransport, Transports};
-use pumphouse_sqs::SqsTransport;
+use pumphouse_embedded::EmbeddedQueues;
+use pumphouse_runtime::{Brokers, EmbeddedBroker};
+use pumphouse_sqs::SqsBroker;
 
 use super::comparison::{Comparison, turn_size};
 use super::host::HostSpec;
@@ -34,11 +34,11 @@ pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) ->
     let settings = server.settings();
     let (region, endpoint) =
         (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
-    let transport = SqsTransport { credentials: settings.credentials, ..SqsTransport::default() };
+    let broker = SqsBroker { credentials: settings.credentials, ..SqsBroker::default() };
 
     let host = HostSpec {
         folder,
-        transports: Transports::new().with(EmbeddedTransport::default()).with(transport),
+        brokers: Brokers::new().with(EmbeddedBroker::default()).with(broker),
         component: COMPONENT,
         route: SqsQueue::route(&server, "host").await?,
         concurrency: SQS_CONCURRENCY.total(),
@@ -58,13 +58,13 @@ pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) ->
 
 pub(super) async fn on_embedded(
     folder: &Path,
-    broker: &Broker,
+    broker: &EmbeddedQueues,
     options: &Options,
 ) -> Result<Vec<Line>> {
     let concurrency = EMBEDDED_CONCURRENCY;
     let host = HostSpec {
         folder,
-        transports: Transports::new().with(EmbeddedTransport::sharing(broker.clone())),
+        brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
         component: COMPONENT,
         route: EmbeddedQueue::route(broker, "host").await?,
         concurrency: concurrency.total(),

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use pumphouse_runtime::{Host, Transports};
+use pumphouse_runtime::{Brokers, Host};
 use pumphouse_sandbox::WorkerProgram;
 
 use super::queue::{Queue, Route};
@@ -16,7 +16,7 @@ use crate::{children, guests};
 pub(super) struct HostSpec<'a, Q> {
     /// The hosts use it one after another, so they share compiled components.
     pub(super) folder: &'a Path,
-    pub(super) transports: Transports,
+    pub(super) brokers: Brokers,
     pub(super) component: &'static str,
     pub(super) route: Route<Q>,
     pub(super) concurrency: usize,
@@ -32,7 +32,7 @@ pub(super) struct RunningHost<Q> {
 
 impl<Q: Queue> HostSpec<'_, Q> {
     pub(super) async fn start(self) -> Result<RunningHost<Q>> {
-        let Self { folder, transports, component, route, concurrency, settings } = self;
+        let Self { folder, brokers, component, route, concurrency, settings } = self;
         let component = guests::component(component)?;
         let text = format!(
             r#"
@@ -47,7 +47,7 @@ impl<Q: Queue> HostSpec<'_, Q> {
             input = route.input.endpoint(),
             output = route.output.endpoint(),
         );
-        let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &transports)?;
+        let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &brokers)?;
 
         let progress = Arc::new(Progress::new());
         let for_source = progress.clone();

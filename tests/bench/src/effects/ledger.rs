@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_embedded::Broker;
-use pumphouse_runtime::{EmbeddedTransport, Transports};
+use pumphouse_embedded::EmbeddedQueues;
+use pumphouse_runtime::{Brokers, EmbeddedBroker};
 use pumphouse_test_brokers::Postgres;
 use rand::seq::IndexedRandom;
 
@@ -58,7 +58,7 @@ pub(super) enum Accounts {
 
 pub(super) async fn compare(
     folder: &Path,
-    broker: &Broker,
+    broker: &EmbeddedQueues,
     postgres: &Postgres,
     accounts: Accounts,
     delay: Duration,
@@ -81,7 +81,7 @@ pub(super) async fn compare(
     "#;
     let host = HostSpec {
         folder,
-        transports: Transports::new().with(EmbeddedTransport::sharing(broker.clone())),
+        brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
         component: "ledger.wasm",
         route: EmbeddedQueue::route(broker, host_name).await?,
         concurrency: CONCURRENCY.total(),

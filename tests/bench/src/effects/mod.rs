@@ -16,7 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_test_brokers::Postgres;
 
 use self::ledger::Accounts;
@@ -46,7 +46,7 @@ async fn measure(options: &Options) -> Result<Vec<Line>> {
     let mut lines = forward::on_sqs(folder, SQS_DELAY, options).await?;
     lines.extend(forward::on_sqs(folder, Duration::ZERO, options).await?);
 
-    let broker = Broker::open(&folder.join("broker"), clock()).await?;
+    let broker = EmbeddedQueues::open(&folder.join("broker"), clock()).await?;
     lines.extend(forward::on_embedded(folder, &broker, options).await?);
 
     let postgres = Postgres::start().await?;

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use pumphouse_contract::copy::names::IDEMPOTENCY_KEY;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement, Sink, Source};
 use pumphouse_contract::{Delivery, HeaderValue, Outgoing, Receipt};
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 
 pub(super) const WAIT: Duration = Duration::from_secs(1);
 pub(super) const LEASE: Duration = Duration::from_mins(5);
@@ -60,14 +60,14 @@ pub(super) struct EmbeddedQueue {
 }
 
 impl EmbeddedQueue {
-    pub(super) async fn route(broker: &Broker, name: &str) -> Result<Route<Self>> {
+    pub(super) async fn route(broker: &EmbeddedQueues, name: &str) -> Result<Route<Self>> {
         Ok(Route {
             input: Self::create(broker, format!("{name}-in"), false).await?,
             output: Self::create(broker, format!("{name}-out"), true).await?,
         })
     }
 
-    async fn create(broker: &Broker, name: String, deduplicates: bool) -> Result<Self> {
+    async fn create(broker: &EmbeddedQueues, name: String, deduplicates: bool) -> Result<Self> {
         broker.create(&name).await?;
         Ok(Self { source: broker.source(&name)?, sink: broker.sink(&name)?, name, deduplicates })
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::Clock;
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::Pump;
 use tokio::runtime::Runtime;
 
@@ -30,7 +30,7 @@ const MAX_KIB_EACH: f64 = 50.0;
 pub(super) fn run(runtime: &Runtime, options: &Options) -> Result<Vec<Line>> {
     let count = options.scaled(SUBSCRIPTIONS);
     let clock = crate::runtime::clock();
-    let broker = Broker::memory(clock.clone());
+    let broker = EmbeddedQueues::memory(clock.clone());
     let before = ProcessStats::now()?;
     let pumps = runtime.block_on(start(&broker, count, &clock))?;
     std::thread::sleep(Duration::from_secs(1));
@@ -46,7 +46,7 @@ pub(super) fn run(runtime: &Runtime, options: &Options) -> Result<Vec<Line>> {
     ])
 }
 
-async fn start(broker: &Broker, count: usize, clock: &Arc<dyn Clock>) -> Result<Vec<Pump>> {
+async fn start(broker: &EmbeddedQueues, count: usize, clock: &Arc<dyn Clock>) -> Result<Vec<Pump>> {
     let mut pumps = Vec::new();
     for n in 0..count {
         let queue = format!("idle-{n}");

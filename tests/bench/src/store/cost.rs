@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_contract::store::Store;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
 use tokio::time::{sleep, timeout};
 
 use super::HIGH_CONCURRENCY;
@@ -56,9 +56,9 @@ pub(super) async fn without_deduplication(server: &Server, options: &Options) ->
 pub(super) async fn idle_host(server: &Server, options: &Options) -> Result<Work> {
     let folder = tempfile::tempdir()?;
     std::fs::copy(Guest::WithoutWasi.component()?, folder.path().join("idle.wasm"))?;
-    let transports = Transports::new().with(EmbeddedTransport::default());
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
     let path = folder.path().join("pumphouse.toml");
-    let config = pumphouse_config::parse(IDLE_HOST, &path, &transports)?.config;
+    let config = pumphouse_config::parse(IDLE_HOST, &path, &brokers)?.config;
 
     let host = Host::builder(config).store(server.open_store().await?).start().await?;
     // Starts between two heartbeats, after the host has opened its connections.

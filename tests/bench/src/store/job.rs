@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Source, Version};
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{Fault, HeaderValue};
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{CrashGuard, Deduplicate, DeduplicationKey, Subscription};
 use tokio::time::sleep;
 
@@ -27,7 +27,7 @@ const MARK_TTL: Duration = Duration::from_hours(24);
 
 /// A filled queue in memory, and its handler.
 pub(super) struct Job {
-    broker: Broker,
+    broker: EmbeddedQueues,
     pub(super) handler: CountingHandler,
     pub(super) messages: usize,
 }
@@ -35,7 +35,7 @@ pub(super) struct Job {
 impl Job {
     /// Every tenth message repeats the key of a random earlier one, which may still be in progress.
     pub(super) async fn new(messages: usize, handler_wait: Duration) -> Result<Self> {
-        let broker = Broker::memory(clock());
+        let broker = EmbeddedQueues::memory(clock());
         broker.create(QUEUE).await?;
         let sink = broker.sink(QUEUE)?;
 

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use pumphouse_config::{Code, Diagnostic, load};
 
+use crate::brokers;
 use crate::common::{
     errors, parse_invalid, single_error, with_handler, with_sqs, with_subscription,
 };
 use crate::keys::{KEYS, Key, assignment};
-use crate::transports;
 
 /// Each file with its error's key and code. `# here` marks the wrong line in the file.
 const WRONG_FILES: [(&str, &str, Code); 6] = [
@@ -16,7 +16,7 @@ const WRONG_FILES: [(&str, &str, Code); 6] = [
     ("pump", "subscriptions.orders.max_delivery", Code::UnknownKey),
     ("nested_table", "tenants.acme.handlers.orders.grants.loging", Code::UnknownKey),
     ("array_of_tables", "subscriptions", Code::WrongType),
-    ("other_transport", "subscriptions.orders.source.embedded.topic", Code::UnknownKey),
+    ("other_broker", "subscriptions.orders.source.embedded.topic", Code::UnknownKey),
     ("duplicate", "subscriptions.orders.max_deliveries", Code::DuplicateKey),
 ];
 
@@ -33,7 +33,7 @@ fn marked_line(path: &Path) -> usize {
 fn an_error_has_the_right_line_and_key() {
     for (name, key, code) in WRONG_FILES {
         let path = wrong_file(name);
-        let report = load(&path, &transports()).expect_err(name);
+        let report = load(&path, &brokers()).expect_err(name);
         let matches: Vec<&Diagnostic> = report.iter().collect();
         assert_eq!(matches.len(), 1, "{report}");
         assert_eq!((matches[0].line, matches[0].code), (marked_line(&path), code), "{name}");
@@ -49,7 +49,7 @@ fn an_error_has_the_right_line_and_key() {
 #[test]
 fn a_finding_shows_its_line_and_the_nearest_name() {
     for (name, ..) in WRONG_FILES {
-        let report = load(&wrong_file(name), &transports()).expect_err(name);
+        let report = load(&wrong_file(name), &brokers()).expect_err(name);
         insta::assert_snapshot!(format!("wrong_{name}"), report.render(false));
     }
 }
@@ -69,7 +69,7 @@ fn a_number_is_within_its_bounds() {
 }
 
 #[test]
-fn a_source_names_one_transport_and_its_queue() {
+fn a_source_names_one_broker_and_its_queue() {
     let table: &[(&str, &str, Code)] = &[
         ("{}", "source", Code::Missing),
         ("{ embedded = {} }", "source.embedded.queue", Code::Missing),

@@ -5,8 +5,8 @@ use std::fs;
 use pumphouse_config::{CheckDatabaseUrl, Code, Config, DatabaseConfig, Secret};
 use pumphouse_contract::{Rule, Severity};
 
+use crate::brokers;
 use crate::common::{diagnostics, errors, parse_valid, single_error, warnings};
-use crate::transports;
 
 const GRANTS: &str = "tenants.acme.handlers.orders.grants";
 const ROCKETMQ: &str = "rocketmq.name_servers = [\"mq:9876\"]\n";
@@ -183,7 +183,7 @@ fn check_reports_a_database_url_that_cannot_work() {
     let path = directory.path().join("pumphouse.toml");
     fs::write(&path, orders("database.url.file = 'url'")).expect("a file");
     let findings = |check_url: Option<CheckDatabaseUrl>| {
-        let result = pumphouse_config::check(&path, &transports(), check_url, |_| Ok([].into()));
+        let result = pumphouse_config::check(&path, &brokers(), check_url, |_| Ok([].into()));
         let all = result.map_or_else(|findings| findings, |loaded| loaded.warnings);
         assert!(all.iter().all(|it| it.key == format!("{GRANTS}.database.url")), "{all}");
         all.iter().map(|it| (it.severity, it.code)).collect::<Vec<_>>()

@@ -25,14 +25,14 @@ mod rules;
 mod shared_store;
 mod sharing;
 
-use pumphouse_config::Transports;
+use pumphouse_config::Brokers;
 
-fn transports() -> Transports {
-    Transports::new()
-        .with(pumphouse_embedded::EmbeddedTransport::default())
-        .with(pumphouse_sqs::SqsTransport::default())
-        .with(pumphouse_pubsub::PubsubTransport::default())
-        .with(pumphouse_rocketmq::RocketmqTransport::default())
+fn brokers() -> Brokers {
+    Brokers::new()
+        .with(pumphouse_embedded::EmbeddedBroker::default())
+        .with(pumphouse_sqs::SqsBroker::default())
+        .with(pumphouse_pubsub::PubsubBroker::default())
+        .with(pumphouse_rocketmq::RocketmqBroker::default())
 }
 
 #[test]

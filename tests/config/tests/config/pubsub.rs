@@ -16,7 +16,7 @@ fn valid_source(more: &str) -> String {
 
 /// C-15, C-16: a native policy uses its broker's names.
 #[test]
-fn c_15_a_key_of_another_transports_policy_names_the_right_one() {
+fn c_15_a_key_of_another_brokers_policy_names_the_right_one() {
     let with = |native: &str| {
         with_pubsub("subscription = \"abc\"", &format!("{DEAD}native = {{ {native} }}\n"))
     };

@@ -10,8 +10,8 @@ use pumphouse_contract::settings::{DeduplicationKey, LogFormat};
 use pumphouse_contract::{Budget, Jitter, OnFault};
 use pumphouse_sqs::{Envelope, SourceSpec};
 
+use crate::brokers;
 use crate::common::{parse_valid, with_pubsub, with_sqs};
-use crate::transports;
 
 const SECONDS: fn(u64) -> Duration = Duration::from_secs;
 
@@ -152,7 +152,7 @@ fn the_examples_are_valid() {
         let path =
             Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../examples/{name}.toml"));
         let text = std::fs::read_to_string(&path).expect("an example");
-        let loaded = parse(&text, &path, &transports()).unwrap_or_else(|report| panic!("{report}"));
+        let loaded = parse(&text, &path, &brokers()).unwrap_or_else(|report| panic!("{report}"));
         assert!(loaded.warnings.is_empty(), "{}", loaded.warnings);
         assert_eq!(loaded.config.subscriptions.len(), subscriptions);
     }

@@ -103,10 +103,10 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     let (_, control) = allocations::count(|| "counted".to_owned());
     ensure_eq("allocations of a new string", control, 1)?;
 
-    let Some(transport) = fixture.backend().allocations_of_counting()? else {
+    let Some(broker) = fixture.backend().allocations_of_counting()? else {
         return Ok(NotApplicable);
     };
-    ensure_eq("allocations of the transport", transport, 0)?;
+    ensure_eq("allocations of the broker", broker, 0)?;
     Ok(Holds)
 }
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{Backend, Configuration, QueueNames, Role, Suite, async_trait};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Sink, Source};
-use pumphouse_embedded::{Broker, Limits};
+use pumphouse_embedded::{EmbeddedQueues, Limits};
 use pumphouse_pump::SystemClock;
 use tempfile::TempDir;
 
@@ -32,7 +32,7 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
 
 struct Embedded {
     clock: Arc<dyn Clock>,
-    broker: Mutex<Broker>,
+    broker: Mutex<EmbeddedQueues>,
     /// `None` if the broker is in memory.
     directory: Option<TempDir>,
 }
@@ -41,24 +41,24 @@ impl Embedded {
     async fn open(is_durable: bool) -> Result<Box<dyn Backend>> {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         if !is_durable {
-            let broker = Mutex::new(Broker::memory(clock.clone()));
+            let broker = Mutex::new(EmbeddedQueues::memory(clock.clone()));
             return Ok(Box::new(Self { clock, broker, directory: None }));
         }
 
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let broker = Mutex::new(Broker::open(directory.path(), clock.clone()).await?);
+        let broker = Mutex::new(EmbeddedQueues::open(directory.path(), clock.clone()).await?);
         Ok(Box::new(Self { clock, broker, directory: Some(directory) }))
     }
 
-    fn broker(&self) -> Broker {
+    fn broker(&self) -> EmbeddedQueues {
         self.broker.lock().clone()
     }
 }
 
 #[async_trait]
 impl Backend for Embedded {
-    fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(pumphouse_embedded::EmbeddedTransport::sharing(self.broker()))
+    fn broker(&self) -> Arc<dyn Broker> {
+        Arc::new(pumphouse_embedded::EmbeddedBroker::sharing(self.broker()))
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {
@@ -98,7 +98,7 @@ impl Backend for Embedded {
     async fn restart(&self) -> Result<()> {
         if let Some(directory) = &self.directory {
             self.broker().close().await;
-            let reopened = Broker::open(directory.path(), self.clock.clone()).await?;
+            let reopened = EmbeddedQueues::open(directory.path(), self.clock.clone()).await?;
             *self.broker.lock() = reopened;
         }
         Ok(())

@@ -17,7 +17,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use parking_lot::Mutex;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -131,7 +131,7 @@ impl Pubsub {
         }
     }
 
-    /// Creates a queue with the transport's own code, to test the dead-letter policy that it sets.
+    /// Creates a queue with the broker's own code, to test the dead-letter policy that it sets.
     async fn create_with_limit(&self, queue: &str, native: &str, limit: u32) -> Result<()> {
         let native = policy(native, limit);
         let topic = native.dead_letter.clone();
@@ -145,7 +145,7 @@ impl Pubsub {
         Backlog::new(&self.endpoint, PROJECT, &topic).create_probe().await
     }
 
-    /// Creates a queue as another program would. This is much faster than the transport's checks.
+    /// Creates a queue as another program would. This is much faster than the broker's checks.
     async fn create_subscription(&self, queue: &str, counted: bool, lease: Duration) -> Result<()> {
         let limit = counted.then_some(HIGH_LIMIT);
         let policy = limit.map(|limit| (UNUSED_TOPIC, limit));
@@ -192,8 +192,8 @@ impl Pubsub {
 
 #[async_trait]
 impl Backend for Pubsub {
-    fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(pumphouse_pubsub::PubsubTransport::default())
+    fn broker(&self) -> Arc<dyn Broker> {
+        Arc::new(pumphouse_pubsub::PubsubBroker::default())
     }
 
     fn section_keys(&self) -> String {

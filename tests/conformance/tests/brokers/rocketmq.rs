@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex as Lock;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -163,8 +163,8 @@ impl Rocketmq {
 
 #[async_trait]
 impl Backend for Rocketmq {
-    fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(pumphouse_rocketmq::RocketmqTransport::default())
+    fn broker(&self) -> Arc<dyn Broker> {
+        Arc::new(pumphouse_rocketmq::RocketmqBroker::default())
     }
 
     fn section_keys(&self) -> String {

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use aws_sdk_sqs::types::MessageSystemAttributeName;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
     QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
@@ -153,8 +153,8 @@ impl Sqs {
 
 #[async_trait]
 impl Backend for Sqs {
-    fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(pumphouse_sqs::SqsTransport::default())
+    fn broker(&self) -> Arc<dyn Broker> {
+        Arc::new(pumphouse_sqs::SqsBroker::default())
     }
 
     fn section_keys(&self) -> String {

@@ -2,23 +2,23 @@
 //! start a new broker.
 //!
 //! - `queue.rs` receives, settles and publishes.
-//! - `transport.rs` reads the broker's keys of the configuration, and opens its queues.
+//! - `broker.rs` reads the broker's keys of the configuration, and opens its queues.
 //! - This file tells the suite how to use it.
 
+mod broker;
 mod queue;
-mod transport;
 
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_broker_common::Transport;
+use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{Backend, Configuration, QueueNames, Role, Suite, async_trait};
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
 
+use crate::broker::TinyBroker;
 use crate::queue::{Queue, Server};
-use crate::transport::TinyTransport;
 
 fn main() -> Result<ExitCode> {
     let mut suite = Suite::new();
@@ -41,8 +41,8 @@ impl TinyBackend {
 
 #[async_trait]
 impl Backend for TinyBackend {
-    fn transport(&self) -> Arc<dyn Transport> {
-        Arc::new(TinyTransport { server: self.server.clone() })
+    fn broker(&self) -> Arc<dyn Broker> {
+        Arc::new(TinyBroker { server: self.server.clone() })
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {

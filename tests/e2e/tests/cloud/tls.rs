@@ -1,4 +1,4 @@
-//! Checks that the TLS libraries of all transports work together.
+//! Checks that the TLS libraries of all brokers work together.
 
 use std::io::Read;
 use std::net::TcpListener;

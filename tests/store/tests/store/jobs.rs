@@ -13,7 +13,7 @@ use pumphouse_contract::dead_letters::{
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::{Catalog, DeadLetterService, DestinationInfo, Target};
-use pumphouse_embedded::Broker;
+use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Postgres;
 use tokio::sync::watch;
@@ -24,13 +24,13 @@ const MINUTE: Duration = Duration::from_mins(1);
 
 /// A configuration with the destination `dead`.
 struct OneDestination {
-    broker: Broker,
+    broker: EmbeddedQueues,
     /// Each job that opens the destination subscribes, and waits until this is true.
     is_open: watch::Sender<bool>,
 }
 
 impl OneDestination {
-    fn new(broker: Broker) -> Arc<Self> {
+    fn new(broker: EmbeddedQueues) -> Arc<Self> {
         Arc::new(Self { broker, is_open: watch::Sender::new(false) })
     }
 }
@@ -79,7 +79,7 @@ impl Fixture {
     /// The destination has three dead letters.
     async fn start() -> Self {
         let clock = Arc::new(SystemClock::new());
-        let broker = Broker::memory(clock.clone());
+        let broker = EmbeddedQueues::memory(clock.clone());
         broker.create("dead").await.unwrap();
         let sink = broker.sink("dead").unwrap();
         for body in ["a", "b", "c"] {
@@ -315,7 +315,7 @@ async fn old_jobs_are_unknown_and_are_deleted_with_their_results() {
 async fn without_the_store_a_request_for_a_job_fails() {
     let store = try_open("postgres://nobody@127.0.0.1:1/none").await.unwrap();
     let clock = Arc::new(SystemClock::new());
-    let catalog = OneDestination::new(Broker::memory(clock.clone()));
+    let catalog = OneDestination::new(EmbeddedQueues::memory(clock.clone()));
     let host = DeadLetterService::new(&store, catalog, clock);
 
     assert!(host.start(request(Operation::Scan)).await.is_err());

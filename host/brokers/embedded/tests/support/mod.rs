@@ -12,7 +12,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{
     Clock, Delivery, Message, Mono, Outgoing, Reason, RejectionMetadata, Timestamp,
 };
-use pumphouse_embedded::{Broker, Limits};
+use pumphouse_embedded::{EmbeddedQueues, Limits};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -79,7 +79,7 @@ impl Clock for TestClock {
 
 /// A queue with its source and sink.
 pub(crate) struct TestQueue {
-    pub(crate) broker: Broker,
+    pub(crate) broker: EmbeddedQueues,
     pub(crate) clock: Arc<TestClock>,
     pub(crate) source: Arc<dyn Source>,
     pub(crate) sink: Arc<dyn Sink>,
@@ -92,7 +92,7 @@ pub(crate) const DEAD: &str = "dead";
 impl TestQueue {
     pub(crate) async fn memory() -> Self {
         let clock = TestClock::start();
-        let broker = Broker::memory(clock.clone());
+        let broker = EmbeddedQueues::memory(clock.clone());
         Self::new(broker, clock, None).await
     }
 
@@ -103,13 +103,14 @@ impl TestQueue {
     pub(crate) async fn durable_with_limits(limits: Limits) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let clock = TestClock::start();
-        let broker =
-            Broker::open_with_limits(directory.path(), clock.clone(), limits).await.unwrap();
+        let broker = EmbeddedQueues::open_with_limits(directory.path(), clock.clone(), limits)
+            .await
+            .unwrap();
         Self::new(broker, clock, Some(directory)).await
     }
 
     pub(crate) async fn new(
-        broker: Broker,
+        broker: EmbeddedQueues,
         clock: Arc<TestClock>,
         directory: Option<tempfile::TempDir>,
     ) -> Self {
@@ -123,7 +124,7 @@ impl TestQueue {
     pub(crate) async fn reopen(self) -> Self {
         self.broker.close().await;
         let directory = self.directory.unwrap();
-        let broker = Broker::open(directory.path(), self.clock.clone()).await.unwrap();
+        let broker = EmbeddedQueues::open(directory.path(), self.clock.clone()).await.unwrap();
         Self::new(broker, self.clock, Some(directory)).await
     }
 

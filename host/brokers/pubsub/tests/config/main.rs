@@ -10,10 +10,10 @@
 mod common;
 mod pubsub;
 
-use pumphouse_config::Transports;
+use pumphouse_config::Brokers;
 
-fn transports() -> Transports {
-    Transports::new()
-        .with(pumphouse_embedded::EmbeddedTransport::default())
-        .with(pumphouse_pubsub::PubsubTransport::default())
+fn brokers() -> Brokers {
+    Brokers::new()
+        .with(pumphouse_embedded::EmbeddedBroker::default())
+        .with(pumphouse_pubsub::PubsubBroker::default())
 }

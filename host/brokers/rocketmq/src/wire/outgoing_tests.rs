@@ -84,7 +84,7 @@ fn c_11_invalid_properties_are_packed_and_restored() {
         ("number", HeaderValue::Number("12".into())),
         (PACKED, HeaderValue::from("a sender's own")),
         (ENCODING, HeaderValue::from(EMPTY)),
-        ("pumphouse-types", HeaderValue::from("another transport's")),
+        ("pumphouse-types", HeaderValue::from("another broker's")),
     ]
     .into_iter()
     .collect();

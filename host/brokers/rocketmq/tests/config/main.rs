@@ -10,10 +10,10 @@
 mod common;
 mod rocketmq;
 
-use pumphouse_config::Transports;
+use pumphouse_config::Brokers;
 
-fn transports() -> Transports {
-    Transports::new()
-        .with(pumphouse_embedded::EmbeddedTransport::default())
-        .with(pumphouse_rocketmq::RocketmqTransport::default())
+fn brokers() -> Brokers {
+    Brokers::new()
+        .with(pumphouse_embedded::EmbeddedBroker::default())
+        .with(pumphouse_rocketmq::RocketmqBroker::default())
 }

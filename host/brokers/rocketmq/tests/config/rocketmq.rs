@@ -6,10 +6,10 @@ use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
 use pumphouse_rocketmq::{AccessKeys, Kind, RocketmqSection, SinkSpec, SourceSpec, Start, Tls};
 
+use crate::brokers;
 use crate::common::{
     at_key, errors, parse_invalid, parse_valid, section_of, warnings, with_handler, with_rocketmq,
 };
-use crate::transports;
 
 const DEAD: &str = "dead_letter = { rocketmq.topic = \"orders-dead\" }\n";
 const F5: Code = Code::Rule(Rule::F5);
@@ -311,7 +311,7 @@ fn missing_certificate_files_are_reported() {
     let text =
         section("tls = { ca_file = \"ca.pem\", cert_file = \"me.pem\", key_file = \"me.pem\" }");
     std::fs::write(&path, text).expect("written");
-    let report = load(&path, &transports()).expect_err("no such file");
+    let report = load(&path, &brokers()).expect_err("no such file");
     let reported: Vec<_> = report.iter().map(|it| (it.key.as_str(), it.code)).collect();
     assert_eq!(reported, [("rocketmq.tls.ca_file", Code::MissingFile)]);
 }

@@ -199,7 +199,7 @@ async fn c_11_the_copy_of_a_delayed_message_is_not_delayed() {
     server.java_client().send(&name, &[message]).await.expect("sent");
     let original = receive_one(source.as_ref()).await;
     let mut copy = reject(&original, "no");
-    // An original from another transport can have such headers. Both delays are longer than
+    // An original from another broker can have such headers. Both delays are longer than
     // the test waits.
     copy.headers.set("DELAY", "9");
     copy.headers.set("TIMER_DELAY_SEC", "3600");

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::Handler;
-use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
 use pumphouse_sandbox::HandlerSpec;
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -124,9 +124,9 @@ fn local_config(
         "#,
         tables = HANDLER.replace('/', ".handlers."),
     );
-    let transports = Transports::new().with(EmbeddedTransport::default());
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
     let path = folder.join("pumphouse.toml");
-    let mut config = pumphouse_config::parse(&text, &path, &transports)?.config;
+    let mut config = pumphouse_config::parse(&text, &path, &brokers)?.config;
 
     config.handlers.values_mut().for_each(|handler| handler.limits = spec.limits);
     for (local, configured) in config.subscriptions.iter_mut().zip(subscription) {

@@ -26,7 +26,7 @@ use crate::commands::handler_name::{find_configured, folder_name};
 use crate::commands::messages::{self, SavedMessage};
 use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
-use crate::{host, transports};
+use crate::{brokers, host};
 
 /// The cache keeps tenants apart, so all local commands use this name.
 pub(super) const HANDLER: &str = "invoke/handler";
@@ -269,7 +269,7 @@ pub(super) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
     SandboxSettings {
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
         admin_addresses: host.map(Host::listen_addresses).unwrap_or_default(),
-        sts: transports::sts(),
+        sts: brokers::sts(),
         max_instances: 2,
         max_heavy_instances: 2,
         // A pool that is too small for the component would hide what the component needs.

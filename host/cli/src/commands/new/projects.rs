@@ -223,8 +223,7 @@ mod tests {
         use pumphouse_contract::{Budget, Count, JitterSample};
         let files = Project::of(Language::Rust).files("orders");
         let (path, text) = files.iter().find(|(path, _)| *path == "pumphouse.toml").unwrap();
-        let loaded =
-            pumphouse_config::parse(text, path.as_ref(), &crate::transports::all()).unwrap();
+        let loaded = pumphouse_config::parse(text, path.as_ref(), &crate::brokers::all()).unwrap();
         assert!(loaded.warnings.is_empty());
         let policy = &loaded.config.subscriptions[0].policy;
         let Budget::Deliveries(max) = policy.budget else { panic!("no max_deliveries") };

@@ -42,7 +42,7 @@ probes! {
     gzip_stays_packed_if_the_caller_asked_for_it: "packed" => "1f8b";
     query_headers_and_body_arrive: "request" =>
         r#"409 Conflict [a b] /describe?a=%20b ["one", "two"] "Go-http-client/1.1" body"#;
-    a_transport_may_have_a_dialer: "dialer" => "hello";
+    a_broker_may_have_a_dialer: "dialer" => "hello";
     a_check_that_the_host_would_skip_is_refused: "refused" => "their own checks of certificates";
     a_denied_request_names_the_grant: "denied" => "HTTP-request-denied: `grants.http`";
     timers_end_a_wait: "timeouts" => "true true true";

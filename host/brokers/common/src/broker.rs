@@ -19,9 +19,9 @@ pub const EMBEDDED: &str = "embedded";
 ///
 /// The methods that read do no I/O. They are also called for tables that the file doesn't have,
 /// because errors list all keys. So read every key before you return.
-pub trait Transport: Send + Sync {
+pub trait Broker: Send + Sync {
     /// Describes the broker.
-    fn info(&self) -> TransportInfo;
+    fn info(&self) -> BrokerInfo;
 
     /// Reads the section of one connection. The host reads `provision` and `connections` itself.
     fn read_section(&self, _section: &Table<'_>) -> Section {
@@ -81,9 +81,9 @@ pub trait Transport: Send + Sync {
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>>;
 }
 
-/// What the host needs to know about a kind of broker. Start with [`TransportInfo::new`].
+/// What the host needs to know about a kind of broker. Start with [`BrokerInfo::new`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TransportInfo {
+pub struct BrokerInfo {
     /// Its key in the configuration. Stored addresses contain it, so it must never change.
     pub key: &'static str,
     /// Its name in messages for people.
@@ -111,7 +111,7 @@ pub struct TransportInfo {
     pub log_filter: &'static str,
 }
 
-impl TransportInfo {
+impl BrokerInfo {
     /// A broker that has plain queues, and reports nothing about them.
     #[must_use]
     pub const fn new(key: &'static str) -> Self {
@@ -143,7 +143,7 @@ pub struct NativeKeys {
     pub others: &'static [&'static str],
 }
 
-/// A subscription as [`Transport::review`] sees it.
+/// A subscription as [`Broker::review`] sees it.
 #[derive(Debug)]
 pub struct SubscriptionView<'a> {
     /// The path of its table, such as `subscriptions.orders`.
@@ -164,57 +164,57 @@ pub struct SubscriptionView<'a> {
 
 /// The brokers that a configuration can use.
 #[derive(Clone, Default)]
-pub struct Transports(Vec<Arc<dyn Transport>>);
+pub struct Brokers(Vec<Arc<dyn Broker>>);
 
-impl Transports {
+impl Brokers {
     /// An empty list.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a transport. It replaces one with the same key.
-    pub fn add(&mut self, transport: impl Transport + 'static) {
-        let key = transport.info().key;
+    /// Adds a broker. It replaces one with the same key.
+    pub fn add(&mut self, broker: impl Broker + 'static) {
+        let key = broker.info().key;
         self.0.retain(|other| other.info().key != key);
-        self.0.push(Arc::new(transport));
+        self.0.push(Arc::new(broker));
     }
 
     /// Like [`add`](Self::add), for chaining.
     #[must_use]
-    pub fn with(mut self, transport: impl Transport + 'static) -> Self {
-        self.add(transport);
+    pub fn with(mut self, broker: impl Broker + 'static) -> Self {
+        self.add(broker);
         self
     }
 
-    /// The transport with this key.
+    /// The broker with this key.
     #[must_use]
-    pub fn get(&self, key: &str) -> Option<&Arc<dyn Transport>> {
-        self.iter().find(|transport| transport.info().key == key)
+    pub fn get(&self, key: &str) -> Option<&Arc<dyn Broker>> {
+        self.iter().find(|broker| broker.info().key == key)
     }
 
-    /// All transports, in the order in which they were added.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<dyn Transport>> {
+    /// All brokers, in the order in which they were added.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<dyn Broker>> {
         self.0.iter()
     }
 
     /// Their keys in the configuration.
     #[must_use]
     pub fn keys(&self) -> Vec<&'static str> {
-        self.iter().map(|transport| transport.info().key).collect()
+        self.iter().map(|broker| broker.info().key).collect()
     }
 }
 
-impl fmt::Debug for Transports {
+impl fmt::Debug for Brokers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.keys().fmt(f)
     }
 }
 
-impl PartialEq for Transports {
+impl PartialEq for Brokers {
     fn eq(&self, other: &Self) -> bool {
         self.keys() == other.keys()
     }
 }
 
-impl Eq for Transports {}
+impl Eq for Brokers {}

@@ -4,8 +4,8 @@ use std::future::ready;
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, SourceConfig,
-    Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError,
+    OpenSource, SourceConfig,
 };
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{BoxFuture, Sink};
@@ -14,13 +14,13 @@ use pumphouse_reader::parser::string;
 
 use crate::queue::{CAPABILITIES, Queue, Server};
 
-pub(crate) struct TinyTransport {
+pub(crate) struct TinyBroker {
     pub(crate) server: Server,
 }
 
-impl Transport for TinyTransport {
-    fn info(&self) -> TransportInfo {
-        TransportInfo { reports_first_delivery: true, ..TransportInfo::new("tiny") }
+impl Broker for TinyBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo { reports_first_delivery: true, ..BrokerInfo::new("tiny") }
     }
 
     fn read_source(

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::{
-    BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys, OpenError,
-    OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView,
-    Timeouts, Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
+    OpenError, OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig,
+    SourceInfo, SubscriptionView, Timeouts,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::{Report, Table};
@@ -14,16 +14,16 @@ use pumphouse_reader::{Report, Table};
 use crate::settings::MAX_MESSAGE_BYTES;
 use crate::{Pubsub, PubsubSettings, SinkSpec, SourceSpec, config};
 
-/// Pub/Sub as a [`Transport`], with the settings that the configuration has no keys for.
+/// Pub/Sub as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
-pub struct PubsubTransport {
+pub struct PubsubBroker {
     /// How long calls may take.
     pub timeouts: Timeouts,
 }
 
-impl Transport for PubsubTransport {
-    fn info(&self) -> TransportInfo {
-        TransportInfo {
+impl Broker for PubsubBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
             name: "Pub/Sub",
             source_keys: &["subscription"],
             sink_keys: &["topic"],
@@ -37,7 +37,7 @@ impl Transport for PubsubTransport {
             counting_advice: "a Pub/Sub subscription without a dead-letter policy reports no delivery count; set `native`, or use `retry.window`",
             // A pull may return nothing although messages wait.
             max_silence: Duration::from_secs(10),
-            ..TransportInfo::new("pubsub")
+            ..BrokerInfo::new("pubsub")
         }
     }
 
@@ -102,7 +102,7 @@ impl PubsubConnection {
             let source = self.0.source(spec.clone()).await?;
 
             let mut info =
-                BrokerInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), ..BrokerInfo::default() };
+                SourceInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), ..SourceInfo::default() };
             if spec.provision != Provision::Assume {
                 let properties = self.0.properties(spec).await?;
                 info.native_limit = properties.native_limit;

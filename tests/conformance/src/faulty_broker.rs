@@ -1,4 +1,4 @@
-//! A transport that passes everything to a real one, but lets a case make its sinks and its readers
+//! A broker that passes everything to a real one, but lets a case make its sinks and its readers
 //! of dead letters fail.
 
 use std::collections::HashMap;
@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{
-    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource, Provision,
-    ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView, Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError,
+    OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::{Report, Table};
@@ -30,14 +30,14 @@ impl Faults {
     }
 }
 
-pub(crate) struct FaultyTransport {
-    pub(crate) inner: Arc<dyn Transport>,
+pub(crate) struct FaultyBroker {
+    pub(crate) inner: Arc<dyn Broker>,
     pub(crate) faults: Arc<Faults>,
     pub(crate) timeouts: Arc<ReceiveTimeouts>,
 }
 
-impl Transport for FaultyTransport {
-    fn info(&self) -> TransportInfo {
+impl Broker for FaultyBroker {
+    fn info(&self) -> BrokerInfo {
         self.inner.info()
     }
 

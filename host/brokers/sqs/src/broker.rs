@@ -3,27 +3,27 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys, OpenError,
-    OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView,
-    Timeouts, Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
+    OpenError, OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig,
+    SourceInfo, SubscriptionView, Timeouts,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::{Report, Table};
 
 use crate::{SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials, config};
 
-/// SQS as a [`Transport`], with the settings that the configuration has no keys for.
+/// SQS as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
-pub struct SqsTransport {
+pub struct SqsBroker {
     /// The credentials of connections without a `profile`. By default, the SDK finds them.
     pub credentials: Option<StaticCredentials>,
     /// How long calls may take.
     pub timeouts: Timeouts,
 }
 
-impl Transport for SqsTransport {
-    fn info(&self) -> TransportInfo {
-        TransportInfo {
+impl Broker for SqsBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
             name: "SQS",
             native_keys: Some(NativeKeys {
                 limit: "max_receive_count",
@@ -33,7 +33,7 @@ impl Transport for SqsTransport {
             ordering_advice: "use a FIFO queue, whose name ends in `.fifo`",
             reports_first_delivery: true,
             reports_depth: true,
-            ..TransportInfo::new("sqs")
+            ..BrokerInfo::new("sqs")
         }
     }
 
@@ -95,7 +95,7 @@ impl Connection for SqsConnection {
 
             let configured = spec.native.as_ref().map(|native| &native.dead_letter);
             let native_queue = properties.native_dead_letter.as_ref().or(configured);
-            let info = BrokerInfo {
+            let info = SourceInfo {
                 native_limit: properties.native_limit,
                 advisory_limit: None,
                 retention: properties.retention,

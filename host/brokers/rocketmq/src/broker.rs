@@ -3,25 +3,25 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, OpenSource,
-    Provision, ProvisionError, Section, SinkConfig, SourceConfig, SubscriptionView, Timeouts,
-    Transport, TransportInfo,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError,
+    OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig, SourceInfo,
+    SubscriptionView, Timeouts,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::{Code, Problem, Report, Table};
 
 use crate::{Kind, Rocketmq, RocketmqSection, SinkSpec, SourceSpec, config, rules};
 
-/// RocketMQ as a [`Transport`], with the settings that the configuration has no keys for.
+/// RocketMQ as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
-pub struct RocketmqTransport {
+pub struct RocketmqBroker {
     /// How long calls may take.
     pub timeouts: Timeouts,
 }
 
-impl Transport for RocketmqTransport {
-    fn info(&self) -> TransportInfo {
-        TransportInfo {
+impl Broker for RocketmqBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
             name: "RocketMQ",
             source_keys: &["topic", "group"],
             sink_keys: &["topic"],
@@ -33,7 +33,7 @@ impl Transport for RocketmqTransport {
             // The client logs every failed request as two errors, about a dozen per second while a
             // broker is unavailable. Use `RUST_LOG=info,rocketmq=info` to see them.
             log_filter: "rocketmq=off",
-            ..TransportInfo::new("rocketmq")
+            ..BrokerInfo::new("rocketmq")
         }
     }
 
@@ -113,7 +113,7 @@ impl Connection for RocketmqConnection {
             let spec: &SourceSpec = source.endpoint.settings()?;
             let source = self.0.source(spec.clone()).await?;
 
-            let mut info = BrokerInfo::default();
+            let mut info = SourceInfo::default();
             if spec.provision != Provision::Assume {
                 info.advisory_limit = self.0.properties(spec).await?.retry_limit;
             }

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use pumphouse_contract::ports::Sts;
-use pumphouse_runtime::{EmbeddedTransport, Transports};
+use pumphouse_runtime::{Brokers, EmbeddedBroker};
 
-pub(crate) fn all() -> Transports {
-    let mut transports = Transports::new();
-    transports.add(EmbeddedTransport::default());
+pub(crate) fn all() -> Brokers {
+    let mut brokers = Brokers::new();
+    brokers.add(EmbeddedBroker::default());
     #[cfg(feature = "sqs")]
-    transports.add(pumphouse_sqs::SqsTransport::default());
+    brokers.add(pumphouse_sqs::SqsBroker::default());
     #[cfg(feature = "pubsub")]
-    transports.add(pumphouse_pubsub::PubsubTransport::default());
+    brokers.add(pumphouse_pubsub::PubsubBroker::default());
     #[cfg(feature = "rocketmq")]
-    transports.add(pumphouse_rocketmq::RocketmqTransport::default());
-    transports
+    brokers.add(pumphouse_rocketmq::RocketmqBroker::default());
+    brokers
 }
 
 /// Assumes the handlers' AWS roles. It comes with the SDK for SQS.
