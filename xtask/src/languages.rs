@@ -50,7 +50,7 @@ const LANGUAGES: [Language; 4] = [
         name: "ts",
         tool: &tools::JAVASCRIPT,
         install: node,
-        sources: &["guests/js"],
+        sources: &["guests/javascript"],
         build: ts,
     },
     Language {
@@ -157,7 +157,7 @@ fn go(builder: &Builder, component: &Path) -> Result<()> {
 fn ts(builder: &Builder, component: &Path) -> Result<()> {
     let project = folder().join("js");
     for part in ["orders", "probe", "probe.js", "s3", "webhook"] {
-        copy(&root().join("guests/js").join(part), &project.join(part))?;
+        copy(&root().join("guests/javascript").join(part), &project.join(part))?;
     }
 
     let lambda = folder().join("lambda-ts.wasm");

@@ -1,4 +1,4 @@
-/* The example handler of guests/vectors/README.md in C. */
+/* The example handler of guests/testing/vectors/README.md in C. */
 #include "ph_json.h"
 
 typedef struct {

@@ -1,4 +1,4 @@
-// The example handler of guests/vectors/README.md in Go.
+// The example handler of guests/testing/vectors/README.md in Go.
 package main
 
 import (

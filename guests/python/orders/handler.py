@@ -1,4 +1,4 @@
-"""The example handler of guests/vectors/README.md in Python."""
+"""The example handler of guests/testing/vectors/README.md in Python."""
 
 from probe import probe
 from pumphouse import Ack, Defer, DeliveryError, Message, Reject, Unacceptable

@@ -57,9 +57,9 @@ pub(crate) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
 }
 
-/// Assembles a handler from `guests/hostile/wat/handlers`.
+/// Assembles a handler from `guests/testing/hostile/wat/handlers`.
 pub(crate) fn assemble(name: &str) -> Vec<u8> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/hostile/wat");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/testing/hostile/wat");
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let fields = read(folder.join("handlers").join(name).with_extension("wat"));
     let text = read(folder.join("handler.wat")).replace(";; FIELDS", &fields);

@@ -1,4 +1,4 @@
-//! Runs the vectors in `guests/vectors` with the same handler in every language. The components are
+//! Runs the vectors in `guests/testing/vectors` with the same handler in every language. The components are
 //! built by `cargo xtask guests --all`.
 
 use std::path::{Path, PathBuf};
@@ -52,7 +52,7 @@ enum Expected {
 }
 
 fn vectors() -> Vec<Vector> {
-    let text = std::fs::read_to_string(root().join("guests/vectors/orders.json")).unwrap();
+    let text = std::fs::read_to_string(root().join("guests/testing/vectors/orders.json")).unwrap();
     serde_json::from_str(&text).unwrap()
 }
 

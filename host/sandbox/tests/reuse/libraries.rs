@@ -51,7 +51,7 @@ impl Probe {
     async fn load(language: &'static str, grants: Grants, instances: InstancePolicy) -> Self {
         let (component, source) = match language {
             "python" => ("orders-python.wasm", "python/orders/probe.py"),
-            "ts" => ("orders-ts.wasm", "js/probe.js"),
+            "ts" => ("orders-ts.wasm", "javascript/probe.js"),
             "go" => ("orders-go.wasm", "go/orders/probe.go"),
             _ => ("probe-c.wasm", "c/probe/probe.c"),
         };

@@ -49,9 +49,9 @@ pub(crate) fn file(bytes: &[u8]) -> TempPath {
     file.into_temp_path()
 }
 
-/// Inserts fields into the frame of a handler, as described in `guests/hostile/wat/README.md`.
+/// Inserts fields into the frame of a handler, as described in `guests/testing/hostile/wat/README.md`.
 pub(crate) fn handler_with(fields: &str) -> String {
-    let frame = std::fs::read_to_string(root().join("guests/hostile/wat/handler.wat"));
+    let frame = std::fs::read_to_string(root().join("guests/testing/hostile/wat/handler.wat"));
     frame.expect("the frame of handlers").replace(";; FIELDS", fields)
 }
 
@@ -82,9 +82,9 @@ pub(crate) fn starting_with(instructions: &str) -> Vec<u8> {
     wat::parse_str(handler_with(&fields)).expect("a component in text")
 }
 
-/// Reads a file in `guests/hostile/wat`.
+/// Reads a file in `guests/testing/hostile/wat`.
 pub(crate) fn read_wat(name: &str) -> String {
-    let text = std::fs::read_to_string(root().join("guests/hostile/wat").join(name));
+    let text = std::fs::read_to_string(root().join("guests/testing/hostile/wat").join(name));
     text.unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 

@@ -19,7 +19,7 @@ mod features;
 mod journal;
 mod machine;
 mod plan;
-#[path = "../../../../guests/random/src/protocol.rs"]
+#[path = "../../../../guests/testing/random/src/protocol.rs"]
 mod protocol;
 mod run;
 mod sender;

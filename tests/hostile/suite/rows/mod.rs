@@ -34,7 +34,7 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// A row for the guest in `guests/hostile`. The message's body tells it how to misbehave.
+/// A row for the guest in `guests/testing/hostile`. The message's body tells it how to misbehave.
 pub(crate) fn hostile(
     name: &'static str,
     description: &'static str,
@@ -51,18 +51,18 @@ pub(crate) fn built(name: &str) -> Result<Vec<Component>> {
     Ok(vec![Component::Built(path)])
 }
 
-/// A handler from `guests/hostile/wat/handlers`, inserted into `handler.wat`.
+/// A handler from `guests/testing/hostile/wat/handlers`, inserted into `handler.wat`.
 pub(crate) fn handler(name: &str) -> Result<Vec<Component>> {
     from_wat(&wrap_in_handler(&read_wat(&format!("handlers/{name}"))?)?)
 }
 
-/// A complete component from `guests/hostile/wat`.
+/// A complete component from `guests/testing/hostile/wat`.
 pub(crate) fn component(name: &str) -> Result<Vec<Component>> {
     from_wat(&read_wat(name)?)
 }
 
 pub(crate) fn read_wat(name: &str) -> Result<String> {
-    let path = root().join("guests/hostile/wat").join(name).with_extension("wat");
+    let path = root().join("guests/testing/hostile/wat").join(name).with_extension("wat");
     std::fs::read_to_string(&path).with_context(|| path.display().to_string())
 }
 

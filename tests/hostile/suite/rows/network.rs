@@ -106,7 +106,7 @@ fn memory() -> Vec<Row> {
     ]
 }
 
-/// A row for the guest in `guests/http`, which may call these hosts, even at private addresses.
+/// A row for the guest in `guests/testing/http`, which may call these hosts, even at private addresses.
 pub(super) fn row(
     name: &'static str,
     description: &'static str,

@@ -1,15 +1,15 @@
-//! Builds projects in JavaScript and TypeScript. The script `guests/js/build.js` does the work.
+//! Builds projects in JavaScript and TypeScript. The script `guests/javascript/build.js` does the work.
 
 use anyhow::Result;
 
 use super::script::{self, Sdk};
 use super::{Built, Project};
 
-/// Embeds files of `guests/js`, and the interfaces from `wit` that its world needs.
+/// Embeds files of `guests/javascript`, and the interfaces from `wit` that its world needs.
 macro_rules! sdk {
     ($($path:literal)* ; $($name:literal = $wit:literal)*) => {
         &[
-            $(($path, include_str!(concat!("../../../../../guests/js/", $path))),)*
+            $(($path, include_str!(concat!("../../../../../guests/javascript/", $path))),)*
             $((concat!("wit/deps/", $name), include_str!(concat!("../../../../../wit/", $wit))),)*
         ]
     };
@@ -119,7 +119,7 @@ mod tests {
     /// A missing module of the runtime would only show in a user's build.
     #[test]
     fn every_file_of_the_runtime_is_embedded() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/js");
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/javascript");
         for folder in ["build", "node", "runtime", "wit"] {
             let entries = ignore::Walk::new(root.join(folder)).map(Result::unwrap);
             for entry in entries.filter(|entry| entry.path().is_file()) {

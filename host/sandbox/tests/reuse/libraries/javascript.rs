@@ -18,7 +18,7 @@ use crate::common::{self, description, root};
 use crate::languages::built;
 
 fn sources() -> PathBuf {
-    root().join("guests/js/probe")
+    root().join("guests/javascript/probe")
 }
 
 /// `probe/server.js`. It ends when this is dropped, because that closes its input.
@@ -184,7 +184,7 @@ fn the_build_completes_an_installation_that_failed() {
 
     let script = "import('./install.js').then((it) => it.installDependencies(process.argv[1]))";
     let mut node = Command::new("node");
-    node.args(["-e", script]).arg(project).current_dir(root().join("guests/js/build"));
+    node.args(["-e", script]).arg(project).current_dir(root().join("guests/javascript/build"));
     assert!(node.status().unwrap().success());
     assert!(project.join("node_modules/prices/package.json").exists());
 }

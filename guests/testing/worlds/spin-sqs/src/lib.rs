@@ -5,7 +5,7 @@
 #[allow(clippy::all, reason = "generated")]
 mod bindings {
     wit_bindgen::generate!({
-        path: "../../../wit/worlds/spin-sqs",
+        path: "../../../../wit/worlds/spin-sqs",
         world: "spin-sqs",
         generate_all,
         pub_export_macro: true,

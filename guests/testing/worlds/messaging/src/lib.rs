@@ -5,7 +5,7 @@
 #[allow(clippy::all, reason = "generated")]
 mod bindings {
     wit_bindgen::generate!({
-        path: "../../../wit/worlds/messaging",
+        path: "../../../../wit/worlds/messaging",
         world: "messaging",
         generate_all,
         pub_export_macro: true,

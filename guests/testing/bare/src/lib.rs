@@ -14,7 +14,7 @@ use core::panic::PanicInfo;
 use exports::pumphouse::handler::incoming_handler::Guest;
 use pumphouse::handler::types::{Message, Outcome};
 
-wit_bindgen::generate!({ path: "../sdk/wit", world: "handler", generate_all });
+wit_bindgen::generate!({ path: "../../rust/wit", world: "handler", generate_all });
 
 struct Bare;
 

@@ -1,4 +1,4 @@
-// The example handler of guests/vectors/README.md in TypeScript.
+// The example handler of guests/testing/vectors/README.md in TypeScript.
 import { DeliveryError, type Message, type Outcome, Unacceptable, ack, defer, reject } from "pumphouse";
 
 interface Order {
