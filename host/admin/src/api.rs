@@ -21,10 +21,10 @@ use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
-use crate::activity::ActivityPort;
 use crate::hosts::Hosts;
 use crate::removal::RemovedTenants;
 use crate::test_messages::TestMessages;
+use crate::timeline::TimelinePort;
 use crate::values::ValuesPort;
 use crate::versions::Deployments;
 
@@ -62,7 +62,7 @@ pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
     /// The rates, the last measured depths and the last hour.
-    pub activity: Arc<dyn ActivityPort>,
+    pub timeline: Arc<dyn TimelinePort>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,
     /// The dead letters.

@@ -21,7 +21,6 @@
 //! `tenant_view.rs` hides the other tenants. `ui.rs` serves the web UI from the folder `ui/`.
 
 mod access;
-mod activity;
 mod api;
 mod bindings;
 mod body;
@@ -46,6 +45,7 @@ mod status;
 mod tenant_view;
 mod tenants;
 mod test_messages;
+mod timeline;
 mod tls;
 mod token_cache;
 mod tokens;
@@ -55,7 +55,6 @@ mod values;
 mod versions;
 mod workers;
 
-pub use activity::{ActivityPort, ActivitySeries, DeploymentMark, LastHour, MAX_SERIES};
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
@@ -71,6 +70,7 @@ pub use server::{
 };
 pub use sign_in::NewSignInCode;
 pub use test_messages::{Published, TestMessageError, TestMessages};
+pub use timeline::{DeploymentMark, MAX_SERIES, TimelineChart, TimelinePort, TimelineSeries};
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use values::{

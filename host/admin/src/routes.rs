@@ -17,8 +17,8 @@ use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
 use crate::sign_in::{self, Codes};
 use crate::{
-    access, activity, caller, dead_letters, deliveries, jobs, logs, queues, removal, status,
-    tenants, test_messages, tokens, ui, values, versions,
+    access, caller, dead_letters, deliveries, jobs, logs, queues, removal, status, tenants,
+    test_messages, timeline, tokens, ui, values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -31,7 +31,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(status::status))
         .routes(routes!(status::pause, status::resume))
         .routes(routes!(test_messages::publish_test_message))
-        .routes(routes!(activity::read_activity))
+        .routes(routes!(timeline::read_timeline))
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant))
         .routes(routes!(removal::erase_tenant))

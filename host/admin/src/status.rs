@@ -203,8 +203,8 @@ pub(crate) async fn status(
     let ports = caller.ports(Role::Read)?;
     let Query(StatusQuery { waiting, local }) = query?;
     let depths =
-        if waiting { ports.subscriptions.depths(None).await } else { ports.activity.last_depths() };
-    let rates = ports.activity.rates();
+        if waiting { ports.subscriptions.depths(None).await } else { ports.timeline.last_depths() };
+    let rates = ports.timeline.rates();
     let subscriptions = ports.subscriptions.list();
     let concurrency = ports.limits.concurrency();
 

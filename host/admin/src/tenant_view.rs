@@ -17,10 +17,10 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
 use pumphouse_contract::tokens::tenant_of;
 
-use crate::activity::{ActivityPort, LastHour};
 use crate::api::AdminPorts;
 use crate::hosts::Hosts;
 use crate::report::HostReport;
+use crate::timeline::{TimelineChart, TimelinePort};
 
 /// It names every port, so that a new one can't be added without a decision.
 pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
@@ -29,7 +29,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
 
     AdminPorts {
         subscriptions: view.clone(),
-        activity: view.clone(),
+        timeline: view.clone(),
         deliveries: view.clone(),
         dead_letters: view.clone(),
         handlers: view.clone(),
@@ -108,22 +108,22 @@ impl Subscriptions for TenantView {
     }
 }
 
-impl ActivityPort for TenantView {
+impl TimelinePort for TenantView {
     fn rates(&self) -> BTreeMap<String, f64> {
-        self.retain_own(self.all.activity.rates())
+        self.retain_own(self.all.timeline.rates())
     }
 
     fn last_depths(&self) -> BTreeMap<String, u64> {
-        self.retain_own(self.all.activity.last_depths())
+        self.retain_own(self.all.timeline.last_depths())
     }
 
-    fn last_hour<'a>(
+    fn chart<'a>(
         &'a self,
         _: Option<&'a str>,
         mut subscriptions: Vec<SubscriptionStatus>,
-    ) -> StoreResult<'a, LastHour> {
+    ) -> StoreResult<'a, TimelineChart> {
         subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
-        self.all.activity.last_hour(Some(&self.tenant), subscriptions)
+        self.all.timeline.chart(Some(&self.tenant), subscriptions)
     }
 }
 

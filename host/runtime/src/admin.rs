@@ -21,7 +21,7 @@ use crate::registry::Registry;
 use crate::removal::TenantRemoval;
 use crate::report;
 use crate::test_messages::TestPublisher;
-use crate::timeline::ActivityApi;
+use crate::timeline::TimelineApi;
 use crate::token::AdminToken;
 use crate::values::ValuesApi;
 use crate::versions::Deployer;
@@ -106,7 +106,7 @@ impl AdminListener {
             removed_tenants: Arc::new(TenantRemoval::new(services, &registry)),
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
-            activity: Arc::new(ActivityApi {
+            timeline: Arc::new(TimelineApi {
                 timeline: services.timeline.clone(),
                 registry: registry.clone(),
             }),

@@ -5,7 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{ActivityPort, HostReport, Hosts};
+use pumphouse_admin::{HostReport, Hosts, TimelinePort};
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};

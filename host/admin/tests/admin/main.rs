@@ -14,9 +14,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    ActivityPort, AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, LastHour,
-    Metrics, Published, Readiness, RemovalResult, RemovedTenants, TestMessageError, TestMessages,
-    Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
+    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Published,
+    Readiness, RemovalResult, RemovedTenants, TestMessageError, TestMessages, TimelineChart,
+    TimelinePort, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::DeliveryPage;
@@ -81,7 +81,7 @@ impl Subscriptions for FakeHost {
 }
 
 /// The end-to-end tests use a real last hour.
-impl ActivityPort for FakeHost {
+impl TimelinePort for FakeHost {
     fn rates(&self) -> BTreeMap<String, f64> {
         [("orders".to_owned(), 0.1)].into()
     }
@@ -90,11 +90,11 @@ impl ActivityPort for FakeHost {
         [("orders".to_owned(), 9)].into()
     }
 
-    fn last_hour<'a>(
+    fn chart<'a>(
         &'a self,
         _: Option<&'a str>,
         _: Vec<SubscriptionStatus>,
-    ) -> StoreResult<'a, LastHour> {
+    ) -> StoreResult<'a, TimelineChart> {
         Box::pin(pending())
     }
 }
@@ -355,7 +355,7 @@ impl Admin {
         let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
         let ports = AdminPorts {
             subscriptions: host.clone(),
-            activity: host.clone(),
+            timeline: host.clone(),
             deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),

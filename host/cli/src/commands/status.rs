@@ -11,10 +11,10 @@ use serde_json::{Map, Value, json};
 use crate::args::Status;
 use crate::commands::client::Client;
 use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
-use crate::commands::last_hour;
 use crate::commands::render::{count, list, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
+use crate::commands::timeline;
 use crate::exit::{Exit, print};
 
 // The tables: each column with the path of its value.
@@ -90,7 +90,7 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     if arguments.last_hour {
         let status = select(client.get(LOCAL_STATUS)?)?;
         let names = list(&status, "subscriptions").iter().map(|it| text(it, "name"));
-        return last_hour::show(&client, &Vec::from_iter(names), arguments.json);
+        return timeline::show(&client, &Vec::from_iter(names), arguments.json);
     }
 
     let response = select(client.get("/status?waiting=true")?)?;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use pumphouse_admin::{ActivitySeries, DeploymentMark, LastHour};
+use pumphouse_admin::{DeploymentMark, TimelineChart, TimelineSeries};
 use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::timeline::{
     Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of,
@@ -26,7 +26,7 @@ impl Chart {
         chart
     }
 
-    /// Selects the rows that [`Self::last_hour`] needs from the store.
+    /// Selects the rows that [`Self::draw`] needs from the store.
     pub(super) fn query(
         &self,
         host: i64,
@@ -51,19 +51,19 @@ impl Chart {
     }
 
     /// `deployments` are those of the tenant, newest first.
-    pub(super) fn last_hour(
+    pub(super) fn draw(
         &self,
         tenant: Option<&str>,
         subscriptions: &[SubscriptionStatus],
         deployments: &[VersionChange],
-    ) -> LastHour {
+    ) -> TimelineChart {
         let subscriptions = subscriptions.iter().map(|status| {
             let has_handler = |name: &str| status.bindings.iter().any(|it| it.handler == name);
             let deployments = deployments.iter().filter(|change| has_handler(&change.handler));
             (status.name.clone(), self.series(&series_of(status), deployments))
         });
 
-        LastHour {
+        TimelineChart {
             start: start_of(*self.minutes.start()),
             total: self.series(&total_series(tenant), deployments.iter()),
             subscriptions: subscriptions.collect(),
@@ -74,9 +74,9 @@ impl Chart {
         &self,
         name: &str,
         deployments: impl DoubleEndedIterator<Item = &'a VersionChange>,
-    ) -> ActivitySeries {
+    ) -> TimelineSeries {
         let deployments = deployments.rev().filter_map(|change| self.mark(change)).collect();
-        let mut series = ActivitySeries { deployments, ..ActivitySeries::default() };
+        let mut series = TimelineSeries { deployments, ..TimelineSeries::default() };
 
         for minute in self.minutes.clone() {
             let counts = self.get(name, minute).map(|it| it.counts).unwrap_or_default();

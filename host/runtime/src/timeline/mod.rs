@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use parking_lot::Mutex;
-use pumphouse_admin::{ActivityPort, LastHour};
+use pumphouse_admin::{TimelineChart, TimelinePort};
 use pumphouse_contract::ports::{SubscriptionStatus, Subscriptions, Version};
 use pumphouse_contract::store::{StateError, StoreResult};
 use pumphouse_contract::timeline::{Figures, Timeline};
@@ -169,12 +169,12 @@ fn read_sources(registry: &Registry) -> Sources {
 }
 
 /// Answers the admin API.
-pub(crate) struct ActivityApi {
+pub(crate) struct TimelineApi {
     pub(crate) timeline: Arc<HostTimeline>,
     pub(crate) registry: Arc<Registry>,
 }
 
-impl ActivityApi {
+impl TimelineApi {
     /// A chart with the minutes that this host has in memory.
     async fn start_chart(&self) -> Result<Chart, StateError> {
         loop {
@@ -190,7 +190,7 @@ impl ActivityApi {
     }
 }
 
-impl ActivityPort for ActivityApi {
+impl TimelinePort for TimelineApi {
     fn rates(&self) -> BTreeMap<String, f64> {
         self.timeline.rates()
     }
@@ -199,18 +199,18 @@ impl ActivityPort for ActivityApi {
         depths::last_known(&self.registry)
     }
 
-    fn last_hour<'a>(
+    fn chart<'a>(
         &'a self,
         tenant: Option<&'a str>,
         subscriptions: Vec<SubscriptionStatus>,
-    ) -> StoreResult<'a, LastHour> {
+    ) -> StoreResult<'a, TimelineChart> {
         Box::pin(async move {
             let HostTimeline { store, host, .. } = &*self.timeline;
             let mut chart = self.start_chart().await?;
 
             chart.add_rows(store.sum(chart.query(*host, tenant, &subscriptions)).await?);
             let deployments = store.deployments(tenant.map(str::to_owned)).await?;
-            Ok(chart.last_hour(tenant, &subscriptions, &deployments))
+            Ok(chart.draw(tenant, &subscriptions, &deployments))
         })
     }
 }

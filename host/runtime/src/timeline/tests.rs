@@ -112,7 +112,7 @@ async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
 
     let subscriptions = ["idle", "flaky", "unmeasured"].map(status);
     let chart = Chart::new(recorder.snapshot(&sources(Some(2))).unwrap());
-    let hour = chart.last_hour(Some("acme"), &subscriptions, &[]);
+    let hour = chart.draw(Some("acme"), &subscriptions, &[]);
     let waiting = |name: &str| &hour.subscriptions[name].waiting[55..];
 
     assert_eq!(hour.start, start_of(FIRST + 3 - 59));
@@ -134,7 +134,7 @@ async fn a_subscription_has_the_counts_and_deployments_of_all_its_handlers() {
     });
 
     let chart = Chart::new(recorder.snapshot(&vec![source("orders", Some(7))]).unwrap());
-    let hour = chart.last_hour(Some("acme"), &[status("orders")], &deployments);
+    let hour = chart.draw(Some("acme"), &[status("orders")], &deployments);
     let orders = &hour.subscriptions["orders"];
 
     assert_eq!((orders.handled[59], orders.waiting[59]), (6, Some(7)));

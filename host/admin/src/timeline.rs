@@ -1,4 +1,4 @@
-//! The last hour of all hosts, for charts.
+//! The timeline: the last hour of all hosts, minute by minute. The published API calls it "activity".
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::caller::Caller;
 pub const MAX_SERIES: usize = 100;
 
 /// What the subscriptions have done recently, for the admin API.
-pub trait ActivityPort: Send + Sync {
+pub trait TimelinePort: Send + Sync {
     /// This host's outcomes per second, by subscription. Omits idle subscriptions.
     fn rates(&self) -> BTreeMap<String, f64>;
 
@@ -30,28 +30,30 @@ pub trait ActivityPort: Send + Sync {
 
     /// The last hour of each of `subscriptions`. The total covers `tenant`, or all tenants if it is
     /// `None`.
-    fn last_hour<'a>(
+    fn chart<'a>(
         &'a self,
         tenant: Option<&'a str>,
         subscriptions: Vec<SubscriptionStatus>,
-    ) -> StoreResult<'a, LastHour>;
+    ) -> StoreResult<'a, TimelineChart>;
 }
 
 /// The last 60 minutes of all hosts.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct LastHour {
+#[schema(as = LastHour)]
+pub struct TimelineChart {
     /// The beginning of the oldest minute, by the store's clock.
     pub start: Timestamp,
     /// All subscriptions that the caller may see.
-    pub total: ActivitySeries,
+    pub total: TimelineSeries,
     /// The requested subscriptions. Unknown names are omitted.
-    pub subscriptions: BTreeMap<String, ActivitySeries>,
+    pub subscriptions: BTreeMap<String, TimelineSeries>,
 }
 
 /// One value for each minute, oldest first. The last minute is still running, and has only the
 /// figures of the host that answers. A subscription's outcomes are the sum of its handlers'.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct ActivitySeries {
+#[schema(as = ActivitySeries)]
+pub struct TimelineSeries {
     /// Acknowledgements that the broker or the store has confirmed.
     #[schema(min_items = 60, max_items = 60)]
     pub handled: Vec<u64>,
@@ -95,7 +97,7 @@ impl DeploymentMark {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ActivityQuery {
+pub(crate) struct TimelineQuery {
     /// At most 100 names, separated by commas.
     #[serde(default)]
     #[param(pattern = "^[^,]*(,[^,]*){0,99}$")]
@@ -103,14 +105,14 @@ pub(crate) struct ActivityQuery {
 }
 
 /// Returns the last hour of all hosts, minute by minute
-#[utoipa::path(get, path = "/v1/activity", params(ActivityQuery),
-    responses((status = OK, description = "The last hour", body = LastHour), Problem))]
-pub(crate) async fn read_activity(
+#[utoipa::path(get, path = "/v1/activity", operation_id = "read_activity", params(TimelineQuery),
+    responses((status = OK, description = "The last hour", body = TimelineChart), Problem))]
+pub(crate) async fn read_timeline(
     caller: Caller,
-    query: Result<Query<ActivityQuery>, QueryRejection>,
+    query: Result<Query<TimelineQuery>, QueryRejection>,
 ) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let Query(ActivityQuery { subscriptions }) = query?;
+    let Query(TimelineQuery { subscriptions }) = query?;
 
     let count = subscriptions.split(',').count();
     if count > MAX_SERIES {
@@ -122,5 +124,5 @@ pub(crate) async fn read_activity(
 
     let names: BTreeSet<_> = subscriptions.split(',').collect();
     let known = ports.subscriptions.list().into_iter().filter(|it| names.contains(&*it.name));
-    Ok(json_response(StatusCode::OK, ports.activity.last_hour(None, known.collect()).await?))
+    Ok(json_response(StatusCode::OK, ports.timeline.chart(None, known.collect()).await?))
 }

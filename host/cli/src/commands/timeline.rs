@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
-use pumphouse_admin::{ActivitySeries, LastHour, MAX_SERIES};
+use pumphouse_admin::{MAX_SERIES, TimelineChart, TimelineSeries};
 use pumphouse_contract::timeline::{minute_of, start_of};
 use pumphouse_telemetry::Escaped;
 
@@ -33,8 +33,8 @@ pub(super) fn show(client: &Client, subscriptions: &[String], as_json: bool) -> 
 }
 
 /// Reads the subscriptions in batches, which must all cover the same minutes.
-fn read(client: &Client, subscriptions: &[String]) -> Result<LastHour> {
-    let get = |names: &[String]| -> Result<LastHour> {
+fn read(client: &Client, subscriptions: &[String]) -> Result<TimelineChart> {
+    let get = |names: &[String]| -> Result<TimelineChart> {
         client.get(&format!("/v1/activity?subscriptions={}", encode(&names.join(","))))
     };
 
@@ -51,7 +51,7 @@ fn read(client: &Client, subscriptions: &[String]) -> Result<LastHour> {
     bail!("reading all subscriptions took too long; choose one with --subscription")
 }
 
-fn describe_subscriptions(hour: &LastHour) -> String {
+fn describe_subscriptions(hour: &TimelineChart) -> String {
     let columns = [
         Left("SUBSCRIPTION"),
         Right("HANDLED"),
@@ -71,7 +71,7 @@ fn describe_subscriptions(hour: &LastHour) -> String {
 }
 
 /// The deployments in the sparklines. `None` if there are none.
-fn describe_deployments(hour: &LastHour) -> Option<String> {
+fn describe_deployments(hour: &TimelineChart) -> Option<String> {
     let shown = hour.subscriptions.values().flat_map(|series| &series.deployments);
     let handlers: BTreeSet<_> = shown.map(|mark| &mark.handler).collect();
 
@@ -86,12 +86,12 @@ fn describe_deployments(hour: &LastHour) -> Option<String> {
     (!rows.is_empty()).then(|| table(&columns, &rows))
 }
 
-fn outcomes(series: &ActivitySeries) -> [&[u64]; 4] {
+fn outcomes(series: &TimelineSeries) -> [&[u64]; 4] {
     [&series.handled, &series.deferred, &series.failed, &series.rejected]
 }
 
 /// One bar for each minute's outcomes, and a `|` before each minute with a deployment.
-fn sparkline(series: &ActivitySeries) -> String {
+fn sparkline(series: &TimelineSeries) -> String {
     let sum = |minute: usize| outcomes(series).iter().filter_map(|it| it.get(minute)).sum::<u64>();
     let sums = Vec::from_iter((0..series.handled.len()).map(sum));
     let max = sums.iter().copied().fold(1, u64::max);
@@ -116,11 +116,11 @@ mod tests {
     #[test]
     fn a_sparkline_shows_even_a_single_message() {
         let mark = DeploymentMark { minute: 2, handler: String::new(), version: String::new() };
-        let series = ActivitySeries {
+        let series = TimelineSeries {
             handled: vec![0, 1, 400, 300],
             failed: vec![0, 0, 0, 400],
             deployments: vec![mark],
-            ..ActivitySeries::default()
+            ..TimelineSeries::default()
         };
         assert_eq!(sparkline(&series), "▁▂|▅█");
     }
