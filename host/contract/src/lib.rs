@@ -34,12 +34,12 @@
 
 pub mod activity;
 pub mod canary;
-pub mod causes;
 pub mod copy;
 pub mod count;
 pub mod dead_letters;
 pub mod decide;
 pub mod effective_limits;
+mod error;
 pub mod findings;
 mod future;
 pub mod hold;
@@ -66,13 +66,13 @@ pub mod usage;
 pub mod values;
 pub mod versions;
 
-pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};
 pub use count::{BrokerCount, Count};
 pub use decide::{
     Admission, Decision, DeliveryInfo, RejectionCause, admit, decide, estimate_age, full_backoff,
     short_backoff,
 };
+pub use error::{TextError, with_causes};
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt, is_content_type};

@@ -1,6 +1,30 @@
-//! Formats errors with their causes.
+//! Errors that are only shown to people.
 
 use std::error::Error;
+
+use serde::{Deserialize, Serialize};
+
+/// An error that is one sentence for a person, such as why a name is invalid.
+///
+/// It can be displayed, but not searched. If a caller must tell two failures apart, use an enum.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{0}")]
+pub struct TextError(String);
+
+impl TextError {
+    /// Takes a sentence, or the text of another error.
+    pub fn new(text: impl ToString) -> Self {
+        Self(text.to_string())
+    }
+}
+
+/// Creates a [`TextError`] from the arguments of `format!`.
+#[macro_export]
+macro_rules! text_error {
+    ($($arguments:tt)*) => {
+        $crate::TextError::new(format!($($arguments)*))
+    };
+}
 
 /// Returns an error and its causes in one line. Leaves out causes that an earlier part already
 /// contains, because some libraries repeat them.
