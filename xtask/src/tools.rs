@@ -110,9 +110,7 @@ pub(crate) const ROCKETMQ: Tool = Tool {
     advice: "install Maven and a JDK 17 or later",
     broker: Some("rocketmq"),
     tests: &[
-        Tests { program: "pumphouse-rocketmq/provisioning", filter: EVERY_TEST },
-        Tests { program: "pumphouse-rocketmq/receiving", filter: EVERY_TEST },
-        Tests { program: "pumphouse-rocketmq/sending", filter: EVERY_TEST },
+        Tests { program: "pumphouse-rocketmq/suite", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "rocketmq::" },
         Tests { program: RANDOM, filter: "rocketmq::" },
     ],

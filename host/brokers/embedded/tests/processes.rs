@@ -9,6 +9,7 @@
     reason = "test helpers may panic"
 )]
 
+#[path = "broker/support.rs"]
 mod support;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,13 @@
+//! Tests against real servers. The delivery rules are tested in the conformance suite.
+
+#![allow(
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
+
+mod provisioning;
+mod receiving;
+mod sending;
+mod shared;

@@ -1,0 +1,7 @@
+//! Tests the delivery rules as pure functions.
+
+#![allow(clippy::indexing_slicing, reason = "a test fails by panicking")]
+
+mod canary;
+mod dead_letters;
+mod decisions;

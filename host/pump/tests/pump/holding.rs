@@ -1,0 +1,117 @@
+//! A handler holds its subscription. Runs on paused time.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Capabilities, Condition};
+use pumphouse_contract::{Budget, Outcome};
+use pumphouse_pump::SharedLimit;
+use tokio::time::{Instant, sleep};
+
+use crate::common::{
+    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop,
+};
+
+/// A subscription with one message, whose handler always holds it for this long and defers.
+fn always_holding(hold: Duration, delay: Option<Duration>) -> Setup {
+    let handler = FakeHandler { hold: Some(hold), ..always(Outcome::Defer(delay)) };
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+    setup.subscription.settings.policy.budget = Budget::Deliveries(1);
+    setup.source.publish("m", None);
+    setup
+}
+
+fn dead_letters(setup: &Setup) -> usize {
+    setup.dead_letter.copies.lock().unwrap().len()
+}
+
+/// A service accepts ten calls in two seconds. With leases that can be extended, and without.
+#[tokio::test(start_paused = true)]
+async fn a_throttled_handler_loses_no_message() {
+    const WINDOW: Duration = Duration::from_secs(2);
+    for extends_lease in [true, false] {
+        let accepted: Mutex<Vec<Instant>> = Mutex::default();
+        let handler = FakeHandler::new(move |_, _| {
+            let mut accepted = accepted.lock().unwrap();
+            accepted.retain(|at| at.elapsed() < WINDOW);
+            let is_accepted = accepted.len() < 10;
+            accepted.extend(is_accepted.then(Instant::now));
+            async move {
+                sleep(Duration::from_millis(20)).await;
+                Ok(if is_accepted { Outcome::Ack } else { Outcome::Defer(Some(WINDOW)) })
+            }
+        });
+        let handler = FakeHandler { hold: Some(WINDOW), ..handler };
+        let capabilities = Capabilities { extends_lease, ..CAPABILITIES };
+        let mut setup = setup(capabilities, CONCURRENT, handler).with_deduplication();
+        setup.subscription.settings.policy.budget = Budget::Deliveries(5);
+        (0..200).for_each(|n| setup.source.publish(&format!("m{n:03}"), None));
+
+        let pump = setup.start();
+        eventually("all handled", || setup.source.left() == 0).await;
+
+        assert_eq!((pump.status().activity.handled, dead_letters(&setup)), (200, 0));
+        let calls = setup.handler.calls();
+        assert!(calls.len() <= 200 + 20 * CONCURRENT, "{}", calls.len());
+        assert!(!extends_lease || calls.iter().all(|(_, count)| *count == 0));
+        stop(&pump).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_is_shown_and_affects_only_its_subscription() {
+    let mut held = always_holding(Duration::from_mins(10), None);
+    let mut other = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    let limit = Arc::new(SharedLimit::new(1));
+    held.subscription.limits = vec![limit.clone()];
+    other.subscription.limits = vec![limit];
+    let (pump, _other) = (held.start(), other.start());
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!((pump.status().condition, pump.status().problem), (Condition::Held, None));
+
+    held.source.publish("later", None);
+    other.source.publish("m", None);
+    sleep(Duration::from_mins(1)).await;
+    assert_eq!((held.source.ready(), other.source.left()), (vec!["later".to_owned()], 0));
+    assert!(pump.status().problem.unwrap().contains("without handling a message"));
+
+    pump.resume();
+    eventually("called again", || held.handler.calls().len() > 1).await;
+    stop(&pump).await;
+    assert_eq!(held.source.left(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn retries_after_a_hold_are_free_for_an_hour_or_until_the_window_ends() {
+    for (window, minutes) in [(None, 60), (Some(Duration::from_mins(5)), 5)] {
+        let mut setup = always_holding(Duration::from_secs(30), None);
+        setup.subscription.settings.policy.window = window;
+        let _pump = setup.start();
+
+        sleep(Duration::from_mins(minutes - 1)).await;
+        assert_eq!(dead_letters(&setup), 0);
+        sleep(Duration::from_mins(2)).await;
+        assert_eq!(dead_letters(&setup), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deferral_that_is_longer_than_the_hold_counts() {
+    let setup = always_holding(Duration::from_secs(1), Some(Duration::from_secs(2)));
+    let _pump = setup.start();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(dead_letters(&setup), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_releases_the_messages_that_wait_for_a_hold() {
+    for hold in [Duration::from_millis(100), Duration::from_mins(10)] {
+        let setup = always_holding(hold, None);
+        let pump = setup.start();
+        sleep(Duration::from_secs(30)).await;
+
+        pump.pause();
+        sleep(Duration::from_secs(3)).await;
+        assert_eq!((setup.source.ready(), pump.status().in_flight), (vec!["m".to_owned()], 0));
+    }
+}

@@ -1,0 +1,136 @@
+//! The leases of long calls, and the start of the retry window. Runs on paused time.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::Capabilities;
+use tokio::time::{Instant, sleep};
+
+use crate::common::{
+    CAPABILITIES, CONCURRENT, FakeBindingStates, Setup, always, counting_concurrency, eventually,
+    setup, stop,
+};
+
+/// A subscription with a deadline of two hours and one message, whose call takes one hour.
+fn long_call(capabilities: Capabilities) -> Setup {
+    let (handler, _) = counting_concurrency(Duration::from_hours(1));
+    let mut setup = setup(capabilities, CONCURRENT, handler);
+    setup.set_deadline(Duration::from_hours(2));
+    setup.source.publish("m", Some("key"));
+    setup
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_call_has_a_lease_of_a_minute_if_the_broker_can_renew_it() {
+    for (extends_lease, lease, renewals) in [(true, 60, 115..=120), (false, 7_210, 0..=0)] {
+        let setup = long_call(Capabilities { extends_lease, ..CAPABILITIES });
+        let _pump = setup.start();
+        sleep(Duration::from_mins(61)).await;
+
+        assert_eq!((setup.handler.calls().len(), setup.source.left()), (1, 0));
+        assert_eq!(setup.source.receives.lock().unwrap()[0].1.lease.as_secs(), lease);
+        assert!(renewals.contains(&setup.source.extended.lock().unwrap().len()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_survives_a_short_outage_but_not_the_end_of_its_lease() {
+    for (outage, calls) in [(25, 1), (45, 2)] {
+        let setup = long_call(CAPABILITIES);
+        let _pump = setup.start();
+        sleep(Duration::from_secs(29)).await;
+
+        let until = Instant::now() + Duration::from_secs(outage);
+        *setup.source.unavailable_until.lock().unwrap() = Some(until);
+        sleep(Duration::from_mins(5)).await;
+        assert_eq!(setup.handler.calls().len(), calls, "an outage of {outage} s");
+    }
+}
+
+fn failed_settlements(setup: &Setup) -> usize {
+    setup.events.0.lock().unwrap().iter().filter(|event| event.contains("Some(Gone)")).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_is_aborted_if_its_message_is_gone() {
+    let setup = long_call(CAPABILITIES);
+    let pump = setup.start();
+    sleep(Duration::from_secs(1)).await;
+    setup.source.delete("m");
+
+    sleep(Duration::from_mins(61)).await;
+    assert_eq!((pump.status().activity.handled, failed_settlements(&setup)), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_18_a_message_keeps_its_lease_behind_a_long_call_with_its_key() {
+    let setup = long_call(CAPABILITIES);
+    setup.source.publish("next", Some("key"));
+    let _pump = setup.start();
+    sleep(Duration::from_mins(121)).await;
+
+    assert_eq!(setup.handler.calls(), [("m".to_owned(), 0), ("next".to_owned(), 0)]);
+    assert_eq!(setup.source.left(), 0);
+}
+
+/// The retries come after 1, 3, 7 and 15 s. Without a count, the message's age decides.
+#[tokio::test(start_paused = true)]
+async fn s_3_time_in_a_backlog_does_not_count() {
+    for (count_advances, calls) in [(true, 5), (false, 1)] {
+        let capabilities = Capabilities { count_advances, ..CAPABILITIES };
+        let mut setup = setup(capabilities, CONCURRENT, always(Outcome::Defer(None)));
+        setup.subscription.settings.policy.window = Some(Duration::from_secs(10));
+        setup.subscription.routing.states = Some(Arc::<FakeBindingStates>::default());
+        *setup.source.backlog_time.lock().unwrap() = Duration::from_hours(1);
+        setup.source.publish("m", None);
+
+        let _pump = setup.start();
+        eventually("rejected", || setup.source.left() == 0).await;
+        assert_eq!(setup.handler.calls().len(), calls);
+    }
+}
+
+/// An old message with a window of a minute. Its handler retries much faster than the backoff.
+fn quick_retries() -> (Setup, Arc<FakeBindingStates>) {
+    let handler = always(Outcome::Defer(Some(Duration::from_secs(1))));
+    let mut setup = setup(CAPABILITIES, 1, handler);
+    let policy = &mut setup.subscription.settings.policy;
+    (policy.window, policy.backoff.base) = (Some(Duration::from_mins(1)), Duration::from_secs(10));
+
+    let states = Arc::<FakeBindingStates>::default();
+    setup.subscription.routing.states = Some(states.clone());
+    *setup.source.backlog_time.lock().unwrap() = Duration::from_secs(65);
+    setup.source.publish("m", None);
+    (setup, states)
+}
+
+#[tokio::test(start_paused = true)]
+async fn s_3_a_window_is_neither_shortened_by_quick_retries_nor_extended_by_a_restart() {
+    let (setup, states) = quick_retries();
+    let (started, pump) = (Instant::now(), setup.start());
+    sleep(Duration::from_secs(30)).await;
+    stop(&pump).await;
+
+    let pump = setup.start();
+    eventually("rejected", || setup.source.left() == 0).await;
+    assert!((60..64).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+    stop(&pump).await;
+    assert!(states.rows.lock().unwrap().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn s_3_a_store_that_fails_delays_the_rejection_but_not_the_retries() {
+    let (setup, states) = quick_retries();
+    let _pump = setup.start();
+    sleep(Duration::from_secs(10)).await;
+
+    states.is_failing.store(true, Ordering::Relaxed);
+    sleep(Duration::from_secs(100)).await;
+    assert!(setup.handler.calls().len() > 100 && setup.source.left() == 1);
+
+    states.is_failing.store(false, Ordering::Relaxed);
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(setup.source.left(), 0);
+}

@@ -1,0 +1,21 @@
+//! Tests the pump and its bindings on paused time, with fakes that fail on demand.
+
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod common;
+
+mod activity;
+mod binding;
+mod canary;
+mod capacity;
+mod counts_once;
+mod effects;
+mod handover;
+mod health;
+mod holding;
+mod leases;
+mod never_lost;
+mod pausing;
+mod pump;
+mod several_handlers;
+mod state_store;

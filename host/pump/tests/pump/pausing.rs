@@ -1,0 +1,52 @@
+//! Pauses. Runs on paused time.
+
+use std::time::Duration;
+
+use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::{Capabilities, Condition};
+use pumphouse_pump::Pump;
+use tokio::time::sleep;
+
+use crate::common::{CAPABILITIES, CONCURRENT, always, eventually, setup, stop};
+
+/// One message for each receive, and eight receives.
+const FIFO: Capabilities = Capabilities { batch_may_share_key: true, ..CAPABILITIES };
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_idle_pump_immediately_releases_what_its_open_receive_takes() {
+    let setup = setup(FIFO, CONCURRENT, always(Outcome::Ack));
+    let pump = setup.start();
+    sleep(Duration::from_secs(40)).await;
+    pump.pause();
+
+    setup.source.publish("m", Some("key"));
+    sleep(Duration::from_millis(100)).await;
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
+    assert_eq!(setup.source.ready(), ["m"]);
+
+    sleep(Duration::from_mins(10)).await;
+    assert_eq!((pump.status().condition, setup.handler.calls()), (Condition::Paused, vec![]));
+    pump.resume();
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls(), [("m".to_owned(), 1)]);
+    stop(&pump).await;
+}
+
+/// Each open receive would take the released message again.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_pause_or_a_shutdown_costs_a_message_one_delivery_at_most() {
+    for stop_receiving in [Pump::pause, Pump::drain] {
+        let setup = setup(FIFO, CONCURRENT, always(Outcome::Ack));
+        let pump = setup.start();
+        sleep(Duration::from_secs(40)).await;
+        setup.source.publish("opens all receives", None);
+        sleep(Duration::from_secs(1)).await;
+        stop_receiving(&pump);
+
+        setup.source.publish("m", Some("key"));
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
+        assert_eq!(setup.source.ready(), ["m"]);
+        stop(&pump).await;
+    }
+}

@@ -1,0 +1,377 @@
+//! The pump with fakes, on paused time.
+
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Action, Capabilities, Condition, ReceiveError, SettleFailure};
+use pumphouse_contract::{Budget, Fault, FaultKind, Outcome, Reason, Rejection};
+use pumphouse_pump::Pump;
+use tokio::time::{Instant, sleep};
+
+use crate::common::{
+    BOTH, CAPABILITIES, CONCURRENT, FakeHandler, GRACE, Setup, always, eventually, setup, stop,
+};
+
+fn rejecting() -> FakeHandler {
+    always(Outcome::Reject(Rejection { reason: Reason::DeliveryError, description: "no".into() }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_message_is_handled_once_and_removed() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
+        for n in 0..50 {
+            setup.source.publish(&format!("m{n:02}"), None);
+        }
+        let pump = setup.start();
+        eventually("all handled", || setup.source.left() == 0).await;
+        assert_eq!(setup.handler.calls().len(), 50);
+        stop(&pump).await;
+    }
+}
+
+/// One receive returns A1, A2, A3, B1 and B2, and A1 is deferred. A2 and A3 return to the source
+/// without a call, and lose a delivery.
+#[tokio::test(start_paused = true)]
+async fn s_6_a_deferred_message_holds_back_only_its_own_key() {
+    let handler = FakeHandler::new(|id, count| async move {
+        Ok(if id == "A1" && count == 0 {
+            Outcome::Defer(Some(Duration::from_secs(3)))
+        } else {
+            Outcome::Ack
+        })
+    });
+    let setup = setup(CAPABILITIES, CONCURRENT, handler);
+    for (id, key) in [("A1", "A"), ("A2", "A"), ("A3", "A"), ("B1", "B"), ("B2", "B")] {
+        setup.source.publish(id, Some(key));
+    }
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
+    let of = |key: &str| -> Vec<(String, u32)> {
+        calls.iter().filter(|(id, _)| id.starts_with(key)).cloned().collect()
+    };
+    let expected = |calls: &[(&str, u32)]| -> Vec<(String, u32)> {
+        calls.iter().map(|(id, count)| ((*id).to_owned(), *count)).collect()
+    };
+    assert_eq!(of("A"), expected(&[("A1", 0), ("A1", 1), ("A2", 1), ("A3", 1)]));
+    assert_eq!(of("B"), expected(&[("B1", 0), ("B2", 0)]));
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 2);
+    stop(&pump).await;
+}
+
+/// None of them loses a delivery.
+#[tokio::test(start_paused = true)]
+async fn c_18_messages_are_received_one_at_a_time_if_a_batch_may_share_a_key() {
+    let handler = FakeHandler::new(|id, count| async move {
+        Ok(if id == "A1" && count == 0 { Outcome::Defer(None) } else { Outcome::Ack })
+    });
+    let ordered = Capabilities { batch_may_share_key: true, ..CAPABILITIES };
+    let setup = setup(ordered, CONCURRENT, handler);
+    for (id, key) in [("A1", "A"), ("A2", "A"), ("A3", "A"), ("B1", "B")] {
+        setup.source.publish(id, Some(key));
+    }
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
+    assert!(calls.iter().all(|(id, count)| *count == 0 || id == "A1"), "{calls:?}");
+    assert!(setup.source.receives.lock().unwrap().iter().all(|(_, request)| request.max == 1));
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
+    stop(&pump).await;
+}
+
+/// If each delivery were taken for the first, the message would be retried forever.
+#[tokio::test(start_paused = true)]
+async fn c_6_a_message_with_an_unreadable_count_is_released() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    for id in ["a", "unreadable", "b"] {
+        setup.source.publish(id, None);
+    }
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
+    assert_eq!(calls, [("a", 0), ("b", 0), ("unreadable", 1)].map(|(id, n)| (id.to_owned(), n)));
+    let released = ("unreadable".to_owned(), Action::Release(Duration::from_secs(10)), true);
+    assert!(setup.source.settled.lock().unwrap().contains(&released));
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
+    stop(&pump).await;
+}
+
+/// If it were released again, it would lose a delivery each time.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled() {
+    for concurrency in BOTH {
+        let mut setup =
+            setup(CAPABILITIES, concurrency, always(Outcome::Defer(Some(Duration::ZERO))));
+        setup.subscription.settings.policy.budget = Budget::Deliveries(5);
+        *setup.source.settle_delay.lock().unwrap() = Duration::from_millis(50);
+        setup.source.publish("m", Some("key"));
+        let pump = setup.start();
+        eventually("removed", || setup.source.left() == 0).await;
+        let counts: Vec<u32> = setup.handler.calls().iter().map(|(_, count)| *count).collect();
+        assert_eq!(counts, [0, 1, 2, 3, 4]);
+        assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
+        stop(&pump).await;
+    }
+}
+
+/// Of ten settlements, eight succeed, one succeeds when it's retried, and one is refused.
+#[tokio::test(start_paused = true)]
+async fn c_19_only_failed_settlements_of_a_batch_are_retried() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    for n in 0..10 {
+        setup.source.publish(&format!("m{n}"), None);
+    }
+    setup.source.fail("m3", &[SettleFailure::Retry]);
+    setup.source.fail("m7", &[SettleFailure::Refused]);
+    let pump = setup.start();
+    eventually("nine are settled", || setup.source.left() == 1).await;
+    sleep(Duration::from_secs(20)).await;
+    let settled = setup.source.settled.lock().unwrap().clone();
+    let tries = |id: &str| settled.iter().filter(|(settled, ..)| settled == id).count();
+    assert_eq!((tries("m3"), tries("m7"), tries("m0")), (2, 1, 1));
+    assert_eq!(setup.events.count("Settled { action: \"ack\", failure: None"), 9);
+    assert_eq!(setup.events.count("Settled { action: \"ack\", failure: Some(Refused)"), 1);
+    assert_eq!(setup.handler.calls().len(), 10);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_19_after_three_failed_settlements_a_message_stays_at_its_source() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the last attempt", || {
+        setup.events.count("Settled { action: \"ack\", failure: Some(Retry)") == 1
+    })
+    .await;
+    assert_eq!(setup.source.settled.lock().unwrap().len(), 3);
+    assert_eq!(setup.source.left(), 1);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_receive_that_hangs_does_not_stop_the_pump() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
+        *setup.source.hang.lock().unwrap() = 2;
+        setup.source.publish("m", None);
+        let started = Instant::now();
+        let pump = setup.start();
+        eventually("waiting", || pump.status().condition == Condition::Waiting).await;
+        assert!(pump.status().problem.unwrap().contains("not answered in time"));
+        eventually("handled", || setup.source.left() == 0).await;
+        assert!(started.elapsed() < Duration::from_secs(60));
+        assert_eq!(setup.events.count("ReceiveTimedOut"), 2);
+        assert_eq!(pump.status().condition, Condition::Running);
+        stop(&pump).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn delays_between_failed_receives_increase() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    let error = ReceiveError::Unavailable("queue".into(), "connection refused".into());
+    setup.source.receive_errors.lock().unwrap().extend(std::iter::repeat_n(error, 8));
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("handled", || setup.source.left() == 0).await;
+    let at: Vec<Instant> =
+        setup.source.receives.lock().unwrap().iter().map(|(at, _)| *at).collect();
+    let pauses: Vec<Duration> = at.windows(2).map(|w| w[1] - w[0]).take(8).collect();
+    assert!(
+        pauses[0] >= Duration::from_millis(100) && pauses[0] <= Duration::from_millis(250),
+        "{pauses:?}"
+    );
+    assert!(
+        pauses[7] >= Duration::from_secs(5) && pauses[7] <= Duration::from_secs(11),
+        "{pauses:?}"
+    );
+    stop(&pump).await;
+}
+
+/// C-5: a budget of 0 or less than -1 allows one delivery.
+#[tokio::test(start_paused = true)]
+async fn c_4_a_handler_that_always_defers_is_called_max_deliveries_times() {
+    for concurrency in BOTH {
+        for (budget, calls) in [(1, 1), (2, 2), (3, 3), (0, 1), (-9, 1)] {
+            let mut setup = setup(CAPABILITIES, concurrency, always(Outcome::Defer(None)));
+            setup.subscription.settings.policy.budget = Budget::from_configured(budget);
+            setup.source.publish("m", None);
+            let pump = setup.start();
+            eventually("removed", || setup.source.left() == 0).await;
+            stop(&pump).await;
+            let counts: Vec<u32> = setup.handler.calls().iter().map(|(_, count)| *count).collect();
+            assert_eq!(counts, (0..calls).collect::<Vec<_>>(), "budget {budget}");
+            let copies = setup.dead_letter.copies.lock().unwrap();
+            assert_eq!(copies[0].rejection.as_ref().unwrap().deliveries, calls);
+            assert_eq!(
+                copies[0].rejection.as_ref().unwrap().rejected_by,
+                "sub/test/native@0123456789ab"
+            );
+            let requeues = setup.source.settled.lock().unwrap().len() - 1;
+            assert_eq!(requeues, calls as usize - 1, "budget {budget}");
+        }
+    }
+}
+
+/// The message returns to its source each time that the destination fails (C-13).
+#[tokio::test(start_paused = true)]
+async fn c_9_the_original_stays_until_its_copy_is_confirmed() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, rejecting());
+        *setup.dead_letter.refuse.lock().unwrap() = 3;
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("removed", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        assert_eq!(setup.dead_letter.copies.lock().unwrap().len(), 1);
+        assert_eq!(setup.events.count("CopyFailed"), 3);
+        let settled = setup.source.settled.lock().unwrap().clone();
+        let actions: Vec<Action> = settled.into_iter().map(|(_, action, _)| action).collect();
+        let release = |seconds| Action::Release(Duration::from_secs(seconds));
+        assert_eq!(actions, [release(1), release(2), release(4), Action::Ack]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_9_the_original_stays_if_the_confirmation_takes_too_long() {
+    let setup = setup(CAPABILITIES, 1, rejecting());
+    *setup.dead_letter.slow.lock().unwrap() = Duration::from_secs(60);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the publish timed out", || setup.events.count("CopyFailed") == 1).await;
+    *setup.dead_letter.slow.lock().unwrap() = Duration::ZERO;
+    eventually("removed", || setup.source.left() == 0).await;
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_11_a_copy_without_room_for_metadata_is_published() {
+    let setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    *setup.dead_letter.is_full.lock().unwrap() = true;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls().len(), 1);
+    assert_eq!(setup.dead_letter.copies.lock().unwrap().len(), 1);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_14_the_handler_is_called_again_while_the_destination_fails() {
+    let mut setup = setup(CAPABILITIES, 1, always(Outcome::Defer(None))).with_crash_guard();
+    setup.subscription.settings.policy.budget = Budget::Deliveries(3);
+    *setup.dead_letter.refuse.lock().unwrap() = 12;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!((setup.handler.calls().len(), setup.events.count("CopyFailed")), (15, 12));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_12_without_a_destination_a_rejected_message_is_removed() {
+    let mut setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    setup.subscription.sinks.dead_letter = None;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!(setup.events.count("Discarded"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fault_counts_as_a_deferral() {
+    for concurrency in BOTH {
+        let handler = FakeHandler::new(|_, count| async move {
+            if count < 2 { Err(Fault::new(FaultKind::Trap, "boom")) } else { Ok(Outcome::Ack) }
+        });
+        let setup = setup(CAPABILITIES, concurrency, handler);
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("handled", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        assert_eq!(setup.handler.calls().len(), 3);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_with_failed_settlements_is_not_clean() {
+    let setup = setup(CAPABILITIES, CONCURRENT, slow(3));
+    setup.source.publish("m", None);
+    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    let pump = setup.start();
+    eventually("started", || pump.status().in_flight == 1).await;
+    assert!(!pump.stop(GRACE).await.clean);
+}
+
+fn slow(seconds: u64) -> FakeHandler {
+    FakeHandler::new(move |_, _| async move {
+        sleep(Duration::from_secs(seconds)).await;
+        Ok(Outcome::Ack)
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_calls_in_progress() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, slow(3));
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("started", || pump.status().in_flight == 1).await;
+        let started = Instant::now();
+        stop(&pump).await;
+        assert!(started.elapsed() < GRACE);
+        assert_eq!(setup.source.left(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_aborts_long_calls_and_releases_their_messages() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, slow(10_000));
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("started", || pump.status().in_flight == 1).await;
+        let started = Instant::now();
+        stop(&pump).await;
+        assert!(started.elapsed() < GRACE, "{:?}", started.elapsed());
+        assert_eq!(setup.source.ready(), ["m"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_releases_messages_that_arrive_late() {
+    for concurrency in BOTH {
+        let Setup { source, handler, subscription, .. } =
+            &setup(CAPABILITIES, concurrency, slow(1));
+        let pump = Pump::start(subscription.clone());
+        eventually("polling", || !source.receives.lock().unwrap().is_empty()).await;
+        pump.drain();
+        sleep(Duration::from_secs(1)).await;
+        for n in 0..5 {
+            source.publish(&format!("m{n}"), None);
+        }
+        stop(&pump).await;
+        assert_eq!(source.left(), 5);
+        assert!(handler.calls().is_empty());
+    }
+}
+
+/// The maximum counts from the receive, so the call reduces it.
+#[tokio::test(start_paused = true)]
+async fn s_2_a_delay_is_shortened_to_the_brokers_maximum() {
+    let handler = FakeHandler::new(|_, _| async move {
+        sleep(Duration::from_secs(5)).await;
+        Ok(Outcome::Defer(Some(Duration::from_secs(43_200))))
+    });
+    let setup = setup(CAPABILITIES, 1, handler);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("deferred", || !setup.source.settled.lock().unwrap().is_empty()).await;
+    let (_, action, _) = setup.source.settled.lock().unwrap()[0].clone();
+    assert_eq!(action, Action::Release(Duration::from_secs(43_193)));
+    assert_eq!(setup.events.count("DelayShortened"), 1);
+    stop(&pump).await;
+}

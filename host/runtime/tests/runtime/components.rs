@@ -1,0 +1,313 @@
+//! Replacing a component's file while its handler runs.
+
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Handlers;
+use pumphouse_runtime::{Brokers, ComponentWatcher, EmbeddedBroker, Fallback, Host};
+use pumphouse_sandbox::{
+    CompileMode, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
+};
+use tempfile::TempDir;
+
+use sha2 as _; // for `common`, whose file is in another crate
+
+use crate::common::{self, call, description, eventually, sha256, starting_with, version};
+
+const SCAN_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A watched handler in a separate sandbox, starting with version 1.
+struct Fixture {
+    dir: TempDir,
+    sandbox: Sandbox,
+    watcher: ComponentWatcher,
+    handler: Arc<LoadedHandler>,
+}
+
+impl Fixture {
+    async fn new(name: &str, prepare: impl FnOnce(&Path) -> PathBuf) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let component = prepare(dir.path());
+        let settings = SandboxSettings { max_instances: 8, cache: None, ..common::settings() };
+        let sandbox = Sandbox::new(settings).unwrap();
+        let spec = HandlerSpec { limits: common::no_deadline(), ..common::spec(name, &component) };
+        let handler = sandbox.create(spec).unwrap();
+        sandbox.register(&handler);
+
+        let watcher = ComponentWatcher::start(SCAN_INTERVAL);
+        watcher.watch(&handler, Fallback { timeout: Duration::MAX, version: None }).await;
+        Self { dir, sandbox, watcher, handler }
+    }
+
+    async fn plain(name: &str) -> Self {
+        Self::new(name, |dir| {
+            let path = dir.join("handler.wasm");
+            fs::write(&path, version(1)).unwrap();
+            path
+        })
+        .await
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.sandbox.list()[0].problem.clone()
+    }
+
+    async fn runs_version(&self, number: u32) -> bool {
+        description(&call(&self.handler, "").await) == format!("{number:04}")
+    }
+
+    async fn wait_for_version(&self, number: u32) {
+        let digest = sha256(&version(number));
+        eventually(&format!("version {number}"), || self.sandbox.list()[0].digest == digest).await;
+        assert!(self.runs_version(number).await);
+    }
+
+    /// Waits for several scans.
+    async fn wait_for_scans(&self) {
+        tokio::time::sleep(Duration::from_millis(400)).await;
+    }
+}
+
+/// As Kubernetes does, replaces the `..data` link on the path of the file, and removes the old
+/// folder.
+#[tokio::test]
+async fn symlink_swaps_are_seen_ten_times_in_a_row() {
+    let log = common::log();
+    let fixture = Fixture::new("symlinks", |dir| {
+        fs::create_dir(dir.join("..v1")).unwrap();
+        fs::write(dir.join("..v1/handler.wasm"), version(1)).unwrap();
+        symlink("..v1", dir.join("..data")).unwrap();
+        symlink("..data/handler.wasm", dir.join("handler.wasm")).unwrap();
+        dir.join("handler.wasm")
+    })
+    .await;
+    for round in 2..12 {
+        let folder = format!("..v{round}");
+        fs::create_dir(fixture.path(&folder)).unwrap();
+        fs::write(fixture.path(&folder).join("handler.wasm"), version(round)).unwrap();
+        symlink(&folder, fixture.path("..data_tmp")).unwrap();
+        fs::rename(fixture.path("..data_tmp"), fixture.path("..data")).unwrap();
+        fs::remove_dir_all(fixture.path(&format!("..v{}", round - 1))).unwrap();
+        fixture.wait_for_version(round).await;
+    }
+    let swaps = log.lines_with("handler replaced");
+    assert_eq!(swaps.iter().filter(|line| line.contains("test/symlinks")).count(), 10);
+}
+
+/// Saves the file in four ways, twice each.
+#[tokio::test]
+async fn every_way_to_save_is_seen_twice() {
+    let fixture = Fixture::plain("saving").await;
+    let path = fixture.path("handler.wasm");
+    let mut number = 1;
+    for _ in 0..2 {
+        number += 1;
+        fs::write(fixture.path("new"), version(number)).unwrap();
+        fs::rename(fixture.path("new"), &path).unwrap();
+        fixture.wait_for_version(number).await;
+
+        number += 1;
+        fs::rename(&path, fixture.path("old")).unwrap();
+        fs::write(&path, version(number)).unwrap();
+        fixture.wait_for_version(number).await;
+
+        number += 1;
+        fs::write(&path, version(number)).unwrap();
+        fixture.wait_for_version(number).await;
+
+        number += 1;
+        fs::remove_file(&path).unwrap();
+        fixture.wait_for_scans().await;
+        assert!(fixture.runs_version(number - 1).await, "the old version stays in use");
+        assert!(fixture.problem().unwrap().contains("can't be read"));
+        fs::write(&path, version(number)).unwrap();
+        fixture.wait_for_version(number).await;
+        assert_eq!(fixture.problem(), None);
+    }
+}
+
+/// Writes the file in 20 pieces. The host must not use it before it is complete, and may warn only
+/// once.
+#[tokio::test]
+async fn a_half_written_file_is_not_used() {
+    let log = common::log();
+    let fixture = Fixture::plain("half-written").await;
+    let bytes = version(2);
+    let mut file = fs::File::create(fixture.path("handler.wasm")).unwrap();
+    for piece in bytes.chunks(bytes.len().div_ceil(20)) {
+        file.write_all(piece).unwrap();
+        // This is longer than a scan interval, so some scans find an unchanged, incomplete file and
+        // reject it.
+        tokio::time::sleep(Duration::from_millis(75)).await;
+        assert!(
+            fixture.runs_version(1).await || fixture.sandbox.list()[0].digest == sha256(&bytes)
+        );
+    }
+    fixture.wait_for_version(2).await;
+    assert_eq!(fixture.problem(), None);
+    let rejections = log.lines_with("new handler version rejected");
+    assert!(rejections.iter().filter(|line| line.contains("test/half-written")).count() <= 1);
+}
+
+/// The old version stays in use. The status and one warning name the problem, until the next good
+/// version.
+#[tokio::test]
+async fn an_incompatible_file_keeps_the_old_version() {
+    let log = common::log();
+    let fixture = Fixture::plain("incompatible").await;
+    let incompatible = wat::parse_str(common::read_wat("incompatible/version-2.wat")).unwrap();
+    fs::write(fixture.path("handler.wasm"), incompatible).unwrap();
+    eventually("a problem", || fixture.problem().is_some()).await;
+    assert!(fixture.problem().unwrap().contains("incoming-handler@2.0.0"));
+    assert!(fixture.runs_version(1).await);
+    fixture.wait_for_scans().await;
+    let warnings = || {
+        let rejections = log.lines_with("new handler version rejected");
+        rejections.iter().filter(|line| line.contains("test/incompatible")).count()
+    };
+    assert_eq!(warnings(), 1);
+    fs::write(fixture.path("handler.wasm"), version(3)).unwrap();
+    fixture.wait_for_version(3).await;
+    assert_eq!(fixture.problem(), None);
+}
+
+/// Saving the same content again must not create a new version.
+#[tokio::test]
+async fn saving_the_same_content_creates_no_version() {
+    let log = common::log();
+    let fixture = Fixture::plain("same").await;
+    fs::write(fixture.path("handler.wasm"), b"broken").unwrap();
+    eventually("a problem", || fixture.problem().is_some()).await;
+    fs::write(fixture.path("handler.wasm"), version(1)).unwrap();
+    eventually("no problem", || fixture.problem().is_none()).await;
+    let swaps = log.lines_with("handler replaced");
+    assert!(!swaps.iter().any(|line| line.contains("test/same")));
+}
+
+#[tokio::test]
+async fn a_file_whose_time_keeps_changing_is_loaded() {
+    let fixture = Fixture::plain("restless").await;
+    let mut file = fs::File::create(fixture.path("handler.wasm")).unwrap();
+    file.write_all(&version(2)).unwrap();
+    let touch = async {
+        while file.set_modified(std::time::SystemTime::now()).is_ok() {
+            tokio::time::sleep(Duration::from_millis(3)).await;
+        }
+    };
+    tokio::select! {
+        () = touch => panic!("can't touch the file"),
+        () = fixture.wait_for_version(2) => {}
+    }
+}
+
+/// A reload must not let the rejected file in either.
+#[tokio::test]
+async fn a_file_that_does_not_start_keeps_the_old_version() {
+    let fixture = Fixture::plain("not-started").await;
+    let path = fixture.path("handler.wasm");
+    fs::rename(common::file(&starting_with("unreachable")), &path).unwrap();
+    eventually("a problem", || fixture.problem().is_some()).await;
+
+    let reloaded = fixture.sandbox.create(common::spec("not-started", &path)).unwrap();
+    let fallback = Fallback { timeout: Duration::MAX, version: fixture.handler.current() };
+    fixture.watcher.watch(&reloaded, fallback).await;
+
+    for status in [fixture.handler.status(), reloaded.status()] {
+        assert_eq!(status.digest, sha256(&version(1)));
+        assert!(status.problem.unwrap().contains("does not start"));
+    }
+}
+
+#[tokio::test]
+async fn a_first_file_that_does_not_start_is_not_used() {
+    let fixture = Fixture::new("first", |dir| {
+        let path = dir.join("handler.wasm");
+        fs::write(&path, starting_with("unreachable")).unwrap();
+        path
+    })
+    .await;
+    assert!(!fixture.handler.is_callable());
+    assert!(fixture.problem().unwrap().contains("does not start"));
+
+    fs::write(fixture.path("handler.wasm"), version(2)).unwrap();
+    fixture.wait_for_version(2).await;
+}
+
+/// As after a reload that has removed a secret which the component reads at its start.
+#[tokio::test]
+async fn a_reload_does_not_keep_a_version_that_no_longer_starts() {
+    let (sandbox, path) = (common::small(), common::file(&starting_with("unreachable")));
+    let old = sandbox.load(common::spec("no-longer", &path)).await.unwrap();
+
+    let reloaded = sandbox.create(common::spec("no-longer", &path)).unwrap();
+    let fallback = Fallback { timeout: Duration::MAX, version: old.current() };
+    ComponentWatcher::start(SCAN_INTERVAL).watch(&reloaded, fallback).await;
+    assert!(!reloaded.is_callable());
+}
+
+#[tokio::test]
+async fn replacing_the_file_cancels_its_compilation() {
+    let worker = WorkerProgram {
+        path: "/bin/sh".into(),
+        arguments: ["-c", "exec sleep 600"].map(Into::into).into(),
+    };
+    let compile_mode = CompileMode::Worker(worker.into());
+    let settings = SandboxSettings { max_instances: 8, compile_mode, ..SandboxSettings::default() };
+    let (sandbox, path) = (Sandbox::new(settings).unwrap(), common::file(&version(1)));
+    let handler = sandbox.create(common::spec("outdated", &path)).unwrap();
+    let watcher = ComponentWatcher::start(SCAN_INTERVAL);
+    watcher.watch(&handler, Fallback::default()).await;
+
+    let is_compiling = |number| handler.status().compiling == Some(sha256(&version(number)));
+    eventually("the first version is compiled", || is_compiling(1)).await;
+    fs::rename(common::file(&version(2)), &path).unwrap();
+    eventually("the second version is compiled", || is_compiling(2)).await;
+    assert_eq!(handler.status().problem, None);
+    sandbox.shutdown();
+}
+
+#[tokio::test]
+async fn a_dropped_handler_is_not_kept_alive_by_its_watcher() {
+    let Fixture { sandbox, handler, .. } = &mut Fixture::plain("dropped").await;
+    *handler = sandbox.create(common::uploads("other")).unwrap();
+    eventually("it is no longer listed", || sandbox.list().is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_reload_never_keeps_a_file_for_a_handler_that_takes_uploads() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("pumphouse.toml");
+    let configure = |handler: &str| {
+        let text = format!(
+            r#"
+            host.admin.listen = "off"
+            tenants.shop.handlers.orders = {{ {handler} }}
+            subscriptions.orders = {{ source.embedded.queue = "orders", handler = "shop/orders" }}
+            "#
+        );
+        fs::write(&path, text).unwrap();
+    };
+    fs::write(dir.path().join("orders.wasm"), version(1)).unwrap();
+    configure(r#"component = "orders.wasm""#);
+
+    let brokers = Brokers::new().with(EmbeddedBroker::default());
+    let config = pumphouse_config::load(&path, &brokers).unwrap().config;
+    let sandbox = common::small();
+    let host = Host::builder(config).sandbox(sandbox.clone()).start().await.unwrap();
+    eventually("the file is loaded", || !sandbox.list()[0].digest.is_empty()).await;
+
+    configure("");
+    host.reload(&path).await.unwrap();
+    assert_eq!(sandbox.list()[0].digest, "");
+    let condition = || host.subscriptions().list()[0].condition.label();
+    eventually("the messages wait", || condition() == "held").await;
+    host.stop().await;
+}

@@ -1,0 +1,52 @@
+//! Checks that `docker-compose.yaml` starts the servers that the tests use, as our guides say.
+
+const COMPOSE: &str = include_str!("../../../../docker-compose.yaml");
+
+/// The text between the first `marker` and the next `end`, after `anchor`.
+fn value<'a>(text: &'a str, anchor: &str, marker: &str, end: char) -> &'a str {
+    let value = text.split_once(anchor).and_then(|(_, rest)| rest.split_once(marker));
+    value.and_then(|(_, rest)| rest.split(end).next()).unwrap_or("(not found)")
+}
+
+#[test]
+fn the_images_have_the_versions_that_the_tests_use() {
+    let maven = |pom| value(pom, "<dependency>", "<version>", '<');
+    let elasticmq = maven(include_str!("../../elasticmq/pom.xml"));
+    let rocketmq = maven(include_str!("../../rocketmq/pom.xml"));
+    let fauxqs = value(include_str!("../../fauxqs/package.json"), "\"fauxqs\":", "\"", '"');
+    let gcloud = value(include_str!("../../pubsub/curl.conf"), "# Version", "gcloud ", ' ');
+
+    let images: Vec<&str> =
+        COMPOSE.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect();
+
+    assert_eq!(
+        images,
+        [
+            format!("softwaremill/elasticmq-native:{elasticmq}"),
+            format!("kibertoad/fauxqs:{fauxqs}"),
+            format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
+            format!("apache/rocketmq:{rocketmq}"),
+            format!("apache/rocketmq:{rocketmq}"),
+            // The tests pin no version. This is the one of Debian 12.
+            "postgres:15".to_owned(),
+        ]
+    );
+}
+
+#[test]
+fn the_url_in_the_comment_leads_to_postgres() {
+    let setting = |name| value(COMPOSE, "  postgres:\n", name, '\n');
+    let (user, password) = (setting("POSTGRES_USER: "), setting("POSTGRES_PASSWORD: "));
+    let address = value(COMPOSE, "  postgres:\n", "- \"", '"');
+    let address = address.strip_suffix(":5432").unwrap();
+
+    let url = format!("=postgres://{user}:{password}@{address}/{} ", setting("POSTGRES_DB: "));
+    assert!(COMPOSE.contains(&url), "{url} is missing");
+}
+
+#[test]
+fn rocketmq_creates_no_topics_and_groups_automatically() {
+    for setting in ["autoCreateTopicEnable=false", "autoCreateSubscriptionGroup=false"] {
+        assert!(COMPOSE.lines().any(|line| line.trim() == setting), "{setting} is missing");
+    }
+}

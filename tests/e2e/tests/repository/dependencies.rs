@@ -1,0 +1,173 @@
+//! Checks the dependencies between the crates of the host.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+
+/// The workspace crates on which a broker may depend.
+const BROKER: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
+
+/// The workspace crates on which each crate of the host may depend.
+const ALLOWED: &[(&str, &[&str])] = &[
+    ("pumphouse-contract", &[]),
+    ("pumphouse-pump", &["pumphouse-contract"]),
+    ("pumphouse-dead-letters", &["pumphouse-contract", "pumphouse-pump"]),
+    ("pumphouse-embedded", BROKER),
+    ("pumphouse-http", &["pumphouse-contract"]),
+    ("pumphouse-features", &[]),
+    ("pumphouse-sandbox", &["pumphouse-contract", "pumphouse-features", "pumphouse-http"]),
+    ("pumphouse-sqlite", &["pumphouse-contract"]),
+    ("pumphouse-postgres", &["pumphouse-contract"]),
+    ("pumphouse-reader", &["pumphouse-contract"]),
+    ("pumphouse-broker-common", &["pumphouse-contract", "pumphouse-reader"]),
+    ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"]),
+    ("pumphouse-telemetry", &["pumphouse-contract"]),
+    ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
+    ("pumphouse-admin", &["pumphouse-contract"]),
+    ("pumphouse-sqs", BROKER),
+    ("pumphouse-pubsub", BROKER),
+    ("pumphouse-rocketmq", BROKER),
+    (
+        "pumphouse",
+        &[
+            "pumphouse-admin",
+            "pumphouse-embedded",
+            "pumphouse-config",
+            "pumphouse-contract",
+            "pumphouse-otel",
+            "pumphouse-postgres",
+            "pumphouse-pubsub",
+            "pumphouse-pump",
+            "pumphouse-reader",
+            "pumphouse-rocketmq",
+            "pumphouse-runtime",
+            "pumphouse-sandbox",
+            "pumphouse-sqs",
+            "pumphouse-telemetry",
+            "pumphouse-broker-common",
+        ],
+    ),
+    (
+        "pumphouse-runtime",
+        &[
+            "pumphouse-admin",
+            "pumphouse-embedded",
+            "pumphouse-config",
+            "pumphouse-contract",
+            "pumphouse-dead-letters",
+            "pumphouse-pump",
+            "pumphouse-sandbox",
+            "pumphouse-sqlite",
+            "pumphouse-telemetry",
+            "pumphouse-broker-common",
+        ],
+    ),
+];
+
+/// Dependencies that only some crates may have.
+const RESTRICTED: [(&str, &[&str]); 11] = [
+    ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
+    ("aws-sdk-sqs", &["pumphouse-sqs"]),
+    ("google-cloud-pubsub", &["pumphouse-pubsub"]),
+    ("tonic", &["pumphouse-pubsub"]),
+    ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
+    ("rocketmq-runtime", &["pumphouse-rocketmq"]),
+    ("tokio-postgres", &["pumphouse-postgres"]),
+    ("opentelemetry", &["pumphouse-otel"]),
+    ("axum", &["pumphouse-admin"]),
+    ("anyhow", &["pumphouse", "pumphouse-features"]),
+    (
+        "tokio",
+        &[
+            "pumphouse-pump",
+            "pumphouse-dead-letters",
+            "pumphouse-embedded",
+            "pumphouse-http",
+            "pumphouse-sandbox",
+            "pumphouse-sqlite",
+            "pumphouse-postgres",
+            "pumphouse-admin",
+            "pumphouse-broker-common",
+            "pumphouse-sqs",
+            "pumphouse-pubsub",
+            "pumphouse-rocketmq",
+            "pumphouse-runtime",
+            "pumphouse",
+        ],
+    ),
+];
+
+/// The direct dependencies of every crate of the host, without those of its tests and build
+/// scripts.
+fn dependencies_by_crate() -> BTreeMap<String, BTreeSet<String>> {
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--format-version", "1", "--no-deps"])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .unwrap();
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let packages = metadata["packages"].as_array().unwrap().iter();
+    let host_packages =
+        packages.filter(|package| package["manifest_path"].as_str().unwrap().contains("/host/"));
+    host_packages
+        .map(|package| {
+            let dependencies = package["dependencies"].as_array().unwrap().iter();
+            let dependencies = dependencies.filter(|dependency| dependency["kind"].is_null());
+            let dependencies = dependencies
+                .map(|dependency| dependency["name"].as_str().unwrap().to_owned())
+                .collect();
+            (package["name"].as_str().unwrap().to_owned(), dependencies)
+        })
+        .collect()
+}
+
+#[test]
+fn crates_depend_only_on_allowed_crates() {
+    let crates = dependencies_by_crate();
+    let known: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).collect();
+    assert_eq!(crates.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
+    for &(name, allowed) in ALLOWED {
+        let forbidden = crates[name].iter().filter(|dependency| {
+            dependency.starts_with("pumphouse") && !allowed.contains(&dependency.as_str())
+        });
+        assert_eq!(
+            forbidden.collect::<Vec<_>>(),
+            Vec::<&String>::new(),
+            "{name} has dependencies that aren't allowed"
+        );
+    }
+}
+
+#[test]
+fn restricted_libraries_stay_in_their_crates() {
+    for (library, allowed) in RESTRICTED {
+        for (name, dependencies) in dependencies_by_crate() {
+            assert!(
+                !dependencies.contains(library) || allowed.contains(&name.as_str()),
+                "{name} depends on {library}, but only {allowed:?} may"
+            );
+        }
+    }
+}
+
+fn files_in(directory: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect()
+}
+
+/// Comments may use a broker as an example.
+#[test]
+fn shared_code_names_no_cloud_broker() {
+    let host = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host");
+    let crates = ["config", "dead-letters", "pump", "config/reader", "runtime", "brokers/common"];
+
+    for path in crates.iter().flat_map(|name| files_in(&host.join(name).join("src"))) {
+        let text = std::fs::read_to_string(&path).unwrap().to_lowercase();
+        for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
+            let names = ["sqs", "pubsub", "pub/sub", "rocketmq"];
+            assert!(!names.iter().any(|name| line.contains(name)), "{}: {line}", path.display());
+        }
+    }
+}

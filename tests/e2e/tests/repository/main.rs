@@ -1,0 +1,6 @@
+//! Checks the files of this repository. These tests start no host.
+
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod dependencies;
+mod pages;
