@@ -13,25 +13,28 @@ use pumphouse_sandbox::{LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
 use pumphouse_telemetry::Metrics;
 use tokio::net::TcpListener;
 
-use crate::active::{ActiveConfig, Customize, Services};
-use crate::admin::Listeners;
-use crate::cluster::{self, Membership};
-use crate::components::ComponentWatcher;
+use crate::api::Listeners;
 use crate::connections::Connections;
-use crate::databases::DatabasePools;
+use crate::connections::databases::DatabasePools;
+use crate::connections::open::open_all;
 use crate::error::{Error, Result};
+use crate::handlers::components::ComponentWatcher;
 use crate::handlers::{self, LoadedHandlers};
 use crate::host::Host;
-use crate::lock::StateLock;
-use crate::open::open_all;
-use crate::pauses::KnownPauses;
-use crate::registry::Registry;
-use crate::removal::{KnownTenants, TenantRemoval};
-use crate::report;
+use crate::membership::Membership;
+use crate::services::{Customize, Services};
+use crate::state_folder::lock::StateLock;
+use crate::state_folder::tenants::KnownTenants;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::pauses::KnownPauses;
+use crate::subscriptions::registry::{CollectCounts, Registry};
+use crate::tasks::cluster;
+use crate::tasks::removal::TenantRemoval;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
 use crate::watch::SCAN_INTERVAL;
+use crate::{report, starter};
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -185,10 +188,16 @@ impl Builder {
         let known_tenants = Arc::new(KnownTenants::load(&config.host.state).into());
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
-        let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
+
+        let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
+        let collect_counts: CollectCounts = {
+            let timeline = timeline.clone();
+            Arc::new(move |subscription| timeline.collect(subscription))
+        };
+        let registry =
+            Arc::new(Registry::new(active, store.pauses.clone(), pauses, collect_counts));
 
         let indexed_depths = IndexedDepths::new(store.dead_letters.clone(), clock.clone());
-        let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
         let services = Services {
             clock,
             sandbox,
@@ -213,7 +222,7 @@ impl Builder {
         };
         cluster::join(&services, &registry).await;
         TenantRemoval::new(&services, &registry).apply_configuration().await;
-        registry.start(attempts, &services);
+        starter::start_all(attempts, &services, &registry);
         registry.warn_about_unread_queues();
 
         Ok(Host::new(services, registry, lock, listeners))

@@ -16,13 +16,14 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::active::Services;
-use crate::admin::Listeners;
+use crate::api::Listeners;
 use crate::error::{Error, Result};
-use crate::lock::StateLock;
-use crate::registry::Registry;
-use crate::removal::TenantRemoval;
-use crate::{cluster, logs, reload, rotation, timeline, usage, versions};
+use crate::services::Services;
+use crate::state_folder::lock::StateLock;
+use crate::subscriptions::registry::Registry;
+use crate::tasks::removal::TenantRemoval;
+use crate::tasks::{cluster, judge, logs, usage};
+use crate::{reload, rotation, timeline, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -72,7 +73,7 @@ impl Host {
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
         let followers = services.followers.clone();
         tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
-        tasks.spawn(versions::judge_canaries(services.clone(), registry.clone(), stopped.clone()));
+        tasks.spawn(judge::judge_canaries(services.clone(), registry.clone(), stopped.clone()));
         tasks.spawn(TenantRemoval::new(&services, &registry).run());
         tasks.close();
 

@@ -21,57 +21,54 @@
 //! call [`make_private`] if other users share the machine, and set
 //! [`Builder::worker_program`] if it doesn't trust the components.
 //!
-//! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
-//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
-//! `components/` deploys the files of handlers when they change, and `versions/` their uploads.
+//! # The code
+//!
+//! Start with `builder.rs` and `host.rs`. A layer imports only from itself and from those below it.
+//!
+//! | layer | modules |
+//! |---|---|
+//! | starts and stops everything | `builder`, `host` |
+//! | acts on a running host | `api`, `tasks`, `reload`, `starter` (creates the pumps), `report` |
+//! | collects what they share | `services` |
+//! | follows the subscriptions and their handlers | `versions`, `rotation`, `timeline` |
+//! | knows what runs now | `subscriptions` |
+//! | opens what a subscription needs | `connections`, `handlers`, `values`, `membership` |
+//! | knows nothing about the rest | `state_folder`, `watch`, `log_flush`, `error` |
 
-mod active;
-mod admin;
+mod api;
 mod builder;
-mod catalog;
-mod cluster;
-mod components;
 mod connections;
-mod databases;
-mod depths;
 mod error;
-pub mod grants;
 mod handlers;
 mod host;
-mod lock;
-mod logs;
-mod open;
-mod pauses;
-mod private;
-mod readiness;
-mod registry;
+mod log_flush;
+mod membership;
 mod reload;
-mod removal;
 mod report;
 mod rotation;
+mod services;
 mod starter;
-mod subscription;
-mod test_messages;
+mod state_folder;
+mod subscriptions;
+mod tasks;
 mod timeline;
-pub mod token;
-mod usage;
-mod validation;
 mod values;
 mod versions;
 mod watch;
 
 pub use builder::Builder;
-pub use components::{ComponentWatcher, Fallback};
 pub use connections::Connections;
-pub use databases::url_reader;
+pub use connections::databases::url_reader;
 pub use error::{Error, Result};
-pub use handlers::to_spec;
+pub use handlers::components::{ComponentWatcher, Fallback};
+pub use handlers::{grants, to_spec};
 pub use host::Host;
-pub use private::make_private;
 pub use pumphouse_broker_common::Brokers;
 pub use pumphouse_contract::store::Store;
 pub use pumphouse_embedded::EmbeddedBroker;
 pub use pumphouse_pump::Stopped;
 pub use pumphouse_sandbox::{WorkerProgram, run_worker};
 pub use reload::log_warnings;
+pub use state_folder::private::make_private;
+pub use state_folder::token;
 pub use watch::FileWatcher;

@@ -7,11 +7,13 @@ use std::sync::Arc;
 use pumphouse_config::{Changes, Code, Config, Delta, Loaded, Subscription};
 use pumphouse_contract::Rule;
 
-use crate::active::{ActiveConfig, Services};
+use crate::connections::databases;
+use crate::connections::open::{Attempt, open_all};
 use crate::error::{Error, Result, name_handler_if_several, run_blocking};
-use crate::open::{Attempt, open_all};
-use crate::registry::Registry;
-use crate::{databases, handlers};
+use crate::services::Services;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::registry::Registry;
+use crate::{handlers, starter};
 
 /// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
 pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry) -> Result<()> {
@@ -141,11 +143,11 @@ fn apply(
     attempts: Vec<Attempt>,
     registry: &Registry,
 ) {
-    changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name, services));
+    changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));
     let old = registry.active();
     old.connections.release_unused(&new.connections);
     registry.set_active(new);
-    registry.start(attempts, services);
+    starter::start_all(attempts, services, registry);
     let outdated = changes.handlers.stopped.iter().chain(&changes.handlers.restarted);
     outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();

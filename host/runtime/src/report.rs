@@ -6,9 +6,9 @@ use std::sync::Arc;
 use pumphouse_admin::{HostReport, Hosts};
 use pumphouse_contract::store::{Cluster, Heartbeat, StateError, StoreResult};
 
-use crate::active::Services;
-use crate::depths;
-use crate::registry::Registry;
+use crate::services::Services;
+use crate::subscriptions::depths;
+use crate::subscriptions::registry::Registry;
 
 /// The current status of this host.
 pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use crate::active::ActiveConfig;
 use crate::error::Error;
-use crate::grants;
-use crate::registry::Registry;
+use crate::handlers::grants;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::registry::Registry;
 use crate::values::TenantValues;
 
 /// How often the files are read.

@@ -17,11 +17,13 @@ use pumphouse_pump::{
 use pumphouse_telemetry::Subscription as Labels;
 use tokio::time::timeout;
 
-use crate::active::{ActiveConfig, RateOwner, Services};
+use crate::connections::open::{Attempt, log_broker_findings, try_open, with_broker_info};
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
-use crate::open::{Attempt, log_broker_findings, try_open, with_broker_info};
-use crate::subscription::SubscriptionState;
-use crate::{depths, validation};
+use crate::services::Services;
+use crate::subscriptions::active::{ActiveConfig, RateOwner};
+use crate::subscriptions::registry::Registry;
+use crate::subscriptions::subscription::SubscriptionState;
+use crate::subscriptions::{depths, validation};
 
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
@@ -38,21 +40,18 @@ const RECEIVE_WAIT: Duration = Duration::from_secs(20);
 /// that a request without an answer counts as a receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
-/// Starts a subscription in the background. Retries until it succeeds or the subscription is
-/// stopped.
-pub(crate) fn start(
-    attempt: Attempt,
-    state: &Arc<SubscriptionState>,
-    services: &Services,
-    active: &Arc<ActiveConfig>,
-) {
-    let starter = Starter {
-        subscription: attempt.subscription.clone(),
-        state: state.clone(),
-        services: services.clone(),
-        active: active.clone(),
-    };
-    tokio::spawn(starter.run(attempt));
+/// Starts these subscriptions in the background. Each replaces the one with its name, and retries
+/// until it succeeds or is stopped.
+pub(crate) fn start_all(attempts: Vec<Attempt>, services: &Services, registry: &Registry) {
+    for attempt in attempts {
+        let starter = Starter {
+            subscription: attempt.subscription.clone(),
+            state: registry.insert(&attempt.subscription),
+            services: services.clone(),
+            active: registry.active(),
+        };
+        tokio::spawn(starter.run(attempt));
+    }
 }
 
 struct Starter {
@@ -81,9 +80,11 @@ impl Starter {
         self.wait_for_handlers().await?;
         let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
         self.warn_if_uncounted(&endpoints);
-        let stopping = &self.state.stopping;
-        depths::spawn(&self.subscription, &endpoints, &self.active, &self.services, stopping);
-        validation::spawn(&self.subscription, &self.state, &self.active);
+
+        let Self { subscription, state, active, .. } = &self;
+        let Services { metrics, indexed_depths, .. } = &self.services;
+        depths::spawn(subscription, &endpoints, active, metrics, indexed_depths, &state.stopping);
+        validation::spawn(subscription, state, active);
 
         let mut parts = self.assemble(endpoints, &databases, routing)?;
         if let Some(customize) = &self.services.customize {

@@ -1,10 +1,13 @@
 //! The connections to brokers. They open the sources and destinations of subscriptions.
 
+pub(crate) mod databases;
+pub(crate) mod open;
 mod shared;
 mod slot;
 #[cfg(test)]
 mod tests;
 mod validate;
+mod validity;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +26,8 @@ use tokio::sync::OnceCell;
 
 pub(crate) use shared::SharedSinks;
 use slot::Slot;
-use validate::SinkResults;
-pub(crate) use validate::Validity;
+use validity::SinkResults;
+pub(crate) use validity::Validity;
 
 use crate::error::name_handler_if_several;
 

@@ -10,11 +10,11 @@ use pumphouse_contract::{Rule, review};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
 
+use super::open::with_broker_info;
 use super::*;
-use crate::active::ActiveConfig;
-use crate::cluster::Membership;
-use crate::depths;
-use crate::open::with_broker_info;
+use crate::membership::Membership;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::depths;
 
 /// Each connection is a separate broker in memory.
 #[derive(Clone, Default)]

@@ -26,9 +26,9 @@ use tokio_util::sync::CancellationToken;
 use self::chart::Chart;
 use self::rates::Rates;
 use self::recorder::{Recorder, Sources, SubscriptionKey};
-use crate::depths;
-use crate::registry::Registry;
-use crate::subscription::SubscriptionState;
+use crate::subscriptions::depths;
+use crate::subscriptions::registry::Registry;
+use crate::subscriptions::subscription::SubscriptionState;
 
 /// How often the counters and versions are read.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -146,7 +146,7 @@ pub(crate) async fn run(
 
 /// The last known depth of each source whose broker reports one.
 fn read_sources(registry: &Registry) -> Sources {
-    let (active, depths) = (registry.active(), depths::last_known(registry));
+    let (active, depths) = (registry.active(), registry.last_depths());
     let in_flight: BTreeMap<_, _> =
         registry.list().into_iter().map(|it| (it.name, it.in_flight as u64)).collect();
 
@@ -196,7 +196,7 @@ impl TimelinePort for TimelineApi {
     }
 
     fn last_depths(&self) -> BTreeMap<String, u64> {
-        depths::last_known(&self.registry)
+        self.registry.last_depths()
     }
 
     fn chart<'a>(

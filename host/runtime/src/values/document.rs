@@ -9,18 +9,18 @@ use serde::{Deserialize, Serialize};
 
 use super::key::{SecretId, SecretsKey};
 
-pub(super) const DAMAGED: &str = "the handler's settings and secrets in the store are damaged";
+pub(crate) const DAMAGED: &str = "the handler's settings and secrets in the store are damaged";
 
 /// The values by name. The store keeps them as JSON.
-pub(super) type Document = BTreeMap<String, Entry>;
+pub(crate) type Document = BTreeMap<String, Entry>;
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Entry {
-    pub(super) kind: ValueKind,
+pub(crate) struct Entry {
+    pub(crate) kind: ValueKind,
     /// Encrypted, if it is a secret.
-    pub(super) value: String,
-    pub(super) updated_at: Timestamp,
-    pub(super) updated_by: String,
+    pub(crate) value: String,
+    pub(crate) updated_at: Timestamp,
+    pub(crate) updated_by: String,
 }
 
 /// What a tenant has set for one handler, decrypted.
@@ -29,21 +29,21 @@ pub(crate) struct HandlerValues {
     pub(crate) settings: BTreeMap<String, String>,
     pub(crate) secrets: BTreeMap<String, SecretText>,
     /// The names of the secrets that this host can't decrypt.
-    pub(super) unreadable: Vec<String>,
+    pub(crate) unreadable: Vec<String>,
     /// Why values are missing.
     pub(crate) problem: Option<String>,
 }
 
 impl HandlerValues {
-    pub(super) fn missing(problem: String) -> Self {
+    pub(crate) fn missing(problem: String) -> Self {
         Self { problem: Some(problem), ..Self::default() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.settings.is_empty() && self.secrets.is_empty() && self.problem.is_none()
     }
 
-    pub(super) fn decrypt(handler: &str, document: &Document, key: Option<&SecretsKey>) -> Self {
+    pub(crate) fn decrypt(handler: &str, document: &Document, key: Option<&SecretsKey>) -> Self {
         let mut values = Self::default();
         for (name, entry) in document {
             if entry.kind == ValueKind::Setting {

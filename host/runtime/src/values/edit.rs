@@ -14,7 +14,7 @@ const MAX_ATTEMPTS: usize = 20;
 
 impl TenantValues {
     /// A handler's document and its revision.
-    pub(super) async fn read(&self, handler: &str) -> Result<(Document, Option<i64>), ValueError> {
+    pub(crate) async fn read(&self, handler: &str) -> Result<(Document, Option<i64>), ValueError> {
         let Some(stored) = self.store.read(vec![handler.to_owned()]).await?.pop() else {
             return Ok((Document::new(), None));
         };
@@ -24,7 +24,7 @@ impl TenantValues {
     }
 
     /// Changes a handler's document. Starts again if somebody else has changed it meanwhile.
-    pub(super) async fn edit(
+    pub(crate) async fn edit(
         &self,
         handler: &str,
         change: impl Fn(&mut Document) -> Result<(), ValueError>,
@@ -66,7 +66,7 @@ impl TenantValues {
 
     /// Encrypts a new secret. Refuses if this host can't decrypt any of the existing ones, because
     /// the other hosts then couldn't decrypt the new one.
-    pub(super) async fn encrypt(
+    pub(crate) async fn encrypt(
         &self,
         config: &Config,
         id: SecretId<'_>,
@@ -95,7 +95,7 @@ impl TenantValues {
     }
 
     /// Encrypts all secrets that have an earlier key again. Fails only if the store does.
-    pub(super) async fn encrypt_with_current_key(&self) -> Result<(), ValueError> {
+    pub(crate) async fn encrypt_with_current_key(&self) -> Result<(), ValueError> {
         let Some(key) = &self.key else { return Ok(()) };
 
         let mut is_complete = true;

@@ -12,16 +12,16 @@ const MIN_KEY_BYTES: usize = 32;
 const SALT: &[u8] = b"pumphouse secrets 1";
 
 /// The key that encrypts, and the earlier keys that still decrypt.
-pub(super) struct SecretsKey {
+pub(crate) struct SecretsKey {
     current: LessSafeKey,
     earlier: Vec<LessSafeKey>,
 }
 
 /// Where a secret belongs. It can't be decrypted for any other handler or name.
 #[derive(Clone, Copy)]
-pub(super) struct SecretId<'a> {
-    pub(super) handler: &'a str,
-    pub(super) name: &'a str,
+pub(crate) struct SecretId<'a> {
+    pub(crate) handler: &'a str,
+    pub(crate) name: &'a str,
 }
 
 impl SecretId<'_> {
@@ -33,7 +33,7 @@ impl SecretId<'_> {
 
 impl SecretsKey {
     /// Reads a list of keys with commas between them. The first one is the current one.
-    pub(super) fn read(secret: &Secret) -> Result<Self> {
+    pub(crate) fn read(secret: &Secret) -> Result<Self> {
         let to_error = |source| Error::Secret { key: "host.secrets_key".to_owned(), source };
         let text = secret.resolve().map_err(to_error)?;
 
@@ -42,13 +42,13 @@ impl SecretsKey {
         Ok(Self { current, earlier: keys.collect::<Result<_>>()? })
     }
 
-    pub(super) fn has_earlier_keys(&self) -> bool {
+    pub(crate) fn has_earlier_keys(&self) -> bool {
         !self.earlier.is_empty()
     }
 
     /// Returns a random nonce, the encrypted value and its tag, in hexadecimal. Fails only if the
     /// system has no random numbers.
-    pub(super) fn encrypt(&self, id: SecretId<'_>, value: &str) -> Option<String> {
+    pub(crate) fn encrypt(&self, id: SecretId<'_>, value: &str) -> Option<String> {
         let random: [u8; NONCE_LEN] = generate(&SystemRandom::new()).ok()?.expose();
         let nonce = Nonce::assume_unique_for_key(random);
 
@@ -58,11 +58,11 @@ impl SecretsKey {
     }
 
     /// Returns `None` if no key fits, or if the secret was changed or moved.
-    pub(super) fn decrypt(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
+    pub(crate) fn decrypt(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
         decrypt(&self.current, id, encrypted).or_else(|| self.decrypt_with_earlier(id, encrypted))
     }
 
-    pub(super) fn decrypt_with_earlier(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
+    pub(crate) fn decrypt_with_earlier(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
         self.earlier.iter().find_map(|key| decrypt(key, id, encrypted))
     }
 }

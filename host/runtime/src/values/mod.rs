@@ -2,11 +2,9 @@
 //! `rotation.rs` passes it to the handlers. If the store fails, the copy stays. If the store loses
 //! values, the host writes them back. See ADR 49.
 
-mod api;
 mod document;
 mod edit;
 mod key;
-mod limits;
 mod suspension;
 
 use std::collections::BTreeMap;
@@ -24,9 +22,9 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::api::ValuesApi;
 use self::document::DAMAGED;
-pub(crate) use self::document::HandlerValues;
+pub(crate) use self::document::{Document, Entry, HandlerValues};
+pub(crate) use self::key::SecretId;
 use self::key::SecretsKey;
 pub(crate) use self::suspension::Suspension;
 use crate::error::Result;
@@ -45,7 +43,7 @@ const LOST: &str = "the store has lost the tenant's settings and secrets; restor
 /// The values of all handlers, as far as this host knows.
 pub(crate) struct TenantValues {
     store: Arc<dyn Values>,
-    key: Option<SecretsKey>,
+    pub(crate) key: Option<SecretsKey>,
     cache: PathBuf,
     known: Mutex<Known>,
     /// Locked while the store is read, so that an older answer can't replace a newer one.

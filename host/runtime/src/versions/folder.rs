@@ -20,7 +20,7 @@ const DIRECTORY: &str = "components";
 const LAST_RUN_FILE: &str = "last-run";
 
 /// Deletes the components of all tenants but these. Blocks.
-pub(super) fn retain_tenants(state: &Path, tenants: &[String]) {
+pub(crate) fn retain_tenants(state: &Path, tenants: &[String]) {
     for folder in fs::read_dir(state.join(DIRECTORY)).into_iter().flatten().flatten() {
         // Some file systems ignore the case.
         let name = folder.file_name();
@@ -37,7 +37,7 @@ pub(super) fn retain_tenants(state: &Path, tenants: &[String]) {
     }
 }
 
-pub(super) struct Folder {
+pub(crate) struct Folder {
     handler: String,
     path: PathBuf,
     store: Arc<dyn Versions>,
@@ -46,28 +46,28 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    pub(super) fn new(state: &Path, handler: &str, store: Arc<dyn Versions>) -> Arc<Self> {
+    pub(crate) fn new(state: &Path, handler: &str, store: Arc<dyn Versions>) -> Arc<Self> {
         let path = state.join(DIRECTORY).join(handler);
         Arc::new(Self { handler: handler.to_owned(), path, store, kept: Mutex::default() })
     }
 
     /// The file needn't exist yet.
-    pub(super) fn component(self: &Arc<Self>, digest: &Digest) -> Component {
+    pub(crate) fn component(self: &Arc<Self>, digest: &Digest) -> Component {
         Component { file: self.keep(self.path_of(digest)), digest: digest.clone() }
     }
 
-    pub(super) fn last_run(&self) -> Option<Digest> {
+    pub(crate) fn last_run(&self) -> Option<Digest> {
         fs::read_to_string(self.path.join(LAST_RUN_FILE)).ok()?.try_into().ok()
     }
 
     /// False if the store can't be read.
-    pub(super) async fn is_in_history(&self, digest: &Digest) -> bool {
+    pub(crate) async fn is_in_history(&self, digest: &Digest) -> bool {
         let history = self.store.history(&self.handler).await;
         history.is_ok_and(|history| history.value.digests().contains(digest))
     }
 
     /// Also removes that version's file, unless it is in use.
-    pub(super) fn forget_last_run(&self) {
+    pub(crate) fn forget_last_run(&self) {
         let record = self.path.join(LAST_RUN_FILE);
         let _ = fs::remove_file(&record);
         self.release(&record);
@@ -111,18 +111,18 @@ impl Drop for KeptFile {
 }
 
 /// Keeps the file of a version on the disk.
-pub(super) struct Component {
+pub(crate) struct Component {
     file: KeptFile,
-    pub(super) digest: Digest,
+    pub(crate) digest: Digest,
 }
 
 impl Component {
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.file.path
     }
 
     /// Writes the file from an upload with this digest.
-    pub(super) async fn receive(&self, upload: &mut Upload) -> Result<(), DeploymentError> {
+    pub(crate) async fn receive(&self, upload: &mut Upload) -> Result<(), DeploymentError> {
         let mut new = NewFile::create(&self.file.folder).await.map_err(disk_unavailable)?;
         while let Some(bytes) = upload.read().await? {
             new.writer.write_all(&bytes).await.map_err(disk_unavailable)?;
@@ -131,7 +131,7 @@ impl Component {
     }
 
     /// Copies the file into the store.
-    pub(super) async fn copy_to_store(&self) -> Result<(), DeploymentError> {
+    pub(crate) async fn copy_to_store(&self) -> Result<(), DeploymentError> {
         let Folder { handler, store, .. } = &*self.file.folder;
 
         let mut file = File::open(self.path()).await.map_err(disk_unavailable)?;
@@ -144,7 +144,7 @@ impl Component {
     }
 
     /// Copies the file from the store, unless it is already on the disk and intact.
-    pub(super) async fn fetch(&self) -> Result<(), ComponentError> {
+    pub(crate) async fn fetch(&self) -> Result<(), ComponentError> {
         if digest_of(self.path()).await.is_ok_and(|found| found == self.digest) {
             return Ok(());
         }
@@ -169,7 +169,7 @@ impl Component {
     }
 
     /// Keeps the file for the next start, instead of the one that ran before.
-    pub(super) async fn record_as_last_run(&self) -> io::Result<()> {
+    pub(crate) async fn record_as_last_run(&self) -> io::Result<()> {
         let folder = &self.file.folder;
         if folder.last_run().as_ref() == Some(&self.digest) {
             return Ok(());

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::folder::{Component, Folder};
-use crate::grants::wait_for_grants;
+use crate::handlers::grants::wait_for_grants;
 
 /// After this many attempts, the host reports the rollout as failed, but keeps trying.
 const ATTEMPTS_UNTIL_FAILED: u32 = 3;

@@ -19,11 +19,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::folder::{self, Folder};
 use super::follower::{Follower, Progress, Wanted};
-use crate::active::ActiveConfig;
 use crate::error::run_blocking;
 use crate::handlers::LoadedHandlers;
-use crate::registry::Registry;
 use crate::rotation;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::registry::Registry;
 use crate::values::TenantValues;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -102,7 +102,7 @@ impl Followers {
     }
 
     /// How long this host has known a change. Zero unless it is the latest one that it knows.
-    pub(super) fn known_for(&self, handler: &str, number: u64) -> Duration {
+    pub(crate) fn known_for(&self, handler: &str, number: u64) -> Duration {
         let wanted = self.wanted(handler).filter(|wanted| wanted.desired.number == number);
         wanted.map(|wanted| wanted.since.elapsed()).unwrap_or_default()
     }
@@ -133,7 +133,7 @@ impl Followers {
         values.collect()
     }
 
-    pub(super) fn folder(&self, handler: &str) -> Arc<Folder> {
+    pub(crate) fn folder(&self, handler: &str) -> Arc<Folder> {
         let new = || Folder::new(&self.state, handler, self.store.clone());
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
     }
@@ -149,7 +149,7 @@ impl Followers {
     }
 
     /// If nothing has changed, sends one request to the store, or none if no handler takes uploads.
-    pub(super) async fn refresh(&self, registry: &Registry) {
+    pub(crate) async fn refresh(&self, registry: &Registry) {
         let _refreshing = self.refreshing.lock().await;
         self.update_tasks(&registry.active().handlers);
         if self.tasks.lock().is_empty() {

@@ -11,12 +11,12 @@ use pumphouse_contract::versions::{
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::folder::Component;
 use super::limiter::DeploymentLimiter;
-use crate::active::Services;
-use crate::registry::Registry;
 use crate::report::own_report;
 use crate::rotation;
+use crate::services::Services;
+use crate::subscriptions::registry::Registry;
+use crate::versions::{Component, log_change};
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
@@ -221,20 +221,6 @@ impl Deployments for Deployer {
     fn own_report(&self) -> HostReport {
         own_report(&self.services, &self.registry)
     }
-}
-
-pub(super) fn log_change(handler: &str, entry: &HistoryEntry, author: &Author) {
-    tracing::info!(
-        target: "pumphouse::audit",
-        handler,
-        change = entry.kind.label(),
-        number = entry.number,
-        version = entry.digest.short(),
-            digest = entry.digest.as_str(),
-        error = entry.error.as_deref().and_then(|error| error.lines().next()),
-        caller = author.description,
-        "handler version changed"
-    );
 }
 
 /// Dropping the result doesn't cancel the work.

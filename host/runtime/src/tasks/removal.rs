@@ -2,8 +2,6 @@
 //! living host has is suspended, until the operator restores or erases it. See ADR 61.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,43 +10,18 @@ use pumphouse_contract::store::StateError;
 use pumphouse_contract::tokens::{Token, tenant_of};
 use tokio::time::{sleep, timeout};
 
-use crate::active::Services;
-use crate::registry::Registry;
+use super::cluster;
+use crate::report;
+use crate::services::Services;
+use crate::subscriptions::registry::Registry;
 use crate::values::Suspension;
-use crate::{cluster, report};
 
 /// How often a host looks for tenants that no host has.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The [`KnownTenants`], one on each line.
-const CACHE_FILE: &str = "last-known-tenants";
 
 type Names = BTreeSet<String>;
-
-/// The tenants that this host has run, also before a restart. A tenant stays until the host has
-/// handled its removal.
-pub(crate) struct KnownTenants {
-    names: Names,
-    file: PathBuf,
-}
-
-impl KnownTenants {
-    pub(crate) fn load(state: &Path) -> Self {
-        let file = state.join(CACHE_FILE);
-        let text = fs::read_to_string(&file).unwrap_or_default();
-        Self { names: text.lines().map(str::to_owned).collect(), file }
-    }
-
-    fn set(&mut self, names: Names) {
-        if self.names != names {
-            let text: String = names.iter().flat_map(|name| [name.as_str(), "\n"]).collect();
-            // Without the file, a suspension waits for the operator.
-            let _ = fs::write(&self.file, text);
-            self.names = names;
-        }
-    }
-}
 
 pub(crate) struct TenantRemoval {
     services: Services,

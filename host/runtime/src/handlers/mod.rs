@@ -1,11 +1,14 @@
 //! Loads the configured tenants and handlers into the sandbox.
 
+pub(crate) mod components;
+pub mod grants;
+mod scan;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::StreamExt;
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::with_causes;
@@ -15,9 +18,8 @@ use pumphouse_sandbox::{
 };
 use tokio::time::timeout_at;
 
-use crate::components::{ComponentWatcher, Fallback};
+use self::components::{ComponentWatcher, Fallback};
 use crate::error::{Error, Result, run_blocking};
-use crate::grants;
 use crate::values::TenantValues;
 
 /// Maximum number of handlers that are loaded concurrently.

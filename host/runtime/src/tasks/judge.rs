@@ -10,10 +10,10 @@ use pumphouse_contract::versions::{ChangeError, Snapshot, VersionChange};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::deployer::log_change;
-use crate::active::Services;
-use crate::registry::Registry;
 use crate::report;
+use crate::services::Services;
+use crate::subscriptions::registry::Registry;
+use crate::versions::log_change;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_config::Subscription;
@@ -15,12 +15,13 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::{Cluster, PauseState, Pauses, StateError, StoreResult};
 use tokio_util::sync::CancellationToken;
 
-use crate::active::{ActiveConfig, Services};
-use crate::depths;
-use crate::open::Attempt;
-use crate::pauses::KnownPauses;
-use crate::starter;
-use crate::subscription::SubscriptionState;
+use super::active::ActiveConfig;
+use super::depths;
+use super::pauses::KnownPauses;
+use super::subscription::SubscriptionState;
+
+/// Adds a subscription's new outcomes to the timeline.
+pub(crate) type CollectCounts = Arc<dyn Fn(&SubscriptionState) + Send + Sync>;
 
 /// The subscriptions by name, and the active configuration.
 pub(crate) struct Registry {
@@ -36,6 +37,9 @@ pub(crate) struct Registry {
     pauses: Mutex<KnownPauses>,
     /// When the holds in the store end, for subscriptions that start later.
     holds: Mutex<BTreeMap<String, Instant>>,
+    collect_counts: CollectCounts,
+    /// `host.shutdown_timeout` at the start. A reload doesn't change it.
+    shutdown_timeout: Duration,
     /// Cancelled when the host stops.
     pub(crate) closing: CancellationToken,
 }
@@ -45,16 +49,19 @@ impl Registry {
         active: Arc<ActiveConfig>,
         stored_pauses: Arc<dyn Pauses>,
         pauses: KnownPauses,
+        collect_counts: CollectCounts,
     ) -> Self {
         Self {
             subscriptions: Mutex::default(),
             retired: Arc::default(),
             config_digest: Mutex::new(active.config.digest.clone()),
+            shutdown_timeout: active.config.host.shutdown_timeout,
             active: Mutex::new(active),
             reload_error: Mutex::default(),
             stored_pauses,
             pauses: Mutex::new(pauses),
             holds: Mutex::default(),
+            collect_counts,
             closing: CancellationToken::new(),
         }
     }
@@ -76,55 +83,54 @@ impl Registry {
         *self.config_digest.lock() = digest;
     }
 
-    /// Starts these subscriptions. Each replaces the one with its name.
-    pub(crate) fn start(&self, attempts: Vec<Attempt>, services: &Services) {
-        let (mut pauses, active) = (self.pauses.lock(), self.active());
+    /// Adds a subscription that has no pump yet, and retires the one with its name.
+    pub(crate) fn insert(&self, subscription: &Subscription) -> Arc<SubscriptionState> {
+        let Subscription { name, paused, .. } = subscription;
+        let mut pauses = self.pauses.lock();
         let mut subscriptions = self.subscriptions.lock();
-        for attempt in attempts {
-            let Subscription { name, paused, .. } = &attempt.subscription;
-            pauses.set_in_config(name, *paused);
-            let is_paused = pauses.is_paused(name);
-            let old = subscriptions.remove(name);
-            if let Some(old) = &old {
-                // A retired pump would still call the handler for the messages that it has
-                // received.
-                if is_paused {
-                    old.set_paused(true);
-                }
-                self.retire(old, services);
-            }
+        pauses.set_in_config(name, *paused);
+        let is_paused = pauses.is_paused(name);
 
-            let new = Arc::new(SubscriptionState::new(&attempt.subscription, old.as_deref()));
-            new.set_paused(is_paused);
-            new.set_hold(self.holds.lock().get(name).copied());
-            subscriptions.insert(name.clone(), new.clone());
-            starter::start(attempt, &new, services, &active);
+        let old = subscriptions.remove(name);
+        if let Some(old) = &old {
+            // A retired pump would still call the handler for the messages that it has received.
+            if is_paused {
+                old.set_paused(true);
+            }
+            self.retire(old);
         }
+
+        let new = Arc::new(SubscriptionState::new(subscription, old.as_deref()));
+        new.set_paused(is_paused);
+        new.set_hold(self.holds.lock().get(name).copied());
+        subscriptions.insert(name.clone(), new.clone());
+        new
     }
 
     /// Removes a subscription. Its running calls finish, and its other messages are released.
-    pub(crate) fn remove(&self, name: &str, services: &Services) {
+    pub(crate) fn remove(&self, name: &str) {
         let mut subscriptions = self.subscriptions.lock();
         if let Some(old) = subscriptions.remove(name) {
             // The drain wins over `retire`: waiting messages are released, not handled.
             old.drain();
-            self.retire(&old, services);
+            self.retire(&old);
         }
     }
 
     /// Lets a subscription finish its messages in the background, however long that takes.
-    fn retire(&self, subscription: &Arc<SubscriptionState>, services: &Services) {
+    fn retire(&self, subscription: &Arc<SubscriptionState>) {
         // Collect now: the replacement shares the counters, but may belong to another tenant.
-        services.timeline.collect(subscription);
+        (self.collect_counts)(subscription);
         subscription.retire();
         self.retired.lock().push(subscription.clone());
 
         let (subscription, retired) = (subscription.clone(), self.retired.clone());
-        let (shutdown_timeout, timeline) = (services.shutdown_timeout, services.timeline.clone());
+        let (shutdown_timeout, collect_counts) =
+            (self.shutdown_timeout, self.collect_counts.clone());
         tokio::spawn(async move {
             subscription.wait_until_finished().await;
             subscription.stop(shutdown_timeout).await;
-            timeline.collect(&subscription);
+            collect_counts(&subscription);
             retired.lock().retain(|other| !Arc::ptr_eq(other, &subscription));
         });
     }
@@ -210,6 +216,14 @@ impl Registry {
                 subscription.set_paused(is_paused);
             }
         }
+    }
+
+    /// The depth of each subscription's source, without a request to any broker.
+    pub(crate) fn last_depths(&self) -> BTreeMap<String, u64> {
+        let mut depths = depths::of_embedded_sources(&self.active());
+        let measured = self.all().into_iter();
+        depths.extend(measured.filter_map(|it| Some((it.name().to_owned(), it.source_depth()?))));
+        depths
     }
 
     pub(crate) fn warn_about_unread_queues(&self) {

@@ -4,8 +4,8 @@ use pumphouse_admin::{ValueError, ValueKind};
 use pumphouse_config::HandlerConfig;
 use pumphouse_sandbox::MIN_SECRET_BYTES;
 
-use super::document::HandlerValues;
-use crate::grants;
+use crate::handlers::grants;
+use crate::values::HandlerValues;
 
 const MAX_NAME_BYTES: usize = 64;
 const MAX_VALUE_BYTES: usize = 8 * 1024;

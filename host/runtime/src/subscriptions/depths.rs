@@ -11,14 +11,15 @@ use pumphouse_broker_common::{SinkConfig, SourceConfig};
 use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
+use pumphouse_dead_letters::IndexedDepths;
+use pumphouse_telemetry::Metrics;
 use tokio::sync::OnceCell;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::active::{ActiveConfig, Services};
+use super::active::ActiveConfig;
+use super::subscription::SubscriptionState;
 use crate::connections::Endpoints;
-use crate::registry::Registry;
-use crate::subscription::SubscriptionState;
 
 /// How long `pumphouse status` waits for the brokers.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,7 +37,8 @@ pub(crate) fn spawn(
     subscription: &Subscription,
     endpoints: &Endpoints,
     active: &ActiveConfig,
-    services: &Services,
+    metrics: &Metrics,
+    indexed_depths: &Arc<IndexedDepths>,
     stop: &CancellationToken,
 ) {
     let Endpoints { sinks, native_queue, .. } = endpoints;
@@ -56,8 +58,9 @@ pub(crate) fn spawn(
         (None, native_queue, name(subscription.source.native_dead_letter())),
     ] {
         let Some(sink) = sink.clone() else { continue };
+        let (metrics, index) = (metrics.clone(), indexed_depths.clone());
         let task =
-            watch(subscription.name.clone(), destination, sink, name_in_index, services.clone());
+            watch(subscription.name.clone(), destination, sink, name_in_index, metrics, index);
         tokio::spawn(stop.clone().run_until_cancelled_owned(task));
     }
 }
@@ -69,7 +72,8 @@ async fn watch(
     destination: Option<Destination>,
     sink: Arc<dyn Sink>,
     name_in_index: Option<String>,
-    Services { metrics, indexed_depths, .. }: Services,
+    metrics: Metrics,
+    indexed_depths: Arc<IndexedDepths>,
 ) {
     let complete = |depth| {
         let (name, index) = (&name_in_index, &indexed_depths);
@@ -143,14 +147,6 @@ pub(crate) fn spawn_for_source(
             sleep(SOURCE_INTERVAL).await;
         }
     }));
-}
-
-/// The depth of each subscription's source, without a request to any broker.
-pub(crate) fn last_known(registry: &Registry) -> BTreeMap<String, u64> {
-    let mut depths = of_embedded_sources(&registry.active());
-    let measured = registry.all().into_iter();
-    depths.extend(measured.filter_map(|it| Some((it.name().to_owned(), it.source_depth()?))));
-    depths
 }
 
 /// The number of messages in each subscription's source, if its broker reports it.

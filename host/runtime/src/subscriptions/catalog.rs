@@ -7,8 +7,8 @@ use pumphouse_config::{RejectionDestination, Subscription};
 use pumphouse_contract::ports::{BoxFuture, Ordering, Sink, Source};
 use pumphouse_dead_letters::{Catalog, DestinationInfo, Publishing, Target};
 
-use crate::active::ActiveConfig;
-use crate::registry::Registry;
+use super::active::ActiveConfig;
+use super::registry::Registry;
 
 const REMOVED: &str = "it was removed from the configuration";
 

@@ -16,9 +16,9 @@ use pumphouse_dead_letters::Publishing;
 use pumphouse_pump::is_host_metadata;
 use tokio::time::timeout;
 
-use crate::active::ActiveConfig;
-use crate::catalog::publishing;
-use crate::registry::Registry;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::catalog::publishing;
+use crate::subscriptions::registry::Registry;
 
 const MAX_PER_MINUTE: usize = 60;
 /// Shorter than the time after which the admin API closes a connection.

@@ -1,7 +1,5 @@
 //! Deploys a handler's component whenever its file changes.
 
-mod scan;
-
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,9 +9,9 @@ use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::grants::wait_for_grants;
+use super::grants::wait_for_grants;
+use super::scan::{FileState, Scanner};
 use crate::watch::RepeatCounter;
-use scan::{FileState, Scanner};
 
 /// How much longer a reload waits for the earlier version to start, if the file loads slowly.
 const FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -12,7 +12,7 @@ use pumphouse_contract::ports::Capabilities;
 use pumphouse_contract::{Rule, SubscriptionInfo, review};
 use tokio::time::timeout;
 
-use crate::connections::{Connections, Endpoints, SharedSinks};
+use super::{Connections, Endpoints, SharedSinks};
 
 /// Maximum duration of one attempt to open a subscription.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);

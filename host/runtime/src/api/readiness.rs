@@ -9,8 +9,8 @@ use pumphouse_contract::ports::State;
 use pumphouse_sandbox::LoadedHandler;
 use tokio::time::Instant;
 
-use crate::active::Services;
-use crate::registry::Registry;
+use crate::services::Services;
+use crate::subscriptions::registry::Registry;
 use crate::versions::Followers;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,5 +1,4 @@
-//! Keeps a host in step with the others that share its store. Once a second, it sends a heartbeat
-//! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
+//! This host among the others that share its store. `tasks/cluster.rs` keeps it up to date.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,20 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join as join_both, join_all};
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_admin::HostReport;
 use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
 use pumphouse_telemetry::SharedStoreStatus;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::{Instant, sleep};
 
-use crate::active::Services;
-use crate::registry::Registry;
-use crate::report::own_report;
-
-const INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the writes of handlers that ask for holds all the time.
 const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of living hosts, for a start while the store is unavailable.
@@ -105,7 +98,7 @@ impl Membership {
         self.contact.lock().last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT)
     }
 
-    async fn heartbeat(
+    pub(crate) async fn heartbeat(
         &self,
         cluster: &dyn Cluster,
         report: impl FnOnce() -> HostReport,
@@ -114,7 +107,7 @@ impl Membership {
         cluster.heartbeat(report().encode()).await
     }
 
-    fn set_living_hosts(&self, hosts: u32) {
+    pub(crate) fn set_living_hosts(&self, hosts: u32) {
         if self.had_outage() {
             self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
         } else if self.living_hosts.swap(hosts, Ordering::Relaxed) != hosts {
@@ -123,7 +116,7 @@ impl Membership {
         }
     }
 
-    fn record(&self, error: Option<StateError>, knows_pauses: bool) {
+    pub(crate) fn record(&self, error: Option<StateError>, knows_pauses: bool) {
         let mut contact = self.contact.lock();
         match (&contact.error, &error) {
             (None, Some(error)) => tracing::error!(problem = %error, "shared store unavailable"),
@@ -137,58 +130,19 @@ impl Membership {
         contact.error = error;
         contact.knows_pauses = knows_pauses;
     }
-}
 
-/// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
-pub(crate) async fn join(services: &Services, registry: &Registry) {
-    if let Some(cluster) = &services.store.cluster {
-        exchange(&**cluster, || own_report(services, registry).joining(), services, registry).await;
-    }
-}
-
-/// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
-pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StateError> {
-    let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
-    services.membership.heartbeat(cluster, || own_report(services, registry)).await.map(drop)
-}
-
-/// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
-pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: CancellationToken) {
-    let Some(cluster) = services.store.cluster.as_deref() else { return };
-    let exchanges = async {
+    /// Writes new holds to the store, and never returns.
+    ///
+    /// Drops a hold that can't be stored. The other hosts' handlers then ask for their own.
+    pub(crate) async fn send_holds(&self, cluster: &dyn Cluster) {
         loop {
-            sleep(INTERVAL).await;
-            exchange(cluster, || own_report(&services, &registry), &services, &registry).await;
+            self.has_new_holds.notified().await;
+            let holds = std::mem::take(&mut *self.new_holds.lock());
+
+            let now = Instant::now();
+            join_all(holds.iter().map(|(name, end)| cluster.hold(name, end.duration_since(now))))
+                .await;
+            sleep(MIN_HOLD_INTERVAL).await;
         }
-    };
-
-    stop.run_until_cancelled(join_both(exchanges, send_holds(cluster, &services.membership))).await;
-    let _ = timeout(INTERVAL, cluster.leave()).await;
-}
-
-/// Two requests, because a store that is full or read-only can still report the pauses.
-async fn exchange(
-    cluster: &dyn Cluster,
-    report: impl FnOnce() -> HostReport,
-    services: &Services,
-    registry: &Registry,
-) {
-    let membership = &services.membership;
-    let pauses = registry.refresh_pauses(cluster);
-    let (hosts, pauses) = join_both(membership.heartbeat(cluster, report), pauses).await;
-
-    let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
-    membership.record(pauses.and(hosts).err(), registry.knows_pauses());
-}
-
-/// Drops a hold that can't be stored. The other hosts' handlers then ask for their own.
-async fn send_holds(cluster: &dyn Cluster, membership: &Membership) {
-    loop {
-        membership.has_new_holds.notified().await;
-        let holds = std::mem::take(&mut *membership.new_holds.lock());
-
-        let now = Instant::now();
-        join_all(holds.iter().map(|(name, end)| cluster.hold(name, end.duration_since(now)))).await;
-        sleep(MIN_HOLD_INTERVAL).await;
     }
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::fs::Mode;
 
-use crate::token::{ADDRESS_FILE, TOKEN_FILE};
+use super::token::{ADDRESS_FILE, TOKEN_FILE};
 
 /// All permissions of the group and of other users.
 const OTHERS: u32 = 0o077;

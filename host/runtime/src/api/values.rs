@@ -5,11 +5,10 @@ use std::sync::Arc;
 use pumphouse_admin::{ValueError, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort};
 use pumphouse_contract::Clock;
 
-use super::document::{Document, Entry, HandlerValues};
-use super::key::SecretId;
-use super::{TenantValues, limits};
-use crate::grants;
-use crate::registry::Registry;
+use super::value_limits;
+use crate::handlers::grants;
+use crate::subscriptions::registry::Registry;
+use crate::values::{Document, Entry, HandlerValues, SecretId, TenantValues};
 
 pub(crate) struct ValuesApi {
     pub(crate) values: Arc<TenantValues>,
@@ -65,8 +64,11 @@ impl ValuesPort for ValuesApi {
             let ValueKey { handler, kind, name } = key;
             let active = self.registry.active();
             let removed = || ValueError::NotFound(format!("handler {handler} was removed"));
-            limits::check_name(active.config.handlers.get(handler).ok_or_else(removed)?, name)?;
-            limits::check_value(kind, &value)?;
+            value_limits::check_name(
+                active.config.handlers.get(handler).ok_or_else(removed)?,
+                name,
+            )?;
+            value_limits::check_value(kind, &value)?;
 
             let value = match kind {
                 ValueKind::Setting => value,
@@ -83,7 +85,7 @@ impl ValuesPort for ValuesApi {
                     return Err(ValueError::Conflict(problem));
                 }
                 let secrets_key = self.values.key.as_ref();
-                limits::check_total(&HandlerValues::decrypt(handler, document, secrets_key))
+                value_limits::check_total(&HandlerValues::decrypt(handler, document, secrets_key))
             };
             self.edit(handler, change).await
         })

@@ -1,5 +1,12 @@
 //! Connects the admin API to the running host.
 
+mod deployer;
+mod limiter;
+mod readiness;
+mod test_messages;
+mod value_limits;
+mod values;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -13,18 +20,17 @@ use pumphouse_telemetry::HostStatus;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::active::Services;
+use self::deployer::Deployer;
+use self::test_messages::TestPublisher;
+use self::values::ValuesApi;
 use crate::error::{Error, Result};
-use crate::logs::FlushedLogs;
-use crate::readiness;
-use crate::registry::Registry;
-use crate::removal::TenantRemoval;
+use crate::log_flush::FlushedLogs;
 use crate::report;
-use crate::test_messages::TestPublisher;
+use crate::services::Services;
+use crate::state_folder::token::AdminToken;
+use crate::subscriptions::registry::Registry;
+use crate::tasks::removal::TenantRemoval;
 use crate::timeline::TimelineApi;
-use crate::token::AdminToken;
-use crate::values::ValuesApi;
-use crate::versions::Deployer;
 
 /// The host's ports, before they answer requests. Each may be switched off.
 pub(crate) struct Listeners {

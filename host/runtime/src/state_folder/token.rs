@@ -17,13 +17,13 @@ use tokio::sync::watch;
 
 use crate::error::{Error, Result};
 
-pub(super) const TOKEN_FILE: &str = "admin.token";
-pub(super) const ADDRESS_FILE: &str = "admin.address";
+pub(crate) const TOKEN_FILE: &str = "admin.token";
+pub(crate) const ADDRESS_FILE: &str = "admin.address";
 /// How often the host reads its token again.
 const READ_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The token of the running host.
-pub(super) struct AdminToken {
+pub(crate) struct AdminToken {
     current: watch::Receiver<String>,
     link: Option<PathBuf>,
 }
@@ -31,7 +31,7 @@ pub(super) struct AdminToken {
 impl AdminToken {
     /// Reads or generates the token. The caller must have locked the state directory and bound the
     /// port.
-    pub(super) fn open(host: &Host, address: SocketAddr) -> Result<Self> {
+    pub(crate) fn open(host: &Host, address: SocketAddr) -> Result<Self> {
         let secret = match &host.admin_token {
             Some(secret) => {
                 // The commands must not find the token of an earlier start.
@@ -49,7 +49,7 @@ impl AdminToken {
         Ok(Self { current, link: create_link(&host.state, address.port()) })
     }
 
-    pub(super) fn subscribe(&self) -> watch::Receiver<String> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<String> {
         self.current.clone()
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use pumphouse_config::Subscription;
 use tokio::time::sleep;
 
-use crate::active::ActiveConfig;
+use super::active::ActiveConfig;
+use super::subscription::SubscriptionState;
 use crate::connections::{Connections, Validity};
-use crate::subscription::SubscriptionState;
 
 const MIN_INTERVAL: Duration = Duration::from_secs(15);
 /// Many subscriptions are checked less often, because brokers limit the rate of these requests.

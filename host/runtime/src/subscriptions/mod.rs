@@ -1,0 +1,10 @@
+//! What a host runs now: its configuration, and a pump for each subscription. Start at
+//! `registry.rs`.
+
+pub(crate) mod active;
+pub(crate) mod catalog;
+pub(crate) mod depths;
+pub(crate) mod pauses;
+pub(crate) mod registry;
+pub(crate) mod subscription;
+pub(crate) mod validation;

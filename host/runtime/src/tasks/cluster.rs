@@ -1,0 +1,59 @@
+//! Keeps a host in step with the others that share its store. Once a second, it sends a heartbeat
+//! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join as join_both;
+use pumphouse_admin::HostReport;
+use pumphouse_contract::store::{Cluster, StateError};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::report::own_report;
+use crate::services::Services;
+use crate::subscriptions::registry::Registry;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
+pub(crate) async fn join(services: &Services, registry: &Registry) {
+    if let Some(cluster) = &services.store.cluster {
+        exchange(&**cluster, || own_report(services, registry).joining(), services, registry).await;
+    }
+}
+
+/// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
+pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StateError> {
+    let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
+    services.membership.heartbeat(cluster, || own_report(services, registry)).await.map(drop)
+}
+
+/// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
+pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: CancellationToken) {
+    let Some(cluster) = services.store.cluster.as_deref() else { return };
+    let exchanges = async {
+        loop {
+            sleep(INTERVAL).await;
+            exchange(cluster, || own_report(&services, &registry), &services, &registry).await;
+        }
+    };
+
+    stop.run_until_cancelled(join_both(exchanges, services.membership.send_holds(cluster))).await;
+    let _ = timeout(INTERVAL, cluster.leave()).await;
+}
+
+/// Two requests, because a store that is full or read-only can still report the pauses.
+async fn exchange(
+    cluster: &dyn Cluster,
+    report: impl FnOnce() -> HostReport,
+    services: &Services,
+    registry: &Registry,
+) {
+    let membership = &services.membership;
+    let pauses = registry.refresh_pauses(cluster);
+    let (hosts, pauses) = join_both(membership.heartbeat(cluster, report), pauses).await;
+
+    let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
+    membership.record(pauses.and(hosts).err(), registry.knows_pauses());
+}
