@@ -8,12 +8,12 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::dead_letters::DeadLetters;
-use pumphouse_contract::logs::Logs;
 use pumphouse_contract::ports::{
-    Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
+    Deliveries, EffectiveLimits, Handlers, Queues, StoreError, Subscriptions, Tenants,
 };
-use pumphouse_contract::tokens::{SignInCodes, Tokens};
+use pumphouse_store::dead_letters::DeadLetters;
+use pumphouse_store::logs::Logs;
+use pumphouse_store::tokens::{SignInCodes, Tokens};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Number, Value};
@@ -154,8 +154,8 @@ impl From<QueryRejection> for ApiError {
     }
 }
 
-impl From<StateError> for ApiError {
-    fn from(error: StateError) -> Self {
+impl From<StoreError> for ApiError {
+    fn from(error: StoreError) -> Self {
         Self(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
     }
 }

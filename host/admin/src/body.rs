@@ -14,7 +14,7 @@ use axum::Json;
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use axum::http::{StatusCode, header};
-use pumphouse_contract::dead_letters::MAX_IDS_PER_JOB;
+use pumphouse_store::dead_letters::MAX_IDS_PER_JOB;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};

@@ -9,7 +9,8 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use pumphouse_contract::tokens::{Role, Token, tenant_of};
+use pumphouse_contract::names::tenant_of;
+use pumphouse_store::tokens::{Role, Token};
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::activity::{DeliveryRecord, PublishedMessage};
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::tokens::Role;
+use pumphouse_store::tokens::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::IntoParams;

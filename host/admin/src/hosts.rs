@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::Condition;
-use pumphouse_contract::store::{HOST_TIMEOUT, Heartbeat, StateError, StoreResult};
-use pumphouse_contract::versions::short_digest;
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::{HOST_TIMEOUT, Heartbeat};
 use serde::Serialize;
 use tokio::time::timeout;
 use utoipa::ToSchema;
@@ -21,7 +22,7 @@ pub trait Hosts: Send + Sync {
     fn own_report(&self) -> HostReport;
 
     /// Why this host's last heartbeat failed, if it did.
-    fn store_error(&self) -> Option<StateError>;
+    fn store_error(&self) -> Option<StoreError>;
 
     /// Whether the store has failed a moment ago. Other hosts then look dead until their next
     /// heartbeat.

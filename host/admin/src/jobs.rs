@@ -10,10 +10,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::dead_letters::{
+use pumphouse_store::dead_letters::{
     Filter, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via,
 };
-use pumphouse_contract::tokens::Role;
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 

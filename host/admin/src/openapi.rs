@@ -1,6 +1,6 @@
 //! Completes the OpenAPI description with what the endpoints' attributes can't say.
 
-use pumphouse_contract::dead_letters::JobStatus;
+use pumphouse_store::dead_letters::JobStatus;
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 

@@ -2,7 +2,7 @@
 
 use axum::extract::Path;
 use axum::http::StatusCode;
-use pumphouse_contract::ports::{BoxFuture, StateError};
+use pumphouse_contract::ports::{BoxFuture, StoreError};
 
 use crate::api::{ApiError, ApiResult, Problem};
 use crate::caller::Caller;
@@ -46,7 +46,7 @@ pub enum RemovalError {
     NoData,
     /// The store failed.
     #[error("the change may be incomplete; repeat the command: {0}")]
-    Store(#[from] StateError),
+    Store(#[from] StoreError),
 }
 
 impl From<RemovalError> for ApiError {

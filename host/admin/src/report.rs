@@ -6,10 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Tenants};
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::short_digest;
 use serde::{Deserialize, Serialize};
 
 use crate::bindings::BindingCounts;

@@ -7,7 +7,7 @@ use axum::extract::{Extension, Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
-use pumphouse_contract::tokens::Role;
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};

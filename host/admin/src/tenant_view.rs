@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::activity::DeliveryPage;
-use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
-    tenant_of_job,
-};
 use pumphouse_contract::isolation::IsolationStatus;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
     TenantStatus, Tenants, UnreadQueue,
 };
-use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
-use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::Heartbeat;
+use pumphouse_store::dead_letters::{
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    tenant_of_job,
+};
 
 use crate::api::AdminPorts;
 use crate::hosts::Hosts;
@@ -220,7 +221,7 @@ impl Hosts for TenantHosts {
         self.all.own_report().for_tenant(&self.tenant)
     }
 
-    fn store_error(&self) -> Option<StateError> {
+    fn store_error(&self) -> Option<StoreError> {
         self.all.store_error()
     }
 

@@ -6,8 +6,9 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Usage;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
-use pumphouse_contract::tokens::{Role, tenant_of};
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -4,7 +4,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, PublishError};
-use pumphouse_contract::tokens::Role;
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -6,11 +6,11 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::timeline::VersionChange;
-use pumphouse_contract::tokens::Role;
-use pumphouse_contract::versions::short_digest;
+use pumphouse_store::timeline::VersionChange;
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::tokens::{self, Token, Tokens};
+use pumphouse_store::tokens::{self, Token, Tokens};
 use tokio::time::{Instant, timeout};
 
 /// A revoked token can start requests for at most this long. Open requests can last twice as long.

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::tokens::{self, Role, Token};
+use pumphouse_store::tokens::{self, Role, Token};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

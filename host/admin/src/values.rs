@@ -3,8 +3,8 @@
 use axum::extract::Path;
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{BoxFuture, StateError};
-use pumphouse_contract::tokens::Role;
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -41,7 +41,7 @@ pub enum ValueError {
     NotFound(String),
     /// The store failed. The change may still have been applied.
     #[error(transparent)]
-    Store(#[from] StateError),
+    Store(#[from] StoreError),
 }
 
 impl From<ValueError> for ApiError {

@@ -32,7 +32,7 @@ pub(crate) async fn open(_url: &Secret) -> Result<Store> {
 /// Opens the databases of handlers. It keeps them away from the store.
 #[cfg(feature = "postgres")]
 pub(crate) fn databases(store_url: Option<&Secret>) -> Option<Arc<dyn Databases>> {
-    Some(pumphouse_postgres::databases(store_url.map(pumphouse_runtime::url_reader)))
+    Some(pumphouse_sql::databases(store_url.map(pumphouse_runtime::url_reader)))
 }
 
 #[cfg(not(feature = "postgres"))]

@@ -14,10 +14,20 @@ use utoipa::ToSchema;
 
 use crate::Message;
 use crate::ports::Version;
-use crate::versions::CanaryPlan;
 
 /// A canary is rolled back when it has failed this many messages.
 pub const MAX_FAILURES: u64 = 3;
+
+/// The share of a canary, and what it needs to be promoted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CanaryPlan {
+    /// Its share of the messages.
+    pub percent: u8,
+    /// How long it must run.
+    pub min_seconds: u64,
+    /// How many messages it must handle.
+    pub min_messages: u64,
+}
 
 /// Whether a canary with this share gets a message. The answer is the same on all hosts and in all
 /// releases, and for all messages with the same ordering key.

@@ -201,7 +201,8 @@ pub fn shorten(text: &str, max: usize) -> String {
 
 /// Replaces characters that some brokers refuse by U+FFFD: U+FFFE, U+FFFF, and control characters
 /// except tabs and line breaks.
-pub(crate) fn clean(text: &str) -> String {
+#[must_use]
+pub fn clean(text: &str) -> String {
     let is_refused = |c: char| match c {
         '\t' | '\n' | '\r' => false,
         '\u{fffe}' | '\u{ffff}' => true,

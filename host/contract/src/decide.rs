@@ -110,7 +110,7 @@ pub enum RejectionCause {
 
 /// Starts the description of an undecodable message. It is part of the format of dead letters, and
 /// not only a text: the metadata has no other sign that the body needs correcting (D-5).
-pub(crate) const UNDECODABLE_MARKER: &str = "the message could not be decoded: ";
+pub const UNDECODABLE_MARKER: &str = "the message could not be decoded: ";
 
 /// Says that the original of a dead letter has changed its handler's database (T-6). It is part of
 /// the format of dead letters too: a redrive must not repeat that transaction (T-7).
@@ -119,7 +119,7 @@ pub const COMMITTED_MARKER: &str =
 
 impl RejectionCause {
     /// Finds the fault's own text in the text of a cause. `None` if the cause has no fault.
-    pub(crate) fn fault_in(text: &str) -> Option<&str> {
+    pub fn fault_in(text: &str) -> Option<&str> {
         let prefixes = ["max_deliveries reached: ", "retry.window is over: ", "handler failed ("];
         let is_from_host = prefixes.iter().any(|prefix| text.starts_with(prefix));
         if !is_from_host {

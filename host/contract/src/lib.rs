@@ -36,7 +36,7 @@ pub mod activity;
 pub mod canary;
 pub mod copy;
 pub mod count;
-pub mod dead_letters;
+mod dead_letter_result;
 pub mod decide;
 pub mod effective_limits;
 mod error;
@@ -47,8 +47,8 @@ pub mod http_rule;
 pub mod isolation;
 pub mod lambda;
 pub mod lease;
-pub mod logs;
 pub mod message;
+pub mod names;
 pub mod network;
 pub mod observe;
 pub mod ordering_key;
@@ -59,15 +59,12 @@ pub mod routing;
 pub mod settings;
 pub mod store;
 pub mod time;
-pub mod timeline;
-pub mod tokens;
 pub mod trace;
 pub mod usage;
-pub mod values;
-pub mod versions;
 
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};
 pub use count::{BrokerCount, Count};
+pub use dead_letter_result::DeadLetterResult;
 pub use decide::{
     Admission, Decision, DeliveryInfo, RejectionCause, admit, decide, estimate_age, full_backoff,
     short_backoff,

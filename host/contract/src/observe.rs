@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::dead_letters::DeadLetterResult;
+use crate::dead_letter_result::DeadLetterResult;
 use crate::decide::Decision;
 use crate::policy::Destination;
 use crate::ports::SettleFailure;

@@ -4,7 +4,7 @@
 //! key, because refusing or changing it would lose a dead letter or its order.
 
 use crate::copy::shorten;
-use crate::dead_letters::hash;
+use crate::names::hash;
 
 /// The longest key that Pub/Sub allows. SQS allows less.
 const MAX_BYTES: usize = 1_024;

@@ -245,6 +245,35 @@ impl CallReport {
     }
 }
 
+/// The outcomes in some period. They mean the same as in [`Activity`](crate::activity::Activity).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Counts {
+    /// Acknowledgements that the broker or the store has confirmed.
+    pub handled: u64,
+    /// Calls that the handler answered with `defer`.
+    pub deferred: u64,
+    /// Calls that ended with a fault.
+    pub failed: u64,
+    /// Messages that the handler or the host rejected.
+    pub rejected: u64,
+}
+
+impl Counts {
+    /// All outcomes together.
+    #[must_use]
+    pub fn total(&self) -> u64 {
+        self.handled + self.deferred + self.failed + self.rejected
+    }
+
+    /// Adds the outcomes of another period, subscription or host.
+    pub fn add(&mut self, other: &Self) {
+        self.handled += other.handled;
+        self.deferred += other.deferred;
+        self.failed += other.failed;
+        self.rejected += other.rejected;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 use pumphouse_contract::routing::all_handlers;
-use pumphouse_contract::tokens::tenant_of;
 use pumphouse_pump::Pump;
 
 /// The rejection destinations and subscriptions of a host. Errors are texts for the operator.

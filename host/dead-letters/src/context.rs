@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
-use pumphouse_contract::store::{State, StateError, Store};
-use pumphouse_contract::tokens::Tokens;
+use pumphouse_contract::store::{KeyStore, StoreError};
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
+use pumphouse_store::tokens::Tokens;
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
@@ -30,13 +31,13 @@ pub(crate) struct Context {
     pub(crate) catalog: Arc<dyn Catalog>,
     pub(crate) clock: Arc<dyn Clock>,
     /// Has the leases of the destinations.
-    pub(crate) state: Arc<dyn State>,
+    pub(crate) state: Arc<dyn KeyStore>,
     pub(crate) tokens: Arc<dyn Tokens>,
 }
 
 impl Context {
     pub(crate) fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
-        let (index, state) = (store.dead_letters.clone(), store.state.clone());
+        let (index, state) = (store.dead_letters.clone(), store.keys.clone());
         Self {
             index,
             overflow: Mutex::default(),
@@ -65,7 +66,7 @@ impl Context {
     }
 
     /// The dead letter with this id, if the host has its message. Never matches a message's id.
-    pub(crate) async fn letter(&self, id: &str) -> Result<Option<DeadLetter>, StateError> {
+    pub(crate) async fn letter(&self, id: &str) -> Result<Option<DeadLetter>, StoreError> {
         match self.index.get(id.to_owned()).await? {
             Some(letter) if letter.entry.id == id => Ok(Some(letter)),
             _ => Ok(self.overflow.lock().get(id).cloned()),
@@ -127,7 +128,7 @@ impl Context {
         &self,
         destination: Option<&str>,
         mut visit: impl FnMut(Entry),
-    ) -> Result<(), StateError> {
+    ) -> Result<(), StoreError> {
         let configured = self.destination_names();
         let mut after = None;
         loop {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{EntryCount, EntryState, Index};
 use pumphouse_contract::ports::Depth;
+use pumphouse_store::dead_letters::{EntryCount, EntryState, Index};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 

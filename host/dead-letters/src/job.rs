@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{DeadLetterReport, DeadLetterResult, Entry, JobRequest};
 use pumphouse_contract::settings::Rate;
+use pumphouse_contract::{DeadLetterResult, Timestamp};
 use pumphouse_pump::RateLimiter;
+use pumphouse_store::dead_letters::{DeadLetterReport, Entry, JobRequest};
 
 use crate::progress::Progress;
 

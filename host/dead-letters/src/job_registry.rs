@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::dead_letters::tenant_of_job;
+use pumphouse_store::dead_letters::tenant_of_job;
 
 use crate::progress::Progress;
 
@@ -70,9 +70,8 @@ impl JobRegistry {
 
 #[cfg(test)]
 mod tests {
-    use pumphouse_contract::dead_letters::{
-        DeadLetterReport, DeadLetterResult, Filter, JobRequest, Operation, Owner,
-    };
+    use pumphouse_contract::DeadLetterResult;
+    use pumphouse_store::dead_letters::{DeadLetterReport, Filter, JobRequest, Operation, Owner};
 
     use super::*;
 

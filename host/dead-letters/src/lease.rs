@@ -6,8 +6,10 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::dead_letters::LEASE_LOST;
-use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State};
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyKind, KeyLock, KeyStore, LockResult,
+};
+use pumphouse_store::dead_letters::LOCK_LOST;
 use tokio::time::{Instant, sleep};
 
 use crate::context::JobResult;
@@ -21,8 +23,8 @@ const TURN: Duration = Duration::from_secs(5);
 
 /// The right to read a destination. It ends when it's dropped, or when its host dies.
 pub(crate) struct DestinationLease<'a> {
-    state: &'a dyn State,
-    lease: KeyLease,
+    state: &'a dyn KeyStore,
+    lease: KeyLock,
     /// The job that reads the destination next holds this key.
     next_key: Key,
     turn_ends_at: Mutex<Option<Instant>>,
@@ -30,7 +32,7 @@ pub(crate) struct DestinationLease<'a> {
 
 impl<'a> DestinationLease<'a> {
     /// Waits until no other job reads the destination.
-    pub(crate) async fn acquire(state: &'a dyn State, destination: &str) -> JobResult<Self> {
+    pub(crate) async fn acquire(state: &'a dyn KeyStore, destination: &str) -> JobResult<Self> {
         let key = Key { kind: KeyKind::Destination, scope: "".into(), name: destination.into() };
         let next_key = Key { scope: "next".into(), ..key.clone() };
 
@@ -49,11 +51,11 @@ impl<'a> DestinationLease<'a> {
         }
 
         *self.turn_ends_at.lock() = Some(now + TURN);
-        Ok(!matches!(self.state.lease(&self.next_key).await?, LeaseResult::Granted(_)))
+        Ok(!matches!(self.state.lock(&self.next_key).await?, LockResult::Granted(_)))
     }
 
     /// For writes to the index, which checks the lease itself.
-    pub(crate) fn key_lease(&self) -> &KeyLease {
+    pub(crate) fn key_lease(&self) -> &KeyLock {
         &self.lease
     }
 
@@ -62,8 +64,8 @@ impl<'a> DestinationLease<'a> {
     pub(crate) async fn confirm(&self) -> JobResult {
         loop {
             let asked_at = Instant::now();
-            if self.state.commit(&self.lease, Change::Renew).await? == CommitResult::LeaseLost {
-                return Err(LEASE_LOST.into());
+            if self.state.commit(&self.lease, Change::Renew).await? == CommitResult::LockLost {
+                return Err(LOCK_LOST.into());
             }
             if asked_at.elapsed() < MAX_ANSWER_AGE {
                 return Ok(());
@@ -72,9 +74,9 @@ impl<'a> DestinationLease<'a> {
     }
 }
 
-async fn wait_for_lease(state: &dyn State, key: &Key) -> JobResult<KeyLease> {
+async fn wait_for_lease(state: &dyn KeyStore, key: &Key) -> JobResult<KeyLock> {
     loop {
-        if let LeaseResult::Granted(lease) = state.lease(key).await? {
+        if let LockResult::Granted(lease) = state.lock(key).await? {
             return Ok(lease);
         }
         sleep(BUSY_PAUSE).await;

@@ -7,12 +7,12 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use pumphouse_contract::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive};
-//! use pumphouse_contract::store::StateError;
+//! use pumphouse_store::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive};
+//! use pumphouse_contract::store::StoreError;
 //! use pumphouse_dead_letters::DeadLetterService;
 //!
 //! /// Redrives the dead letters of `billing`, and prints their results.
-//! async fn redrive(service: &DeadLetterService) -> Result<(), StateError> {
+//! async fn redrive(service: &DeadLetterService) -> Result<(), StoreError> {
 //!     let request = JobRequest {
 //!         operation: Operation::Redrive(Redrive::default()),
 //!         filter: Filter { subscription: Some("billing".into()), ..Filter::default() },

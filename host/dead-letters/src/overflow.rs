@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use pumphouse_contract::dead_letters::DeadLetter;
+use pumphouse_store::dead_letters::DeadLetter;
 
 const MAX_BYTES: usize = 64 << 20;
 /// An estimate for the entry.

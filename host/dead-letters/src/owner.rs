@@ -1,6 +1,6 @@
 //! Checks whether a dead letter belongs to the tenant that its metadata names (D-3).
 
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter};
+use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter};
 use tokio::sync::OnceCell;
 
 use crate::catalog::DestinationInfo;

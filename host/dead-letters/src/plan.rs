@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use pumphouse_contract::dead_letters::{Entry, EntryState, Filter, Stored};
+use pumphouse_store::dead_letters::{Entry, EntryState, Filter, Stored};
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult, PAGE_SIZE};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::dead_letters::{DeadLetterReport, JobRequest, JobStatus};
+use pumphouse_store::dead_letters::{DeadLetterReport, JobRequest, JobStatus};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::try_join;
 use futures_util::stream::FuturesUnordered;
-use pumphouse_contract::dead_letters::{
+use pumphouse_contract::ports::StoreError;
+use pumphouse_store::dead_letters::{
     DestinationCount, Entry, EntryCount, EntryState, Filter, Page, Query, Stored, Summary,
 };
-use pumphouse_contract::ports::StateError;
 use tokio::time::sleep;
 
 use crate::context::{Context, NO_ROOM};
@@ -24,7 +24,7 @@ const RECORD_DELAY: Duration = Duration::from_millis(200);
 /// The brokers' counts, by destination.
 type Depths = HashMap<String, Option<u64>>;
 
-pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StateError> {
+pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StoreError> {
     let depths = read_depths(context).await;
     let summary = count(context, filter, &depths).await?;
     if !summary.destinations.iter().any(DestinationCount::has_unknown) {
@@ -45,7 +45,7 @@ async fn read_depths(context: &Context) -> Depths {
     answers.take_until(sleep(DEPTH_TIMEOUT)).collect().await
 }
 
-async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Summary, StateError> {
+async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Summary, StoreError> {
     let configured = context.destination_names();
     let new_count = |name: &String| DestinationCount {
         name: name.clone(),
@@ -93,7 +93,7 @@ pub(crate) async fn list(
     filter: &Filter,
     after: Option<String>,
     limit: usize,
-) -> Result<Page, StateError> {
+) -> Result<Page, StoreError> {
     let query = query_for(context, filter);
     let mut entries = context.index.list(query, after, limit.saturating_add(1)).await?;
 
@@ -134,7 +134,7 @@ async fn find_unknown_owners(
 async fn find_without_message(
     context: &Context,
     entries: &[Entry],
-) -> Result<Vec<String>, StateError> {
+) -> Result<Vec<String>, StoreError> {
     let ids: Vec<_> = entries.iter().map(|entry| entry.id.clone()).collect();
     let stored = context.index.stored(ids.clone()).await?;
 

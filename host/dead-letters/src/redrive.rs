@@ -7,14 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::{is_dead_letter, names, shorten};
-use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetterResult, Entry, JobRequest, Redrive, Via,
-};
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::{Message, Outgoing};
+use pumphouse_contract::{DeadLetterResult, Message, Outgoing};
 use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
+use pumphouse_store::dead_letters::{DeadLetter, Entry, JobRequest, Redrive, Via};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{Entry, JobRequest};
+use pumphouse_store::dead_letters::{Entry, JobRequest};
 
 pub(crate) struct Selection<'a> {
     pub(crate) request: &'a JobRequest,

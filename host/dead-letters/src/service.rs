@@ -7,10 +7,11 @@ use std::time::Duration;
 use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{
+use pumphouse_store::Store;
+use pumphouse_store::cluster::Cluster;
+use pumphouse_store::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
 };
-use pumphouse_contract::store::{Cluster, Store};
 use tokio_util::task::TaskTracker;
 
 use crate::catalog::Catalog;

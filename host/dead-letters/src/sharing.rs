@@ -6,8 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::{JobStatus, Jobs, SavedJob};
-use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::cluster::{Cluster, HOST_TIMEOUT};
+use pumphouse_store::dead_letters::{JobStatus, Jobs, SavedJob};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 
@@ -69,7 +70,7 @@ pub(crate) async fn wait(
     job: &str,
     skip: usize,
     wait: Duration,
-) -> Result<Option<JobStatus>, StateError> {
+) -> Result<Option<JobStatus>, StoreError> {
     let started_at = Instant::now();
     loop {
         let Some(SavedJob { mut status, is_host_lost }) = jobs.poll(job, skip).await? else {

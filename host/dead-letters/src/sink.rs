@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::dead_letters::{DeadLetter, Index};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing, RejectionMetadata};
+use pumphouse_store::dead_letters::{DeadLetter, Index};
 
 /// A rejection destination that records each confirmed dead letter in the index.
 pub struct IndexingSink {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::activity::{Activity, RecentError};
-use pumphouse_contract::timeline::Counts;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::{Decision, Fault, FaultKind, Timestamp};
 
 /// How many different errors are counted. A new one replaces the least recent.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Mono;
-use pumphouse_contract::timeline::Counts;
+use pumphouse_contract::outcome::Counts;
 
 use crate::activity::ActivityRecorder;
 use crate::hold::Hold;

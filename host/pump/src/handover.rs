@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, SubscriptionStatus};
-use pumphouse_contract::timeline::Counts;
 
 use crate::activity::ActivityRecorder;
 use crate::carryover::Carryover;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Message;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
-use pumphouse_contract::timeline::Counts;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 

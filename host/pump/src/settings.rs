@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
-use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State, Tracer};
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::ports::{Database, Handler, KeyStore, Observer, Sink, Source, Tracer};
 use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
 pub use pumphouse_contract::settings::DeduplicationKey;
-use pumphouse_contract::tokens::tenant_of;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
 use tokio::sync::Mutex;
 
@@ -81,7 +81,7 @@ pub struct EffectGrants {
 #[derive(Clone)]
 pub struct Deduplicate {
     /// Where keys are leased, and handled messages are marked. Unused with `grants.database`.
-    pub state: Arc<dyn State>,
+    pub state: Arc<dyn KeyStore>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
     /// What identifies duplicates.
@@ -95,7 +95,7 @@ pub struct Deduplicate {
 #[derive(Clone)]
 pub struct CrashGuard {
     /// Where calls are recorded. Must survive a restart.
-    pub state: Arc<dyn State>,
+    pub state: Arc<dyn KeyStore>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
     /// Messages that were in progress when the host died are handled one at a time, so that no

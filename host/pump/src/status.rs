@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
-use pumphouse_contract::timeline::Counts;
 
 use crate::binding::Binding;
 use crate::context::Context;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, STATE_TTL};
-use pumphouse_contract::store::StateError;
+use pumphouse_contract::store::StoreError;
 use pumphouse_contract::{Message, Mono};
 use tokio::time::timeout;
 
@@ -57,7 +57,7 @@ impl Window {
 async fn read_or_start_timer(
     states: &dyn BindingStates,
     key: &MessageKey,
-) -> Result<Duration, StateError> {
+) -> Result<Duration, StoreError> {
     if let Some(BindingState::DueIn(left)) = states.load(key).await?.remove(TIMER) {
         return Ok(STATE_TTL.saturating_sub(left));
     }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Databases, Sts, Tracer};
-use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
+use pumphouse_store::Store;
 use pumphouse_telemetry::Metrics;
 use tokio::net::TcpListener;
 
@@ -109,7 +109,7 @@ impl Builder {
     }
 
     /// Opens the databases in `grants.database` with this, such as the result of
-    /// `pumphouse_postgres::databases`. Without it, the subscriptions of those handlers wait.
+    /// `pumphouse_sql::databases`. Without it, the subscriptions of those handlers wait.
     pub fn databases(mut self, databases: Arc<dyn Databases>) -> Self {
         self.databases = Some(databases);
         self

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use pumphouse_admin::TlsError;
 use pumphouse_broker_common::OpenError;
 use pumphouse_config::{Diagnostics, SecretError, Subscription};
-use pumphouse_contract::store::StateError;
+use pumphouse_contract::store::StoreError;
 use pumphouse_sandbox::{DeployError, SandboxError};
-use pumphouse_sqlite::StateOpenError;
+use pumphouse_sqlite::StoreOpenError;
 
 /// The result of starting or reloading a host.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -62,18 +62,18 @@ pub enum Error {
     Tls(#[from] TlsError),
     /// The store can't be opened.
     #[error(transparent)]
-    Store(#[from] StateOpenError),
+    Store(#[from] StoreOpenError),
     /// The configuration has `host.store`, but the program hasn't opened it.
     #[error("host.store is set, but this program was built without the feature `postgres`")]
     NoSharedStore,
     /// The pauses of a single host can't be read.
     #[error("can't read which subscriptions are paused")]
-    Pauses(#[source] StateError),
+    Pauses(#[source] StoreError),
     /// The state of a single host can't be moved into the shared store.
     #[error(
         "can't move the state in host.state to host.store; start the host again when both work"
     )]
-    Move(#[source] StateError),
+    Move(#[source] StoreError),
     /// The sandbox can't be created.
     #[error("the sandbox can't start")]
     Sandbox(#[from] SandboxError),

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use pumphouse_contract::dead_letters::DeadLetters;
 use pumphouse_contract::ports::{Queues, Subscriptions, Tenants as _};
 use pumphouse_contract::with_causes;
 use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_pump::Stopped;
+use pumphouse_store::dead_letters::DeadLetters;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -168,7 +168,7 @@ impl Host {
     /// Flushes the store, ends the background tasks, and closes the connections to the brokers.
     async fn close(&self) {
         let store = &self.services.store;
-        join(store.state.flush(), store.dead_letters.flush()).await;
+        join(store.keys.flush(), store.dead_letters.flush()).await;
         self.stopped.cancel();
         let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::logs::{Logs, StoredLine};
 use pumphouse_contract::store::StoreResult;
+use pumphouse_store::logs::{Logs, StoredLine};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;

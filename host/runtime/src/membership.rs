@@ -10,7 +10,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_admin::HostReport;
-use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::cluster::{Cluster, HOST_TIMEOUT};
 use pumphouse_telemetry::SharedStoreStatus;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -38,7 +39,7 @@ pub(crate) struct Membership {
 #[derive(Default)]
 struct Contact {
     /// Why the last one failed.
-    error: Option<StateError>,
+    error: Option<StoreError>,
     last_failure: Option<Instant>,
     knows_pauses: bool,
 }
@@ -60,7 +61,7 @@ impl Membership {
     }
 
     /// Why the last exchange with the store failed, if it did.
-    pub(crate) fn store_error(&self) -> Option<StateError> {
+    pub(crate) fn store_error(&self) -> Option<StoreError> {
         self.contact.lock().error.clone()
     }
 
@@ -72,7 +73,7 @@ impl Membership {
     }
 
     /// The store's error, if this host has never learned which subscriptions are paused.
-    pub(crate) fn pauses_unknown_because(&self) -> Option<StateError> {
+    pub(crate) fn pauses_unknown_because(&self) -> Option<StoreError> {
         let contact = self.contact.lock();
         if contact.knows_pauses { None } else { contact.error.clone() }
     }
@@ -102,7 +103,7 @@ impl Membership {
         &self,
         cluster: &dyn Cluster,
         report: impl FnOnce() -> HostReport,
-    ) -> Result<u32, StateError> {
+    ) -> Result<u32, StoreError> {
         let _reporting = self.reporting.lock().await;
         cluster.heartbeat(report().encode()).await
     }
@@ -116,7 +117,7 @@ impl Membership {
         }
     }
 
-    pub(crate) fn record(&self, error: Option<StateError>, knows_pauses: bool) {
+    pub(crate) fn record(&self, error: Option<StoreError>, knows_pauses: bool) {
         let mut contact = self.contact.lock();
         match (&contact.error, &error) {
             (None, Some(error)) => tracing::error!(problem = %error, "shared store unavailable"),

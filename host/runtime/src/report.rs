@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use pumphouse_admin::{HostReport, Hosts};
-use pumphouse_contract::store::{Cluster, Heartbeat, StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::{Cluster, Heartbeat};
 
 use crate::services::Services;
 use crate::subscriptions::depths;
@@ -58,7 +59,7 @@ impl Hosts for ClusterHosts {
         own_report(&self.services, &self.registry)
     }
 
-    fn store_error(&self) -> Option<StateError> {
+    fn store_error(&self) -> Option<StoreError> {
         self.services.membership.store_error()
     }
 

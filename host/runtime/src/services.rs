@@ -7,10 +7,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Tracer;
-use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::Tail;
 use pumphouse_sandbox::Sandbox;
+use pumphouse_store::Store;
 use pumphouse_telemetry::Metrics;
 
 use crate::connections::databases::DatabasePools;

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join;
-use pumphouse_contract::dead_letters::{DeadLetter, Filter, Index, Query, StoredLetter};
 use pumphouse_contract::{Message, Timestamp};
+use pumphouse_store::dead_letters::{DeadLetter, Filter, Index, Query, StoredLetter};
 use pumphouse_test_brokers::Postgres;
 
 use crate::measure::percentile;

@@ -54,7 +54,7 @@ impl Host {
 
         let mut store = pumphouse_sqlite::open_temporary(directory.path())?;
         if let Some(state) = &options.state {
-            store.state = state.clone();
+            store.keys = state.clone();
         }
         if let Some(states) = &options.binding_states {
             store.binding_states = states.clone();

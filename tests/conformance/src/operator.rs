@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::dead_letters::{
-    DeadLetterResult, DeadLetters, Entry, Filter, JobRequest, JobStatus, Operation, Redrive, Via,
-};
+use pumphouse_contract::DeadLetterResult;
 use pumphouse_contract::ports::Ordering;
+use pumphouse_store::dead_letters::{
+    DeadLetters, Entry, Filter, JobRequest, JobStatus, Operation, Redrive, Via,
+};
 use serde_json::{Value, json};
 
 use crate::backend::{QueueOptions, Role};

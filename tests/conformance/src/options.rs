@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::State;
+use pumphouse_contract::ports::KeyStore;
 use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::{Backoff, Jitter, LeaseBudget, OnFault};
 use pumphouse_pump::SharedLimit;
@@ -82,7 +82,7 @@ pub(crate) struct HostOptions {
     /// The header that identifies duplicates, if the host deduplicates.
     pub(crate) deduplicate_by: Option<&'static str>,
     /// Records handled messages and calls in progress. The default is a new store in memory.
-    pub(crate) state: Option<Arc<dyn State>>,
+    pub(crate) state: Option<Arc<dyn KeyStore>>,
     /// Records which bindings are done with a message. The default is a new store in memory.
     pub(crate) binding_states: Option<Arc<dyn BindingStates>>,
     /// The source of a second subscription, `neighbour`. It is paused and has no destinations.

@@ -7,7 +7,7 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{Database, DatabaseGrant, ReadUrl};
 use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
-use pumphouse_sqlite::SqliteState;
+use pumphouse_sqlite::SqliteKeyStore;
 use pumphouse_test_brokers::Postgres;
 use serde_json::Value;
 
@@ -59,7 +59,7 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         None => None,
     };
     let deduplicate = Deduplicate {
-        state: Arc::new(SqliteState::open(None)?),
+        state: Arc::new(SqliteKeyStore::open(None)?),
         scope: SCOPE.into(),
         key: DeduplicationKey::Header(KEY.to_owned()),
         ttl: WAIT_TIMEOUT,
@@ -135,7 +135,7 @@ async fn open_database(server: &Postgres, row: &Row, role: &Role) -> Result<Arc<
     Postgres::connect(&admin_url).await?.batch_execute(&setup.replace("@role", &name)).await?;
 
     let store_url = format!("postgres://postgres@{}/postgres", server.address());
-    Ok(pumphouse_postgres::databases(Some(read_url(store_url))).open(DatabaseGrant {
+    Ok(pumphouse_sql::databases(Some(read_url(store_url))).open(DatabaseGrant {
         handler: row.tenant(),
         read_url: read_url(admin_url.replace("postgres@", &format!("{name}:sesame@"))),
         max_connections: role.max_connections,

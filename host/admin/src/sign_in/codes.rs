@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::tokens::{SignInCode, SignInCodes, hash};
+use pumphouse_store::tokens::{SignInCode, SignInCodes, hash};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::http::{HeaderMap, StatusCode};
-use pumphouse_contract::tokens::SignInCode;
+use pumphouse_store::tokens::SignInCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -12,8 +12,9 @@ use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use pumphouse_contract::tokens::Role;
-use pumphouse_contract::versions::{CanaryPlan, Digest, History, HistoryEntry};
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_store::tokens::Role;
+use pumphouse_store::versions::{Digest, History, HistoryEntry};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -1,8 +1,9 @@
 //! What the endpoints about versions need from a running host.
 
 use axum::http::StatusCode;
-use pumphouse_contract::ports::{BoxFuture, StateError};
-use pumphouse_contract::versions::{CanaryPlan, ChangeError, History, HistoryEntry};
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_store::versions::{ChangeError, History, HistoryEntry};
 
 use super::upload::{Upload, UploadError};
 use crate::api::ApiError;
@@ -90,14 +91,14 @@ pub enum DeploymentError {
     #[error(
         "the change may or may not have been made; see `pumphouse history` when the store works: {0}"
     )]
-    Unconfirmed(StateError),
+    Unconfirmed(StoreError),
     /// The history doesn't allow the change, or the store failed.
     #[error(transparent)]
     Change(#[from] ChangeError),
 }
 
-impl From<StateError> for DeploymentError {
-    fn from(error: StateError) -> Self {
+impl From<StoreError> for DeploymentError {
+    fn from(error: StoreError) -> Self {
         Self::Change(error.into())
     }
 }

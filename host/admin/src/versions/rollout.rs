@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use pumphouse_contract::canary::CanaryCounts;
-use pumphouse_contract::versions::DesiredState;
+use pumphouse_store::versions::DesiredState;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::StatusCode;
-use pumphouse_contract::versions::{Digest, Hasher};
+use pumphouse_store::versions::{Digest, Hasher};
 use tokio::time::{Instant, timeout};
 
 /// The client must send [`STEP_BYTES`] within this time, again and again.

@@ -9,7 +9,8 @@ use pumphouse_admin::{HostReport, Hosts, TimelinePort};
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
-use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::Heartbeat;
 use serde_json::{Value, json};
 
 use crate::{Admin, FakeHost};
@@ -19,7 +20,7 @@ use crate::{Admin, FakeHost};
 struct FakeHosts {
     /// `None` if the store doesn't answer.
     others: Option<Vec<Heartbeat>>,
-    error: Option<StateError>,
+    error: Option<StoreError>,
     embedded_depths: BTreeMap<String, u64>,
 }
 
@@ -30,7 +31,7 @@ impl Hosts for FakeHosts {
             .with_rates(&host.rates())
     }
 
-    fn store_error(&self) -> Option<StateError> {
+    fn store_error(&self) -> Option<StoreError> {
         self.error.clone()
     }
 
@@ -264,7 +265,7 @@ async fn reports_of_other_versions_do_not_break_the_status() {
 
 #[tokio::test]
 async fn without_the_store_a_host_answers_for_itself() {
-    let error = StateError { location: "db".into(), text: "refused".into() };
+    let error = StoreError { location: "db".into(), text: "refused".into() };
     for (error, query, problem) in [
         (Some(error), "", json!("store db: refused")),
         (None, "", json!("store: no answer within 2s")),

@@ -18,22 +18,22 @@ use pumphouse_admin::{
     Readiness, RemovalResult, RemovedTenants, TestMessageError, TestMessages, TimelineChart,
     TimelinePort, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::DeliveryPage;
-use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
-};
+use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerStatus};
-use pumphouse_contract::logs::{Logs, StoredLine};
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
     EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
     Tenants, UnreadQueue,
 };
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::tokens::{Token, Tokens};
-use pumphouse_contract::versions::{CanaryPlan, History, HistoryEntry};
-use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
+use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Outgoing, Usage};
+use pumphouse_store::dead_letters::{
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+};
+use pumphouse_store::logs::{Logs, StoredLine};
+use pumphouse_store::tokens::{Token, Tokens};
+use pumphouse_store::versions::{History, HistoryEntry};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -4,8 +4,8 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use pumphouse_contract::dead_letters::Filter;
 use pumphouse_contract::{Reason, Timestamp};
+use pumphouse_store::dead_letters::Filter;
 
 use super::{HostOptions, time};
 

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use clap::{Args, Subcommand};
 use pumphouse_config::parse_duration;
-use pumphouse_contract::tokens::Role;
+use pumphouse_store::tokens::Role;
 
 use super::HostOptions;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use pumphouse_admin::{LogEntry, LogPage};
-use pumphouse_contract::logs::MAX_LINES;
-use pumphouse_contract::versions::short_digest;
+use pumphouse_contract::names::short_digest;
+use pumphouse_store::logs::MAX_LINES;
 use pumphouse_telemetry::Escaped;
 
 use crate::args::Logs;

@@ -2,9 +2,8 @@
 //! that share its store.
 
 use anyhow::{Result, anyhow};
+use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::short_digest;
 use pumphouse_telemetry::Escaped;
 use serde_json::{Map, Value, json};
 

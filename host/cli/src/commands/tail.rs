@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::versions::short_digest;
 use serde::Deserialize;
 use serde_json::Value;
 

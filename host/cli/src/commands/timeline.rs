@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
 use pumphouse_admin::{MAX_SERIES, TimelineChart, TimelineSeries};
-use pumphouse_contract::timeline::{minute_of, start_of};
+use pumphouse_store::timeline::{minute_of, start_of};
 use pumphouse_telemetry::Escaped;
 
 use crate::commands::client::{Client, encode};

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Result, ensure};
 use pumphouse_admin::NewSignInCode;
-use pumphouse_contract::tokens::SignInCode;
+use pumphouse_store::tokens::SignInCode;
 
 use crate::args::Ui;
 use crate::commands::client::Client;

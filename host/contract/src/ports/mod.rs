@@ -1,7 +1,7 @@
 //! The traits that connect the crates.
 //!
 //! A pump receives from a [`Source`], calls a [`Handler`], and publishes dead letters to a
-//! [`Sink`]. It remembers handled messages in a [`State`], and reports events to an [`Observer`].
+//! [`Sink`]. It remembers handled messages in a [`KeyStore`], and reports events to an [`Observer`].
 //! During a call, the handler adds messages to an [`Outbox`] and runs statements in a
 //! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`].
 //! A [`Tracer`] records all of that as spans.
@@ -30,5 +30,5 @@ pub use crate::effective_limits::{
 };
 pub use crate::future::BoxFuture;
 pub use crate::observe::{Event, Observer};
-pub use crate::store::{State, StateError};
+pub use crate::store::{KeyStore, StoreError};
 pub use crate::usage::{TenantStatus, Tenants};

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use pumphouse_contract::Message;
-use pumphouse_contract::canary::{CanaryCounts, CanaryFailure, Verdict, is_chosen, verdict};
-use pumphouse_contract::versions::CanaryPlan;
+use pumphouse_contract::canary::{
+    CanaryCounts, CanaryFailure, CanaryPlan, Verdict, is_chosen, verdict,
+};
 
 fn message(id: &str, key: Option<&str>) -> Message {
     Message { id: id.to_owned(), ordering_key: key.map(str::to_owned), ..Message::default() }

@@ -3,5 +3,4 @@
 #![allow(clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 mod canary;
-mod dead_letters;
 mod decisions;

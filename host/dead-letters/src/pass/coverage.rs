@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::Entry;
+use pumphouse_store::dead_letters::Entry;
 
 /// Where a dead letter is in an ordered destination.
 pub(super) struct Position {

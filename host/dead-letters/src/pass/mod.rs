@@ -19,9 +19,8 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetterReport, DeadLetterResult, Entry, EntryState, Stored,
-};
+use pumphouse_contract::DeadLetterResult;
+use pumphouse_store::dead_letters::{DeadLetter, DeadLetterReport, Entry, EntryState, Stored};
 use tokio::time::{Instant, timeout};
 
 use self::idle::IdleTimer;

@@ -10,11 +10,11 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::copy::is_dead_letter;
-use pumphouse_contract::dead_letters::{DeadLetter, Stored};
 use pumphouse_contract::ports::{
     Action, Ordering, ReceiveError, ReceiveRequest, SettleError, SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{Delivery, Lease, Mono, Receipt, RejectionCause};
+use pumphouse_store::dead_letters::{DeadLetter, Stored};
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;

@@ -15,8 +15,8 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 
-use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{DeadLetterResult, Entry, EntryState, Operation};
+use pumphouse_contract::{DeadLetterResult, Timestamp};
+use pumphouse_store::dead_letters::{Entry, EntryState, Operation};
 
 use super::coverage::Coverage;
 use crate::selection::Selection;

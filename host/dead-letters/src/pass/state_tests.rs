@@ -4,11 +4,11 @@
 //! it is its ordering key: `k1`, `k2`, `3`. Jobs start at 5. A suffix gives the state in the index:
 //! `!` for resolved and `?` for missing.
 
-use pumphouse_contract::Message;
-use pumphouse_contract::dead_letters::DeadLetterResult::{
+use pumphouse_contract::DeadLetterResult::{
     Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Unknown,
 };
-use pumphouse_contract::dead_letters::{DeadLetter, Filter, JobRequest, Redrive};
+use pumphouse_contract::Message;
+use pumphouse_store::dead_letters::{DeadLetter, Filter, JobRequest, Redrive};
 
 use super::*;
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::{DeadLetter, EntryState, Index};
 use pumphouse_contract::ports::Depth;
 use pumphouse_contract::{Clock, Message, Timestamp};
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::SystemClock;
 use pumphouse_sqlite::SqliteIndex;
+use pumphouse_store::dead_letters::{DeadLetter, EntryState, Index};
 
 use crate::lease::any_lease;
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use pumphouse_contract::DeadLetterResult::{Failed, Handled, Published};
 use pumphouse_contract::Message;
-use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, Handled, Published};
-use pumphouse_contract::dead_letters::{Filter, JobRequest, Operation, Redrive, Via};
 use pumphouse_contract::ports::{Event, Observer};
 use pumphouse_contract::routing::{BindingState, Field, MessageCondition, MessageKey};
 use pumphouse_pump::BindingSettings;
+use pumphouse_store::dead_letters::{Filter, JobRequest, Operation, Redrive, Via};
 
 use crate::host::{Host, TestHandler, job};
 use crate::redrive;

@@ -6,24 +6,24 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::dead_letters::{
-    DeadLetterResult, DeadLetters, Entry, Filter, Index, JobRequest, JobStatus, Operation,
-};
 use pumphouse_contract::ports::{
     BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
     ReceiveRequest, SettleError, Settlement, Sink, Source, Version,
 };
 use pumphouse_contract::routing::BindingStates;
-use pumphouse_contract::store::Store;
 use pumphouse_contract::{
-    CallReport, Clock, Count, Delivery, Fault, LeaseBudget, Message, Outcome, Outgoing, Policy,
-    Reason, Receipt, RejectionCause, RejectionOrigin, to_dead_letter,
+    CallReport, Clock, Count, DeadLetterResult, Delivery, Fault, LeaseBudget, Message, Outcome,
+    Outgoing, Policy, Reason, Receipt, RejectionCause, RejectionOrigin, to_dead_letter,
 };
 use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
 };
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{BindingSettings, Pump, Routing, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::{
+    DeadLetters, Entry, Filter, Index, JobRequest, JobStatus, Operation,
+};
 use tempfile::TempDir;
 
 use crate::lease::ExpiringState;
@@ -97,8 +97,8 @@ impl Host {
             is_removed: false.into(),
             senders_choose_ids: false.into(),
         });
-        let state = Arc::new(ExpiringState::new(store.state));
-        let store = Store { state: state.clone(), ..store };
+        let state = Arc::new(ExpiringState::new(store.keys));
+        let store = Store { keys: state.clone(), ..store };
         let service = DeadLetterService::new(&store, catalog.clone(), clock.clone());
         Self {
             service,

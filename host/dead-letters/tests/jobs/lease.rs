@@ -6,44 +6,45 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, NotRemoved};
-use pumphouse_contract::dead_letters::EntryState::{Resolved, Waiting};
-use pumphouse_contract::dead_letters::{DeadLetterResult, EntryState, Operation, Redrive, Via};
+use pumphouse_contract::DeadLetterResult;
+use pumphouse_contract::DeadLetterResult::{Failed, NotRemoved};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, IdHash, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyKind, KeyLock, KeyStore, LockResult, StoreResult,
 };
+use pumphouse_store::dead_letters::EntryState::{Resolved, Waiting};
+use pumphouse_store::dead_letters::{EntryState, Operation, Redrive, Via};
 
 use crate::host::{Host, job};
 use crate::redrive;
 
 /// SQLite's index accepts any lease.
-pub(crate) fn any_lease() -> KeyLease {
+pub(crate) fn any_lease() -> KeyLock {
     let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
-    KeyLease::new(key, 0, || ())
+    KeyLock::new(key, 0, || ())
 }
 
 /// The real store, whose leases are lost after a number of commits.
 pub(crate) struct ExpiringState {
-    inner: Arc<dyn State>,
+    inner: Arc<dyn KeyStore>,
     commits_left: AtomicUsize,
 }
 
 impl ExpiringState {
-    pub(crate) fn new(inner: Arc<dyn State>) -> Self {
+    pub(crate) fn new(inner: Arc<dyn KeyStore>) -> Self {
         Self { inner, commits_left: usize::MAX.into() }
     }
 }
 
-impl State for ExpiringState {
-    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
-        self.inner.lease(key)
+impl KeyStore for ExpiringState {
+    fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
+        self.inner.lock(key)
     }
 
-    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+    fn commit<'a>(&'a self, lease: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         match self.commits_left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)) {
             Ok(_) => self.inner.commit(lease, change),
-            Err(_) => Box::pin(async { Ok(CommitResult::LeaseLost) }),
+            Err(_) => Box::pin(async { Ok(CommitResult::LockLost) }),
         }
     }
 

@@ -9,13 +9,13 @@ mod lease;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use pumphouse_contract::Outgoing;
-use pumphouse_contract::dead_letters::DeadLetterResult::{
+use pumphouse_contract::DeadLetterResult::{
     Discarded, Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Published, Removed,
 };
-use pumphouse_contract::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive, Via};
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::ReceiveRequest;
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
+use pumphouse_store::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive, Via};
 
 use crate::host::{Host, job};
 
@@ -93,7 +93,7 @@ async fn d_4_a_failed_dead_letter_stays_and_holds_back_its_key() {
 async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected() {
     let directory = tempfile::tempdir().unwrap();
     let deduplicate = Deduplicate {
-        state: pumphouse_sqlite::open(directory.path()).unwrap().state,
+        state: pumphouse_sqlite::open(directory.path()).unwrap().keys,
         scope: "acme/work".into(),
         key: DeduplicationKey::Header("order".into()),
         ttl: Duration::from_hours(1),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::activity::{CallRecord, PublishedMessage};
 use pumphouse_contract::ports::Version;
-use pumphouse_contract::store::KeyLease;
+use pumphouse_contract::store::KeyLock;
 use tokio::sync::OwnedMutexGuard;
 
 use super::busy_keys::KeyGuard;
@@ -14,7 +14,7 @@ use crate::limits::Slot;
 /// A binding's attempt to handle one message.
 pub(crate) struct Attempt {
     /// Makes duplicates wait.
-    pub(super) key_lease: Option<KeyLease>,
+    pub(super) key_lease: Option<KeyLock>,
     /// The same if the marks are in the handler's database.
     pub(super) key_guard: Option<KeyGuard>,
     pub(crate) slot: Slot,

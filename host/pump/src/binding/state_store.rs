@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, Key, KeyLock, KeyStore, LockResult, StoreError, StoreResult,
 };
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
@@ -35,7 +35,7 @@ const MAX_SET_ASIDE: usize = 256;
 pub(super) struct StateStore {
     subscription: Arc<str>,
     /// The store, if every message needs it.
-    required: Option<Arc<dyn State>>,
+    required: Option<Arc<dyn KeyStore>>,
     health: Arc<Health>,
     set_aside: Arc<Semaphore>,
     /// Why suspect messages wait. They own the text, so it disappears with the last of them.
@@ -61,16 +61,16 @@ impl StateStore {
     /// as handled.
     pub(super) async fn lease_unless_handled(
         &self,
-        state: &dyn State,
+        state: &dyn KeyStore,
         key: &Key,
-    ) -> Option<KeyLease> {
-        let mut result = self.retry(|| state.lease(key)).await;
+    ) -> Option<KeyLock> {
+        let mut result = self.retry(|| state.lock(key)).await;
         let mut delay = MIN_BUSY_DELAY;
         loop {
             match result {
-                LeaseResult::Granted(lease) => return Some(lease),
-                LeaseResult::Handled => return None,
-                LeaseResult::Busy => sleep(delay).await,
+                LockResult::Granted(lease) => return Some(lease),
+                LockResult::Handled => return None,
+                LockResult::Busy => sleep(delay).await,
             }
             delay = RETRY_DELAY.min(delay * 2);
             result = Box::pin(self.lease_busy_key(state, key)).await;
@@ -79,19 +79,19 @@ impl StateStore {
 
     /// Retries a busy key. After an outage, lets the previous holder go first: its lease may have
     /// expired, although its call has succeeded.
-    async fn lease_busy_key(&self, state: &dyn State, key: &Key) -> LeaseResult {
-        if let Ok(result) = state.lease(key).await {
+    async fn lease_busy_key(&self, state: &dyn KeyStore, key: &Key) -> LockResult {
+        if let Ok(result) = state.lock(key).await {
             return result;
         }
 
         self.wait_and_check(state).await;
         sleep(HOLDER_HEAD_START).await;
-        self.retry(|| state.lease(key)).await
+        self.retry(|| state.lock(key)).await
     }
 
     /// Marks a message as handled. If the lease is lost, waits for a new one, so that an outage
     /// doesn't cause another call. Stores nothing if another host has handled the message meanwhile.
-    pub(super) async fn mark(&self, state: &dyn State, lease: &mut KeyLease, ttl: Duration) {
+    pub(super) async fn mark(&self, state: &dyn KeyStore, lease: &mut KeyLock, ttl: Duration) {
         loop {
             let held = &*lease;
             if self.retry(|| state.commit(held, Change::Mark(ttl))).await == CommitResult::Stored {
@@ -106,7 +106,7 @@ impl StateStore {
     }
 
     /// Whether the lease of a deduplication key is still valid. False if the store fails.
-    pub(super) async fn confirm(&self, lease: &KeyLease) -> bool {
+    pub(super) async fn confirm(&self, lease: &KeyLock) -> bool {
         let Some(state) = &self.required else { return false };
         state.commit(lease, Change::Renew).await == Ok(CommitResult::Stored)
     }
@@ -177,7 +177,7 @@ impl StateStore {
 
     /// Waits until the store passes its check. Sleeps first, because the check may pass although
     /// other requests fail.
-    pub(super) async fn wait_and_check(&self, state: &dyn State) {
+    pub(super) async fn wait_and_check(&self, state: &dyn KeyStore) {
         sleep(RETRY_DELAY).await;
         self.retry(|| state.check()).await;
     }
@@ -204,7 +204,7 @@ impl StateStore {
 
     /// Shows an error in the status. For a suspect message, it is shown until the returned text is
     /// dropped.
-    fn report(&self, error: &StateError) -> Option<Arc<String>> {
+    fn report(&self, error: &StoreError) -> Option<Arc<String>> {
         if self.required.is_some() {
             self.health.record_outage(
                 &self.subscription,

@@ -4,11 +4,10 @@
 use std::sync::Arc;
 
 use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::{
-    CanaryPlan, ChangeError, Digest, History, HistoryEntry, Quota, VersionChange,
-};
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
+use pumphouse_store::versions::{ChangeError, Digest, History, HistoryEntry, Quota, VersionChange};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::limiter::DeploymentLimiter;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_admin::Readiness;
-use pumphouse_contract::ports::State;
+use pumphouse_contract::ports::KeyStore;
 use pumphouse_sandbox::LoadedHandler;
 use tokio::time::Instant;
 
@@ -28,13 +28,13 @@ pub(super) fn watch(
         deadline: Instant::now() + MAX_START_TIME,
         followers,
     };
-    let checks = check_store(store.state.clone());
+    let checks = check_store(store.keys.clone());
     tokio::spawn(registry.closing.clone().run_until_cancelled_owned(checks));
 
     // An outage of a shared store would make all hosts unready together, although they go on.
     let has_store_failed = move || match store.cluster {
         Some(_) => membership.pauses_unknown_because().is_some(),
-        None => store.state.has_failed(),
+        None => store.keys.has_failed(),
     };
 
     Arc::new(move || {
@@ -77,7 +77,7 @@ impl FirstLoads {
 }
 
 /// A check writes to the disk, so it runs only at the start and while the store fails.
-async fn check_store(state: Arc<dyn State>) {
+async fn check_store(state: Arc<dyn KeyStore>) {
     let _ = state.check().await;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use pumphouse_contract::store::{PauseState, Store};
+use pumphouse_store::Store;
+use pumphouse_store::pauses::PauseState;
 
 use crate::error::{Error, Result};
 

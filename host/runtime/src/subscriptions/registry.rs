@@ -12,7 +12,9 @@ use pumphouse_contract::ports::{
     BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
-use pumphouse_contract::store::{Cluster, PauseState, Pauses, StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::Cluster;
+use pumphouse_store::pauses::{PauseState, Pauses};
 use tokio_util::sync::CancellationToken;
 
 use super::active::ActiveConfig;
@@ -164,7 +166,7 @@ impl Registry {
     }
 
     /// Reads and applies the pauses, resumes and holds of other hosts.
-    pub(crate) async fn refresh_pauses(&self, cluster: &dyn Cluster) -> Result<(), StateError> {
+    pub(crate) async fn refresh_pauses(&self, cluster: &dyn Cluster) -> Result<(), StoreError> {
         let unsaved = self.pauses.lock().unsaved();
         for subscription in unsaved {
             if self.set_paused(&subscription, true).await.is_err() {

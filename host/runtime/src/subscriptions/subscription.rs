@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_config::Binding;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{BindingStatus, Condition, Source, SubscriptionStatus};
-use pumphouse_contract::timeline::Counts;
 use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::join as join_both;
 use pumphouse_admin::HostReport;
-use pumphouse_contract::store::{Cluster, StateError};
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -24,7 +25,7 @@ pub(crate) async fn join(services: &Services, registry: &Registry) {
 }
 
 /// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
-pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StateError> {
+pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StoreError> {
     let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
     services.membership.heartbeat(cluster, || own_report(services, registry)).await.map(drop)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pumphouse_admin::{Author, Reports, Rollout};
 use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
-use pumphouse_contract::versions::{ChangeError, Snapshot, VersionChange};
+use pumphouse_store::versions::{ChangeError, Snapshot, VersionChange};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{RemovalError, RemovalResult, RemovedTenants, Reports};
-use pumphouse_contract::store::StateError;
-use pumphouse_contract::tokens::{Token, tenant_of};
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::tokens::Token;
 use tokio::time::{sleep, timeout};
 
 use super::cluster;
@@ -62,7 +63,7 @@ impl TenantRemoval {
         }
     }
 
-    async fn reconcile(&self) -> Result<(), StateError> {
+    async fn reconcile(&self) -> Result<(), StoreError> {
         let mut known = self.services.known_tenants.lock().await;
         let configured: Names = self.registry.active().config.tenants.keys().cloned().collect();
         if known.names != configured {
@@ -82,7 +83,7 @@ impl TenantRemoval {
     }
 
     /// Ends the suspensions that began only because this host was away.
-    async fn resume_tenants(&self, tenants: Names) -> Result<(), StateError> {
+    async fn resume_tenants(&self, tenants: Names) -> Result<(), StoreError> {
         let (values, old) = (&self.services.values, Some(Suspension::NoHost));
         for tenant in tenants {
             if values.suspension(&tenant) == old
@@ -99,7 +100,7 @@ impl TenantRemoval {
         &self,
         configured: &Names,
         known: &Names,
-    ) -> Result<bool, StateError> {
+    ) -> Result<bool, StoreError> {
         let Services { store, values, .. } = &self.services;
         let with_tokens = tenants_of(store.tokens.list().await?.into_iter().map(|it| it.name));
         let with_data = self.tenants_with_data().await?;
@@ -138,14 +139,14 @@ impl TenantRemoval {
     }
 
     /// The tenants that have versions, settings or secrets.
-    async fn tenants_with_data(&self) -> Result<Names, StateError> {
+    async fn tenants_with_data(&self) -> Result<Names, StoreError> {
         let mut histories = self.services.store.versions.list().await?.value;
         histories.retain(|_, desired| !desired.is_erased());
         Ok(tenants_of(histories.into_keys().chain(self.services.values.handlers_with_values())))
     }
 
     /// Returns whether there were any.
-    async fn revoke_tokens(&self, tenant: &str) -> Result<bool, StateError> {
+    async fn revoke_tokens(&self, tenant: &str) -> Result<bool, StoreError> {
         let store = &self.services.store.tokens;
         let mut tokens = store.list().await?;
         tokens.retain(|token| tenant_of(&token.name) == tenant);
@@ -170,7 +171,7 @@ impl TenantRemoval {
 
     /// Returns whether there was any data. Tokens, versions and values come last, because they keep
     /// the tenant suspended if the request ends halfway.
-    async fn erase_data(&self, tenant: &str) -> Result<bool, StateError> {
+    async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, values, known_tenants, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
         let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
@@ -185,7 +186,7 @@ impl TenantRemoval {
         Ok(had_lines || had_letters || had_tokens || had_versions || had_values)
     }
 
-    async fn end_suspension(&self, tenant: &str) -> Result<(), StateError> {
+    async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {
         let values = &self.services.values;
         while let Some(old) = values.suspension(tenant) {
             values.replace_suspension(tenant, Some(old), None).await?;

@@ -5,9 +5,7 @@ use std::ops::RangeInclusive;
 
 use pumphouse_admin::{DeploymentMark, TimelineChart, TimelineSeries};
 use pumphouse_contract::ports::SubscriptionStatus;
-use pumphouse_contract::timeline::{
-    Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of,
-};
+use pumphouse_store::timeline::{Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of};
 
 use super::recorder::{ALL, Snapshot, SubscriptionKey, total_series};
 

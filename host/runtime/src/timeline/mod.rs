@@ -18,8 +18,8 @@ use futures_util::future::join;
 use parking_lot::Mutex;
 use pumphouse_admin::{TimelineChart, TimelinePort};
 use pumphouse_contract::ports::{SubscriptionStatus, Subscriptions, Version};
-use pumphouse_contract::store::{StateError, StoreResult};
-use pumphouse_contract::timeline::{Figures, Timeline};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::timeline::{Figures, Timeline};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -76,7 +76,7 @@ impl HostTimeline {
     }
 
     /// Writes the minutes that have ended, and sets the clock by the store's answer.
-    async fn write_minutes(&self) -> Result<(), StateError> {
+    async fn write_minutes(&self) -> Result<(), StoreError> {
         let Some(rows) = self.recorder.lock().rows_to_write() else { return Ok(()) };
         let written = rows.iter().map(|row| row.minute).collect();
 
@@ -94,7 +94,7 @@ impl HostTimeline {
         &self,
         registry: &Registry,
         reported: &mut BTreeMap<String, String>,
-    ) -> Result<(), StateError> {
+    ) -> Result<(), StoreError> {
         let active = registry.active();
         let changes = active.handlers.iter().filter_map(|(name, handler)| {
             let version = handler.current()?;
@@ -176,7 +176,7 @@ pub(crate) struct TimelineApi {
 
 impl TimelineApi {
     /// A chart with the minutes that this host has in memory.
-    async fn start_chart(&self) -> Result<Chart, StateError> {
+    async fn start_chart(&self) -> Result<Chart, StoreError> {
         loop {
             self.timeline.sample(&self.registry);
             let sources = read_sources(&self.registry);

@@ -6,8 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::timeline::{Counts, Figures, MinuteRow, minute_of};
-use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::outcome::Counts;
+use pumphouse_store::timeline::{Figures, MinuteRow, minute_of};
 use tokio::time::Instant;
 
 /// How many minutes are kept while the store fails.

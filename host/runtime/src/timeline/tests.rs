@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
-use pumphouse_contract::timeline::{Counts, Figures, VersionChange, start_of};
+use pumphouse_store::timeline::{Figures, VersionChange, start_of};
 use tokio::time::advance;
 
 use super::chart::Chart;

@@ -2,8 +2,8 @@
 
 use pumphouse_admin::{ValueError, ValueKind};
 use pumphouse_config::Config;
-use pumphouse_contract::store::StateError;
-use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::store::StoreError;
 
 use super::TenantValues;
 use super::document::{DAMAGED, Document};
@@ -44,7 +44,7 @@ impl TenantValues {
 
     /// Returns whether the tenant had values. Leaves empty documents, because other hosts would
     /// restore missing ones.
-    pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StateError> {
+    pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
         let empty = serde_json::json!(Document::new()).to_string();
         let mut had_values = false;
         loop {

@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_config::Config;
-use pumphouse_contract::store::StateError;
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::values::{StoredValues, Values};
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::values::{StoredValues, Values};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -127,7 +127,7 @@ impl TenantValues {
     }
 
     /// Reads the values that have changed.
-    pub(crate) async fn refresh(&self) -> std::result::Result<(), StateError> {
+    pub(crate) async fn refresh(&self) -> std::result::Result<(), StoreError> {
         let _refreshing = self.refreshing.lock().await;
         let revisions = self.store.revisions().await?;
         self.restore_lost(&revisions).await?;
@@ -163,7 +163,7 @@ impl TenantValues {
     async fn restore_lost(
         &self,
         revisions: &BTreeMap<String, i64>,
-    ) -> std::result::Result<(), StateError> {
+    ) -> std::result::Result<(), StoreError> {
         let lost = self.known.lock().lost(revisions);
         for StoredValues { handler, document, .. } in lost {
             if self.store.write(handler.clone(), None, document).await? {
@@ -199,7 +199,7 @@ impl TenantValues {
         (handler, KnownHandler { stored: Some(stored), values: Arc::new(values) })
     }
 
-    fn mark_as_unknown(&self, error: &StateError) {
+    fn mark_as_unknown(&self, error: &StoreError) {
         let problem =
             format!("this host hasn't read the tenant's settings and secrets yet: {error}");
         let values = Arc::new(HandlerValues::missing(problem));

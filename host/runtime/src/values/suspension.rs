@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use pumphouse_admin::{TenantSuspended, ValueKind};
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::store::StateError;
+use pumphouse_contract::store::StoreError;
 
 use super::document::{Document, Entry};
 use super::{HandlerValues, TenantValues};
@@ -57,7 +57,7 @@ impl TenantValues {
         tenant: &str,
         old: Option<Suspension>,
         new: Option<Suspension>,
-    ) -> Result<bool, StateError> {
+    ) -> Result<bool, StoreError> {
         let name = record_name(tenant);
         let revision = self.known.lock().revision_of(&name);
         let document = serde_json::json!(new.map(Suspension::to_document).unwrap_or_default());

@@ -9,8 +9,8 @@ use std::{fs, io};
 
 use parking_lot::Mutex;
 use pumphouse_admin::{DeploymentError, Upload};
-use pumphouse_contract::versions::{CHUNK_BYTES, Digest, Hasher, Versions};
 use pumphouse_sandbox::ComponentError;
+use pumphouse_store::versions::{CHUNK_BYTES, Digest, Hasher, Versions};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use pumphouse_admin::CanaryStatus;
 use pumphouse_contract::canary::CanaryRecorder;
 use pumphouse_contract::ports::{Handler, Version};
-use pumphouse_contract::versions::{DesiredState, Digest};
 use pumphouse_sandbox::{ComponentError, LoadedHandler};
+use pumphouse_store::versions::{DesiredState, Digest};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_admin::CanaryStatus;
-use pumphouse_contract::store::StateError;
-use pumphouse_contract::versions::{DesiredState, Versions};
+use pumphouse_contract::store::StoreError;
 use pumphouse_sandbox::LoadedHandler;
+use pumphouse_store::versions::{DesiredState, Versions};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -223,7 +223,7 @@ impl Task {
     }
 
     /// Uses the version on the disk, unless the store has named one since the start.
-    fn start_without_store(&self, error: &StateError) {
+    fn start_without_store(&self, error: &StoreError) {
         if self.wanted.borrow().is_some() {
             return;
         }

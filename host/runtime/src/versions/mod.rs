@@ -10,7 +10,7 @@ mod follower;
 mod followers;
 
 use pumphouse_admin::Author;
-use pumphouse_contract::versions::HistoryEntry;
+use pumphouse_store::versions::HistoryEntry;
 
 pub(crate) use folder::Component;
 pub(crate) use followers::{Followers, follow_store};

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::versions::short_digest;
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::{Fault, FaultKind};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;

@@ -15,8 +15,8 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::canary::RunningCanary;
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
-use pumphouse_contract::versions::short_digest;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Count, Fault, Message, TraceContext};
 use pumphouse_http::LoggedRequest;
 use serde::{Deserialize, Serialize};

@@ -18,7 +18,7 @@ use tokio_postgres::types::Type;
 
 use crate::batch::Batcher;
 use crate::database::{Database, Result};
-use crate::state::KeyHash;
+use crate::keys::KeyHash;
 
 /// `= ANY` leaves only one plan, which looks up each key. `seconds` is negative if it is overdue.
 const LOAD: &str = "

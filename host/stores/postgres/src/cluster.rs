@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::Jobs;
-use pumphouse_contract::store::{
-    Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, SILENT_HOST_RETENTION, StoreResult,
-};
-use pumphouse_contract::tokens::SignInCodes;
+use pumphouse_contract::store::StoreResult;
+use pumphouse_store::cluster::{Cluster, HOST_TIMEOUT, Heartbeat, SILENT_HOST_RETENTION};
+use pumphouse_store::dead_letters::Jobs;
+use pumphouse_store::pauses::{PauseState, Pauses};
+use pumphouse_store::tokens::SignInCodes;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 

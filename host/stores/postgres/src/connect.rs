@@ -6,23 +6,21 @@ use std::time::Duration;
 
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
 use pumphouse_contract::ports::ReadUrl;
-use pumphouse_contract::with_causes;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_postgres::config::TargetSessionAttrs;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::url::{Server, Url};
+use crate::advice::describe;
+use crate::url::{MAX_CONNECTION_AGE, Server, read_settings};
 use crate::{OpenError, schema};
 
-/// After this time, a connection is replaced. So a changed URL takes effect without a restart.
-pub(crate) const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
 /// Each server of a URL is tried this much later than the one before it.
 const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
 
-/// A lease or a mark must survive a crash of the server. Every value but `off` waits for the disk.
+/// A lock or a mark must survive a crash of the server. Every value but `off` waits for the disk.
 const WAIT_FOR_DISK: &str = "
     SELECT set_config('synchronous_commit', replace(setting, 'off', 'on'), false)
     FROM current_setting('synchronous_commit') AS setting";
@@ -110,15 +108,6 @@ impl Manager for PoolManager {
     }
 }
 
-pub(crate) async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
-    let read = move || {
-        let url = Url::parse(&read_url()?)?;
-        let tls = MakeRustlsConnect::new(url.tls_config()?);
-        Ok((url, tls))
-    };
-    spawn_blocking(read).await.map_err(|error| error.to_string())?
-}
-
 /// Connects to the first server that allows writes. The attempts overlap, because a frozen server
 /// would use up the whole time limit.
 async fn find_primary(
@@ -166,26 +155,4 @@ async fn log_in(
 
     let (client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
     Ok(Connection { client, _io: AbortOnDropHandle::new(tokio::spawn(io)) })
-}
-
-/// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
-pub(crate) fn describe(error: &tokio_postgres::Error) -> String {
-    with_advice(match error.as_db_error() {
-        Some(error) => error.message().to_owned(),
-        None => with_causes(error),
-    })
-}
-
-pub(crate) fn with_advice(text: String) -> String {
-    // tokio-postgres has no kinds of errors for these.
-    let advice = if text.contains("UnknownIssuer") {
-        "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
-    } else if text.contains("server does not support TLS") {
-        "; enable TLS on the server, or add `sslmode=disable` to the URL"
-    } else if text.contains("prepared statement \"") {
-        "; if you connect through a pooler, it must be in session mode"
-    } else {
-        ""
-    };
-    text + advice
 }

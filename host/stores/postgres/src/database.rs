@@ -5,20 +5,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Manager, Object, Pool, PoolError};
-use pumphouse_contract::store::StateError;
+use pumphouse_contract::store::StoreError;
 use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, ToSql, Type};
 
-use crate::connect::{Connector, PoolManager, describe};
+use crate::advice::describe;
+use crate::connect::{Connector, PoolManager};
 use crate::prepared::PreparedManager;
 
-pub(crate) type Result<T> = std::result::Result<T, StateError>;
+pub(crate) type Result<T> = std::result::Result<T, StoreError>;
 
 /// A value for `$1`, `$2` and so on, with its type.
 pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
-/// Lets two batches run concurrently, such as leases and their updates.
+/// Lets two batches run concurrently, such as locks and their updates.
 const MAX_PREPARED_CONNECTIONS: usize = 2;
 
 pub(crate) struct Database {
@@ -89,13 +90,13 @@ impl Database {
         self.has_failed.store(false, Ordering::Relaxed);
     }
 
-    pub(crate) fn failure(&self, text: String) -> StateError {
+    pub(crate) fn failure(&self, text: String) -> StoreError {
         self.has_failed.store(true, Ordering::Relaxed);
-        StateError { location: self.connector().location.to_string(), text }
+        StoreError { location: self.connector().location.to_string(), text }
     }
 
     /// The error of a request whose batch never ran.
-    pub(crate) fn stopping(&self) -> StateError {
+    pub(crate) fn stopping(&self) -> StoreError {
         self.failure("the host is stopping".to_owned())
     }
 
@@ -127,7 +128,7 @@ impl Database {
         self.pool.manager().timeout
     }
 
-    fn timed_out(&self) -> StateError {
+    fn timed_out(&self) -> StoreError {
         self.failure(format!("no answer within {} s", self.time_limit().as_secs()))
     }
 }

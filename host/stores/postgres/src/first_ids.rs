@@ -8,7 +8,7 @@ use pumphouse_contract::store::IdHash;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
-use crate::state::KeyHash;
+use crate::keys::KeyHash;
 
 /// The keys must be sorted and distinct. A row isn't extended, so it never outlasts its key's mark.
 const RECORD: &str = "

@@ -1,7 +1,8 @@
 //! The progress and the results of dead-letter jobs.
 
-use pumphouse_contract::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
-use pumphouse_contract::store::{HOST_TIMEOUT, StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::HOST_TIMEOUT;
+use pumphouse_store::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
@@ -92,7 +93,7 @@ impl PostgresJobs {
     }
 
     /// Omits the error's text, which may quote a result.
-    fn invalid(&self, error: &serde_json::Error) -> StateError {
+    fn invalid(&self, error: &serde_json::Error) -> StoreError {
         self.database.failure(format!("a job has invalid JSON at column {}", error.column()))
     }
 }

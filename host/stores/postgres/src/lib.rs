@@ -1,5 +1,5 @@
-//! The store that several hosts share, in PostgreSQL. Also the [`databases`] of handlers, which have
-//! only URLs and TLS in common with it.
+//! The store that several hosts share, in PostgreSQL. The databases of handlers are in
+//! `pumphouse-sql`, which uses only [`url`] and [`advice`] from here.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_postgres::OpenError> {
@@ -16,10 +16,11 @@
 //! Each `ON CONFLICT` names its columns, so that it fails if their index is missing. A restore
 //! creates the indexes last, and would fail if a host had inserted a duplicate row.
 //!
-//! `state.rs` has the leases and marks, `cluster.rs` the hosts, pauses and holds, and `dead_letters`
+//! `keys.rs` has the locks and marks, `cluster.rs` the hosts, pauses and holds, and `dead_letters`
 //! the index of dead letters. The tables are in `migrations/`. The tests are in `tests/store` of the
 //! workspace, and also run on SQLite.
 
+pub mod advice;
 mod batch;
 mod binding_states;
 mod cluster;
@@ -27,35 +28,33 @@ mod connect;
 mod database;
 mod dead_letters;
 mod first_ids;
-mod handlers;
 mod jobs;
+mod keys;
 mod logs;
 mod prepared;
 mod purge;
 mod schema;
 mod sign_in_codes;
-mod state;
 mod timeline;
 mod tokens;
-mod url;
+pub mod url;
 mod values;
 mod versions;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 
 use crate::binding_states::PostgresBindingStates;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
 use crate::dead_letters::PostgresIndex;
-pub use crate::handlers::databases;
 use crate::jobs::PostgresJobs;
+use crate::keys::PostgresKeyStore;
 use crate::logs::PostgresLogs;
 use crate::sign_in_codes::PostgresSignInCodes;
-use crate::state::PostgresState;
 use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
@@ -63,7 +62,7 @@ use crate::values::PostgresValues;
 use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
-/// For the purge. Leases and marks have two more, with prepared statements.
+/// For the purge. Locks and marks have two more, with prepared statements.
 const KEY_CONNECTIONS: usize = 1;
 const SUSPECT_CONNECTIONS: usize = 1;
 /// Binding states use only their two connections with prepared statements.
@@ -125,10 +124,10 @@ pub async fn open(
     let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs, codes));
     let for_bindings = pool(BINDING_STATE_CONNECTIONS).reporting_to(&database);
     let binding_states = Arc::new(PostgresBindingStates::new(Arc::new(for_bindings)));
-    let state = PostgresState::new(database, pool(SUSPECT_CONNECTIONS), binding_states.clone());
+    let keys = PostgresKeyStore::new(database, pool(SUSPECT_CONNECTIONS), binding_states.clone());
 
     Ok(Store {
-        state: Arc::new(state),
+        keys: Arc::new(keys),
         binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_contract::logs::{Logs, MAX_LINES, StoredLine};
 use pumphouse_contract::store::StoreResult;
+use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 

@@ -7,7 +7,8 @@ use std::collections::hash_map::Entry;
 use deadpool::managed::{Manager, Metrics, RecycleResult};
 use tokio_postgres::{Error, Row, Statement};
 
-use crate::connect::{Connection, PoolManager, describe};
+use crate::advice::describe;
+use crate::connect::{Connection, PoolManager};
 use crate::database::Parameter;
 
 /// A plan may be made for an empty table, and still be in use when it has millions of rows. So it

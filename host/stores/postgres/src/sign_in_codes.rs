@@ -1,7 +1,7 @@
 //! The sign-in codes of all hosts.
 
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::tokens::{SignInCode, SignInCodes};
+use pumphouse_store::tokens::{SignInCode, SignInCodes};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 

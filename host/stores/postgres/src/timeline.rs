@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::timeline::{
-    Counts, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
+use pumphouse_store::timeline::{
+    Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
 };
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;

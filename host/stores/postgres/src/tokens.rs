@@ -2,7 +2,7 @@
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::tokens::{Role, Token, Tokens};
+use pumphouse_store::tokens::{Role, Token, Tokens};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 

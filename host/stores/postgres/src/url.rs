@@ -3,13 +3,20 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
+use pumphouse_contract::ports::ReadUrl;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
+use tokio::task::spawn_blocking;
 use tokio_postgres::Config;
 use tokio_postgres::config::{Host, SslMode};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+/// After this time, a connection is replaced. So a changed URL takes effect without a restart.
+pub const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
 
 const INVALID: &str = "invalid URL; expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with \
     special characters percent-encoded; of the parameters, try only `sslmode` and `sslrootcert`";
@@ -25,9 +32,23 @@ pub fn check_url(text: &str) -> Result<(), &'static str> {
     Url::parse(text).map(drop)
 }
 
+/// Reads the URL as it is now, and the certificates that it names.
+///
+/// # Errors
+/// One of them can't be read or is invalid.
+pub async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
+    let read = move || {
+        let url = Url::parse(&read_url()?)?;
+        let tls = MakeRustlsConnect::new(url.tls_config()?);
+        Ok((url, tls))
+    };
+    spawn_blocking(read).await.map_err(|error| error.to_string())?
+}
+
 /// Where and how to connect.
-pub(crate) struct Url {
-    pub(crate) config: Config,
+pub struct Url {
+    /// Everything that the URL says, apart from the certificates.
+    pub config: Config,
     /// `config` without hosts and ports. Parsed separately, because `Config` can't remove them.
     without_servers: Config,
     /// `sslrootcert`. Without it, the system's certificate authorities are trusted.
@@ -100,7 +121,7 @@ impl Url {
     }
 
     /// The servers and the database, without credentials.
-    pub(crate) fn location(&self) -> String {
+    pub fn location(&self) -> String {
         let servers = Vec::from_iter(self.servers().into_iter().map(|server| server.name));
         format!("postgres://{}/{}", servers.join(","), self.config.get_dbname().unwrap_or_default())
     }
@@ -143,7 +164,7 @@ impl Url {
 }
 
 /// The port of the host with this index.
-pub(crate) fn port(config: &Config, index: usize) -> u16 {
+pub fn port(config: &Config, index: usize) -> u16 {
     let ports = config.get_ports();
     ports.get(index).or(ports.first()).copied().unwrap_or(DEFAULT_PORT)
 }

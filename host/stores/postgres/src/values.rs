@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::values::{StoredValues, Values};
+use pumphouse_store::values::{StoredValues, Values};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::versions::{
+use pumphouse_store::versions::{
     ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
 };
 use tokio_postgres::Row;

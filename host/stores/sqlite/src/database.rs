@@ -83,7 +83,7 @@ const VERSION_4: &str = "
 
 /// Why the store couldn't be opened.
 #[derive(Debug, thiserror::Error)]
-pub enum StateOpenError {
+pub enum StoreOpenError {
     /// The directory can't be created or written.
     #[error("state folder {} can't be used", path.display())]
     Directory {
@@ -129,7 +129,7 @@ pub enum StateOpenError {
     },
 }
 
-impl StateOpenError {
+impl StoreOpenError {
     /// The cause without the path, for errors that already name the file.
     pub(crate) fn cause(&self) -> String {
         match self {
@@ -184,8 +184,8 @@ impl Database {
     pub(crate) fn open(
         path: &Path,
         mut previous: Option<&mut ClosedDatabase>,
-    ) -> Result<Self, StateOpenError> {
-        let open_error = |source| StateOpenError::Database { path: path.to_owned(), source };
+    ) -> Result<Self, StoreOpenError> {
+        let open_error = |source| StoreOpenError::Database { path: path.to_owned(), source };
         let mut connection = Connection::open(path).map_err(open_error)?;
         set_checkpoint_on_close(&connection, false).map_err(open_error)?;
         connection.busy_timeout(BUSY_TIMEOUT).map_err(open_error)?;
@@ -283,8 +283,8 @@ fn sqlite_error(code: i32) -> rusqlite::Error {
 }
 
 /// Rejects another program's file or a newer schema before writing anything.
-fn check_owner(connection: &Connection, path: &Path) -> Result<(), StateOpenError> {
-    let open_error = |source| StateOpenError::Database { path: path.to_owned(), source };
+fn check_owner(connection: &Connection, path: &Path) -> Result<(), StoreOpenError> {
+    let open_error = |source| StoreOpenError::Database { path: path.to_owned(), source };
     let read_pragma =
         |pragma| connection.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
     let tables: i64 = connection
@@ -294,12 +294,12 @@ fn check_owner(connection: &Connection, path: &Path) -> Result<(), StateOpenErro
     let found = read_pragma("user_version").map_err(open_error)?;
 
     if tables > 0 && application != APPLICATION_ID {
-        return Err(StateOpenError::Foreign { path: path.to_owned() });
+        return Err(StoreOpenError::Foreign { path: path.to_owned() });
     }
 
     if found > SCHEMA_VERSION {
         let path = path.to_owned();
-        return Err(StateOpenError::Newer { path, found, supported: SCHEMA_VERSION });
+        return Err(StoreOpenError::Newer { path, found, supported: SCHEMA_VERSION });
     }
     Ok(())
 }
@@ -352,7 +352,7 @@ fn checkpoint(connection: &Connection) -> rusqlite::Result<()> {
 ///
 /// If the file is missing, there was no store yet. The file may be behind after
 /// a crash, so it needs no sync. Unlike the write-ahead log, it also exists after a clean shutdown.
-fn is_expected_database(path: &Path, generation: i64) -> Result<bool, StateOpenError> {
+fn is_expected_database(path: &Path, generation: i64) -> Result<bool, StoreOpenError> {
     let file = path.with_file_name(GENERATION_FILE);
     let previous = std::fs::read_to_string(&file).ok().and_then(|text| text.parse::<i64>().ok());
     // Always 20 bytes, so that the write needs no new space on a full disk.
@@ -362,7 +362,7 @@ fn is_expected_database(path: &Path, generation: i64) -> Result<bool, StateOpenE
         .truncate(false)
         .open(&file)
         .and_then(|mut file| write!(file, "{generation:+020}"))
-        .map_err(|source| StateOpenError::Directory { path: file, source })?;
+        .map_err(|source| StoreOpenError::Directory { path: file, source })?;
     let gap = previous.map(|previous| generation.saturating_sub(previous));
     Ok(gap.is_none_or(|gap| (1..=MAX_GENERATION_GAP).contains(&gap)))
 }

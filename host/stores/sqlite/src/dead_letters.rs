@@ -9,12 +9,12 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::dead_letters::{
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_contract::store::KeyLock;
+use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
     Query, Stored, StoredLetter, job_share, room_in_share, stored_size,
 };
-use pumphouse_contract::ports::{BoxFuture, StateError};
-use pumphouse_contract::store::KeyLease;
 use rusqlite::{Connection, Error, OpenFlags, OptionalExtension, Result, params};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_blocking;
@@ -24,7 +24,7 @@ pub(crate) use self::export::Export;
 use self::rows::{
     erase_unneeded, insert_entry, insert_message, read_known, read_letter, read_stored,
 };
-use crate::database::{StateOpenError, describe};
+use crate::database::{StoreOpenError, describe};
 use crate::space::Space;
 
 pub(crate) const FILE: &str = "dead-letters.db";
@@ -85,7 +85,7 @@ impl SqliteIndex {
     ///
     /// # Errors
     /// The thread can't be started.
-    pub fn open(directory: Option<&Path>) -> Result<Self, StateOpenError> {
+    pub fn open(directory: Option<&Path>) -> Result<Self, StoreOpenError> {
         Self::with_limit(directory, MAX_RECORDED_BYTES)
     }
 
@@ -93,7 +93,7 @@ impl SqliteIndex {
     ///
     /// # Errors
     /// The thread can't be started.
-    pub fn with_limit(directory: Option<&Path>, max_bytes: i64) -> Result<Self, StateOpenError> {
+    pub fn with_limit(directory: Option<&Path>, max_bytes: i64) -> Result<Self, StoreOpenError> {
         // For an empty path, SQLite creates a temporary database.
         let path = directory.map(|directory| directory.join(FILE)).unwrap_or_default();
         let mut database = Database {
@@ -113,7 +113,7 @@ impl SqliteIndex {
         let thread = std::thread::Builder::new().name("pumphouse-index".to_owned());
         match thread.spawn(answer_requests) {
             Ok(_) => Ok(Self { requests, path }),
-            Err(source) => Err(StateOpenError::Thread { path, source }),
+            Err(source) => Err(StoreOpenError::Thread { path, source }),
         }
     }
 
@@ -176,12 +176,12 @@ impl SqliteIndex {
                 Ok(Some(Err(error))) => describe(&error),
                 Ok(None) | Err(_) => "no answer within 30 s".to_owned(),
             };
-            Err(StateError { location: self.path.display().to_string(), text })
+            Err(StoreError { location: self.path.display().to_string(), text })
         })
     }
 }
 
-/// Ignores the leases, because those of a single host don't expire.
+/// Ignores the locks, because those of a single host don't expire.
 impl Index for SqliteIndex {
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()> {
         let request: Request = Box::new(move |database| database.record(&letter));
@@ -190,7 +190,7 @@ impl Index for SqliteIndex {
 
     fn add<'a>(
         &'a self,
-        _: &'a KeyLease,
+        _: &'a KeyLock,
         tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
     ) -> IndexResult<'a, Vec<Entry>> {
@@ -249,7 +249,7 @@ impl Index for SqliteIndex {
 
     fn set_state<'a>(
         &'a self,
-        _: &'a KeyLease,
+        _: &'a KeyLock,
         ids: Vec<String>,
         state: EntryState,
     ) -> IndexResult<'a, ()> {
@@ -262,7 +262,7 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn forget<'a>(&'a self, _: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()> {
+    fn forget<'a>(&'a self, _: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()> {
         self.transaction(move |sql| {
             ids.iter().try_for_each(|id| sql.prepare_cached(DELETE_ENTRY)?.execute([id]).map(drop))
         })
@@ -285,18 +285,13 @@ impl Index for SqliteIndex {
         self.request(|database| database.connection.as_ref().map_or(Ok(()), truncate_log))
     }
 
-    fn add_failure<'a>(
-        &'a self,
-        _: &'a KeyLease,
-        id: String,
-        error: String,
-    ) -> IndexResult<'a, ()> {
+    fn add_failure<'a>(&'a self, _: &'a KeyLock, id: String, error: String) -> IndexResult<'a, ()> {
         self.transaction(|sql| sql.prepare_cached(ADD_FAILURE)?.execute([error, id]).map(drop))
     }
 
     fn set_leased<'a>(
         &'a self,
-        _: &'a KeyLease,
+        _: &'a KeyLock,
         destination: String,
         is_leased: bool,
     ) -> IndexResult<'a, bool> {

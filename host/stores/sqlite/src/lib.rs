@@ -2,7 +2,7 @@
 //! `pumphouse-postgres` instead.
 //!
 //! Handled messages, unfinished calls and binding states are in one SQLite file, and the index of
-//! dead letters is in another. A third has what tenants store. Leases are in memory, because no
+//! dead letters is in another. A third has what tenants store. Locks are in memory, because no
 //! other process uses the directory.
 //!
 //! # Example
@@ -10,21 +10,21 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, LeaseResult};
+//! use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, LockResult};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let directory = tempfile::tempdir()?;
-//! let state = pumphouse_sqlite::open(directory.path())?.state;
+//! let keys = pumphouse_sqlite::open(directory.path())?.keys;
 //! let scope = "acme/orders/acme/orders".into();
 //! let key = Key { kind: KeyKind::Deduplication, scope, name: "order-17".into() };
 //!
-//! if let LeaseResult::Granted(lease) = state.lease(&key).await? {
+//! if let LockResult::Granted(lock) = keys.lock(&key).await? {
 //!     // Handle the message here.
 //!     let mark = Change::Mark(Duration::from_secs(3600));
-//!     assert_eq!(state.commit(&lease, mark).await?, CommitResult::Stored);
+//!     assert_eq!(keys.commit(&lock, mark).await?, CommitResult::Stored);
 //! }
-//! assert!(matches!(state.lease(&key).await?, LeaseResult::Handled));
+//! assert!(matches!(keys.lock(&key).await?, LockResult::Handled));
 //! # Ok(())
 //! # }
 //! ```
@@ -32,7 +32,7 @@
 mod binding_states;
 mod database;
 mod dead_letters;
-mod leases;
+mod locks;
 mod pauses;
 mod space;
 mod sqlite;
@@ -44,10 +44,10 @@ mod writer;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use database::{DATABASE_FILE, StateOpenError};
+pub use database::{DATABASE_FILE, StoreOpenError};
 pub use dead_letters::SqliteIndex;
-use pumphouse_contract::store::Store;
-pub use sqlite::SqliteState;
+use pumphouse_store::Store;
+pub use sqlite::SqliteKeyStore;
 pub use transfer::move_to;
 
 use crate::pauses::PauseFiles;
@@ -60,7 +60,7 @@ use crate::tenants::TenantDatabase;
 /// # Errors
 /// Fails if the directory can't be created, or if a file can't be opened, belongs to another
 /// program or was written by a newer version.
-pub fn open(directory: &Path) -> Result<Store, StateOpenError> {
+pub fn open(directory: &Path) -> Result<Store, StoreOpenError> {
     open_with(directory, Some(directory))
 }
 
@@ -69,16 +69,16 @@ pub fn open(directory: &Path) -> Result<Store, StateOpenError> {
 ///
 /// # Errors
 /// A thread can't be started.
-pub fn open_temporary(directory: &Path) -> Result<Store, StateOpenError> {
+pub fn open_temporary(directory: &Path) -> Result<Store, StoreOpenError> {
     open_with(directory, None)
 }
 
-fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, StateOpenError> {
+fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, StoreOpenError> {
     let tenants = Arc::new(TenantDatabase::new(directory));
-    let state = Arc::new(SqliteState::open(for_messages)?);
+    let keys = Arc::new(SqliteKeyStore::open(for_messages)?);
     Ok(Store {
-        state: state.clone(),
-        binding_states: state,
+        keys: keys.clone(),
+        binding_states: keys,
         dead_letters: Arc::new(SqliteIndex::open(for_messages)?),
         pauses: Arc::new(PauseFiles::new(directory)),
         values: tenants.clone(),

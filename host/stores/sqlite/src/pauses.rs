@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use pumphouse_contract::store::{PauseState, Pauses, StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::pauses::{PauseState, Pauses};
 
 pub(crate) const DIRECTORY: &str = "paused";
 
@@ -48,8 +49,8 @@ impl PauseFiles {
         Ok(self.revision.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    fn describe(&self, error: &io::Error) -> StateError {
-        StateError { location: self.directory.display().to_string(), text: error.to_string() }
+    fn describe(&self, error: &io::Error) -> StoreError {
+        StoreError { location: self.directory.display().to_string(), text: error.to_string() }
     }
 }
 

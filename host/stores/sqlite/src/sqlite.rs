@@ -1,4 +1,4 @@
-//! The leases, handled messages, unfinished calls and binding states of a single host.
+//! The locks, handled messages, unfinished calls and binding states of a single host.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,14 +9,14 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
-    Change, CommitResult, IdHash, Key, KeyKind, KeyLease, LeaseResult, State, StateError,
+    Change, CommitResult, IdHash, Key, KeyKind, KeyLock, KeyStore, LockResult, StoreError,
     StoreResult,
 };
 use tokio::sync::{mpsc, oneshot};
 
 use crate::binding_states::{SavedState, States, unused_key};
-use crate::database::StateOpenError;
-use crate::leases::Leases;
+use crate::database::StoreOpenError;
+use crate::locks::Locks;
 use crate::store::{Store, Write};
 use crate::writer::{self, MAX_QUEUED_REQUESTS, Request};
 
@@ -36,8 +36,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Dropping the store ends the thread after the pending requests. [`close`](Self::close) waits for
 /// that.
 #[derive(Debug)]
-pub struct SqliteState {
-    leases: Leases,
+pub struct SqliteKeyStore {
+    locks: Locks,
     requests: mpsc::Sender<Request>,
     path: Arc<str>,
     has_failed: AtomicBool,
@@ -45,22 +45,22 @@ pub struct SqliteState {
     needs_flush: AtomicBool,
 }
 
-impl SqliteState {
+impl SqliteKeyStore {
     /// Opens the database in `directory`, or a temporary one without a directory.
     ///
     /// # Errors
     /// Those of [`open`](crate::open).
-    pub fn open(directory: Option<&Path>) -> Result<Self, StateOpenError> {
+    pub fn open(directory: Option<&Path>) -> Result<Self, StoreOpenError> {
         let store = directory.map_or_else(Store::temporary, Store::open)?;
         let file = store.path().to_owned();
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_REQUESTS);
         std::thread::Builder::new()
             .name("pumphouse-state".to_owned())
             .spawn(move || writer::run(store, receiver))
-            .map_err(|source| StateOpenError::Thread { path: file.clone(), source })?;
+            .map_err(|source| StoreOpenError::Thread { path: file.clone(), source })?;
 
         Ok(Self {
-            leases: Leases::default(),
+            locks: Locks::default(),
             requests: sender,
             path: file.display().to_string().into(),
             has_failed: false.into(),
@@ -85,7 +85,7 @@ impl SqliteState {
     async fn send<T>(
         &self,
         request: impl FnOnce(writer::Reply<T>) -> Request,
-    ) -> Result<T, StateError> {
+    ) -> Result<T, StoreError> {
         let (reply, response) = oneshot::channel();
         let exchange = async {
             self.requests.send(request(reply)).await.map_err(|_| self.error("closed"))?;
@@ -97,42 +97,40 @@ impl SqliteState {
             .inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
     }
 
-    fn error(&self, text: &str) -> StateError {
-        StateError { location: self.path.to_string(), text: text.to_owned() }
+    fn error(&self, text: &str) -> StoreError {
+        StoreError { location: self.path.to_string(), text: text.to_owned() }
     }
 }
 
-impl State for SqliteState {
-    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
+impl KeyStore for SqliteKeyStore {
+    fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
         Box::pin(async {
-            // Lease before reading the mark: the previous holder may be committing it.
-            let Some(lease) = self.leases.acquire(key) else { return Ok(LeaseResult::Busy) };
+            // Lock before reading the mark: the previous holder may be committing it.
+            let Some(lock) = self.locks.acquire(key) else { return Ok(LockResult::Busy) };
             let is_handled = key.kind == KeyKind::Deduplication
                 && self
                     .send(|reply| Request::Seen(key.clone(), after(Duration::ZERO), reply))
                     .await?;
 
-            Ok(if is_handled { LeaseResult::Handled } else { LeaseResult::Granted(lease) })
+            Ok(if is_handled { LockResult::Handled } else { LockResult::Granted(lock) })
         })
     }
 
-    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+    fn commit<'a>(&'a self, lock: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         Box::pin(async move {
-            if !self.leases.is_held(lease) {
-                return Ok(CommitResult::LeaseLost);
+            if !self.locks.is_held(lock) {
+                return Ok(CommitResult::LockLost);
             }
 
             let write = match change {
-                Change::Renew => return Ok(CommitResult::Stored), // its leases don't expire
-                Change::Mark(ttl) => Write::Mark(lease.key().clone(), after(ttl)),
-                Change::UnfinishedCalls(calls) => {
-                    Write::UnfinishedCalls(lease.key().clone(), calls)
-                }
+                Change::Renew => return Ok(CommitResult::Stored), // its locks don't expire
+                Change::Mark(ttl) => Write::Mark(lock.key().clone(), after(ttl)),
+                Change::UnfinishedCalls(calls) => Write::UnfinishedCalls(lock.key().clone(), calls),
             };
             self.send(|reply| Request::Write(write, reply)).await?;
 
             if matches!(change, Change::Mark(_)) {
-                self.leases.release(lease.key(), lease.token());
+                self.locks.release(lock.key(), lock.token());
             }
             Ok(CommitResult::Stored)
         })
@@ -169,7 +167,7 @@ impl State for SqliteState {
         self.has_failed.load(Ordering::Relaxed)
     }
 
-    /// Leases end immediately, so this waits only for the earlier calls of `forget`. Writes are
+    /// Locks end immediately, so this waits only for the earlier calls of `forget`. Writes are
     /// applied in order.
     fn flush(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
@@ -181,7 +179,7 @@ impl State for SqliteState {
     }
 }
 
-impl BindingStates for SqliteState {
+impl BindingStates for SqliteKeyStore {
     fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, States> {
         Box::pin(self.send(|reply| Request::BindingStates(key.clone(), reply)))
     }

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::routing::MessageKey;
-use pumphouse_contract::store::{IdHash, Key, KeyKind, StateError};
+use pumphouse_contract::store::{IdHash, Key, KeyKind, StoreError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
 use crate::binding_states::{self, SavedState, States};
 use crate::database::{
-    ClosedDatabase, DATABASE_FILE, Database, StateOpenError, describe, is_corruption,
+    ClosedDatabase, DATABASE_FILE, Database, StoreOpenError, describe, is_corruption,
 };
 
 /// Minimum number of expired rows to remove from a table in one transaction, if it has that many.
@@ -81,25 +81,25 @@ pub(crate) struct Store {
     now: Timestamp,
     /// The first error of this batch. All later requests of the batch return it, so that they don't
     /// all wait for the same lock.
-    failure: Option<StateError>,
+    failure: Option<StoreError>,
 }
 
 impl Store {
     /// Opens the database in `directory` and updates its schema. If the file is locked or damaged,
     /// or the disk is full, a later request opens it.
-    pub(crate) fn open(directory: &Path) -> Result<Self, StateOpenError> {
+    pub(crate) fn open(directory: &Path) -> Result<Self, StoreOpenError> {
         // Only the host's user may read a new directory, because keys may reveal something about
         // messages.
         std::fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(directory)
-            .map_err(|source| StateOpenError::Directory { path: directory.to_owned(), source })?;
+            .map_err(|source| StoreOpenError::Directory { path: directory.to_owned(), source })?;
 
         let path = directory.join(DATABASE_FILE);
         let database = match Database::open(&path, None) {
             Ok(database) => Some(database),
-            Err(StateOpenError::Database { source, .. })
+            Err(StoreOpenError::Database { source, .. })
                 if is_rolled_back(&source) || is_corruption(&source) =>
             {
                 let problem = describe(&source);
@@ -111,10 +111,10 @@ impl Store {
         Ok(Self { path, database, previous: None, now: Timestamp(0), failure: None })
     }
 
-    pub(crate) fn temporary() -> Result<Self, StateOpenError> {
+    pub(crate) fn temporary() -> Result<Self, StoreOpenError> {
         let path = std::env::temp_dir();
         let database = Database::temporary()
-            .map_err(|source| StateOpenError::Database { path: path.clone(), source })?;
+            .map_err(|source| StoreOpenError::Database { path: path.clone(), source })?;
         Ok(Self {
             path,
             database: Some(database),
@@ -143,7 +143,7 @@ impl Store {
     }
 
     /// Whether the message's mark is still valid at `now`.
-    pub(crate) fn seen(&mut self, key: &Key, now: Timestamp) -> Result<bool, StateError> {
+    pub(crate) fn seen(&mut self, key: &Key, now: Timestamp) -> Result<bool, StoreError> {
         self.now = now;
         let until: Option<i64> =
             self.with_connection(|connection| select(connection, SELECT_MARK, key))?;
@@ -154,7 +154,7 @@ impl Store {
         &mut self,
         key: &Key,
         now: Timestamp,
-    ) -> Result<Option<IdHash>, StateError> {
+    ) -> Result<Option<IdHash>, StoreError> {
         let parameters = params![&*key.scope, key.name, to_sql(now)];
         self.with_connection(|connection| {
             let mut statement = connection.prepare_cached(SELECT_FIRST_ID)?;
@@ -163,23 +163,23 @@ impl Store {
     }
 
     /// The number of calls for the message that began but never ended.
-    pub(crate) fn unfinished_calls(&mut self, key: &Key) -> Result<u32, StateError> {
+    pub(crate) fn unfinished_calls(&mut self, key: &Key) -> Result<u32, StoreError> {
         let count = self.with_connection(|connection| select(connection, UNFINISHED_CALLS, key))?;
         Ok(count.unwrap_or(0))
     }
 
-    pub(crate) fn binding_states(&mut self, key: &MessageKey) -> Result<States, StateError> {
+    pub(crate) fn binding_states(&mut self, key: &MessageKey) -> Result<States, StoreError> {
         self.with_connection(|connection| binding_states::load(connection, key))
     }
 
     /// The handlers that have a binding state in this scope.
-    pub(crate) fn handlers(&mut self, scope: &str) -> Result<Vec<String>, StateError> {
+    pub(crate) fn handlers(&mut self, scope: &str) -> Result<Vec<String>, StoreError> {
         self.with_connection(|connection| binding_states::handlers(connection, scope))
     }
 
     /// Writes all changes in one transaction, or none. The same transaction removes some expired
     /// rows.
-    pub(crate) fn write(&mut self, writes: &[Write]) -> Result<(), StateError> {
+    pub(crate) fn write(&mut self, writes: &[Write]) -> Result<(), StoreError> {
         // Remove more rows than this adds, so expired ones can't accumulate.
         let max_purged = writes.len().saturating_mul(2).max(MIN_PURGED);
         let now = self.now;
@@ -194,7 +194,7 @@ impl Store {
     }
 
     /// Checks that marks can be stored.
-    pub(crate) fn check(&mut self) -> Result<(), StateError> {
+    pub(crate) fn check(&mut self) -> Result<(), StoreError> {
         self.with_connection(|connection| {
             let name = "x".repeat(PROBE_KEY_BYTES);
             let key = Key { kind: KeyKind::Deduplication, scope: "".into(), name };
@@ -209,7 +209,7 @@ impl Store {
     }
 
     /// Removes some expired rows. Returns how many.
-    pub(crate) fn purge(&mut self) -> Result<usize, StateError> {
+    pub(crate) fn purge(&mut self) -> Result<usize, StoreError> {
         let now = self.now;
         self.with_connection(|connection| purge(connection, now, MIN_PURGED))
     }
@@ -218,7 +218,7 @@ impl Store {
     fn with_connection<T>(
         &mut self,
         work: impl FnOnce(&mut Connection) -> rusqlite::Result<T>,
-    ) -> Result<T, StateError> {
+    ) -> Result<T, StoreError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
@@ -242,8 +242,8 @@ impl Store {
         result.map_err(|error| self.record_failure(describe(&error)))
     }
 
-    fn record_failure(&mut self, text: String) -> StateError {
-        let error = StateError { location: self.path.display().to_string(), text };
+    fn record_failure(&mut self, text: String) -> StoreError {
+        let error = StoreError { location: self.path.display().to_string(), text };
         self.failure.insert(error).clone()
     }
 

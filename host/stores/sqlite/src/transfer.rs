@@ -5,13 +5,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use pumphouse_contract::dead_letters::Index;
 use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
+    Change, CommitResult, Key, KeyKind, KeyStore, LockResult, StoreError,
 };
-use pumphouse_contract::tokens::Tokens;
-use pumphouse_contract::versions::Versions;
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::Index;
+use pumphouse_store::pauses::Pauses;
+use pumphouse_store::tokens::Tokens;
+use pumphouse_store::versions::Versions;
 use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
@@ -24,7 +26,7 @@ use crate::tenants::{self, TenantDatabase};
 /// Where the files go afterwards. They stay there in case the operator chose the wrong database.
 const MOVED_DIRECTORY: &str = "moved-to-store";
 
-/// Long enough for the leases of an interrupted move to expire.
+/// Long enough for the locks of an interrupted move to expire.
 const MAX_BUSY_SECONDS: u32 = 20;
 
 /// The main database comes last: while it is in place, the next start repeats the move.
@@ -73,7 +75,7 @@ const UNFINISHED_CALLS: Table = Table {
 ///
 /// # Errors
 /// One of the stores fails.
-pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError> {
+pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     let path = directory.join(DATABASE_FILE);
     if !path.exists() && !directory.join(tenants::FILE).exists() {
         return Ok(());
@@ -82,8 +84,8 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
 
     copy_pauses(directory, &*shared.pauses).await?;
     copy_tenants(directory, shared).await?;
-    let marks = copy_table(&path, MARKS, &*shared.state).await?;
-    copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
+    let marks = copy_table(&path, MARKS, &*shared.keys).await?;
+    copy_table(&path, UNFINISHED_CALLS, &*shared.keys).await?;
     copy_binding_states(&path, &*shared.binding_states).await?;
     let dead_letters =
         copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
@@ -96,7 +98,7 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
 
 /// Skips the subscriptions that an operator has paused or resumed in the shared store, because that
 /// happened later.
-async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StateError> {
+async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreError> {
     let known = shared.list().await?;
     for pause in PauseFiles::new(directory).list().await? {
         if !known.iter().any(|it| it.subscription == pause.subscription && it.revision > 0) {
@@ -107,7 +109,7 @@ async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StateE
 }
 
 /// Keeps what the shared store already has, because that is newer.
-async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StateError> {
+async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     if !directory.join(tenants::FILE).exists() {
         return Ok(());
     }
@@ -121,7 +123,7 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StateError
     copy_versions(&own, &*shared.versions).await
 }
 
-async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), StateError> {
+async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), StoreError> {
     let (handlers, known) = (own.list().await?.value, shared.list().await?.value);
 
     for handler in handlers.keys().filter(|handler| !known.contains_key(*handler)) {
@@ -139,7 +141,7 @@ async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), 
 }
 
 /// Returns the number of rows.
-async fn copy_table(path: &Path, table: Table, shared: &dyn State) -> Result<usize, StateError> {
+async fn copy_table(path: &Path, table: Table, shared: &dyn KeyStore) -> Result<usize, StoreError> {
     let mut connection = connect(path)?;
     let mut last = Key { kind: table.kind, scope: "".into(), name: String::new() };
     let mut rows = 0;
@@ -172,25 +174,25 @@ fn read_page(
 }
 
 /// Skips a key that stays busy, because another host is handling its message.
-async fn copy_row(key: &Key, mut change: Change, shared: &dyn State) -> Result<(), StateError> {
+async fn copy_row(key: &Key, mut change: Change, shared: &dyn KeyStore) -> Result<(), StoreError> {
     for _ in 0..MAX_BUSY_SECONDS {
-        match shared.lease(key).await? {
-            LeaseResult::Granted(lease) => {
+        match shared.lock(key).await? {
+            LockResult::Granted(lock) => {
                 if let Change::UnfinishedCalls(calls) = &mut change {
                     *calls = shared.unfinished_calls(key).await?.max(*calls);
                 }
-                if shared.commit(&lease, change).await? == CommitResult::Stored {
+                if shared.commit(&lock, change).await? == CommitResult::Stored {
                     break;
                 }
             }
-            LeaseResult::Busy => tokio::time::sleep(Duration::from_secs(1)).await,
-            LeaseResult::Handled => break,
+            LockResult::Busy => tokio::time::sleep(Duration::from_secs(1)).await,
+            LockResult::Handled => break,
         }
     }
     Ok(())
 }
 
-async fn copy_binding_states(path: &Path, shared: &dyn BindingStates) -> Result<(), StateError> {
+async fn copy_binding_states(path: &Path, shared: &dyn BindingStates) -> Result<(), StoreError> {
     let mut connection = connect(path)?;
     let mut last = None;
 
@@ -208,7 +210,7 @@ async fn copy_binding_states(path: &Path, shared: &dyn BindingStates) -> Result<
 }
 
 /// Returns the number of entries.
-async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError> {
+async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StoreError> {
     if !path.exists() {
         return Ok(0);
     }
@@ -227,7 +229,7 @@ async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError
     }
 }
 
-fn connect(path: &Path) -> Result<Connection, StateError> {
+fn connect(path: &Path) -> Result<Connection, StoreError> {
     let database = Database::open(path, None).map_err(|error| failure(path, error.cause()))?;
     Ok(database.connection)
 }
@@ -237,7 +239,7 @@ async fn read<S: Send + 'static, T: Send + 'static>(
     path: &Path,
     mut source: S,
     query: impl FnOnce(&mut S) -> rusqlite::Result<T> + Send + 'static,
-) -> Result<(T, S), StateError> {
+) -> Result<(T, S), StoreError> {
     let task = spawn_blocking(move || query(&mut source).map(|result| (result, source)));
     let result = task.await.map_err(|error| failure(path, error.to_string()))?;
     result.map_err(|error| failure(path, describe(&error)))
@@ -256,6 +258,6 @@ fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn failure(path: &Path, text: String) -> StateError {
-    StateError { location: path.display().to_string(), text }
+fn failure(path: &Path, text: String) -> StoreError {
+    StoreError { location: path.display().to_string(), text }
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::routing::MessageKey;
-use pumphouse_contract::store::{IdHash, Key, StateError};
+use pumphouse_contract::store::{IdHash, Key, StoreError};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::binding_states::States;
@@ -19,7 +19,7 @@ pub(crate) const MAX_QUEUED_REQUESTS: usize = 16 * MAX_BATCH;
 /// How often to remove expired rows if nothing is written.
 const PURGE_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
+pub(crate) type Reply<T> = oneshot::Sender<Result<T, StoreError>>;
 
 /// A request to the thread.
 #[derive(Debug)]

@@ -11,12 +11,11 @@ use opentelemetry::{Context, InstrumentationScope, KeyValue};
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider, Span};
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{
     ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, TracedDelivery,
     Tracer,
 };
-use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::short_digest;
 use pumphouse_contract::{Decision, FaultKind, TraceContext};
 
 use crate::operation::{OperationSpan, describe};

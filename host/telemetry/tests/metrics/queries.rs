@@ -5,9 +5,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::DeadLetterResult;
 use pumphouse_contract::ports::{Condition, Depth, Event, SettleFailure, UnreadQueue};
-use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
+use pumphouse_contract::{
+    CallUsage, Count, DeadLetterResult, Decision, Destination, FaultKind, Reason,
+};
 use pumphouse_telemetry::{HostStatus, Metrics, SharedStoreStatus};
 use serde_json::{Value, json};
 

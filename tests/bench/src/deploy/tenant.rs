@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::versions::{Digest, HistoryEntry};
+use pumphouse_store::versions::{Digest, HistoryEntry};
 use serde_json::Value;
 use ureq::Agent;
 

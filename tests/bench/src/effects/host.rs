@@ -53,7 +53,7 @@ impl<Q: Queue> HostSpec<'_, Q> {
         let for_source = progress.clone();
         let host = Host::builder(config.config)
             .worker_program(WorkerProgram::this_program(WORKER))
-            .databases(pumphouse_postgres::databases(None))
+            .databases(pumphouse_sql::databases(None))
             .customize(move |subscription| {
                 let (inner, progress) = (subscription.source.clone(), for_source.clone());
                 subscription.source = Arc::new(TurnSource { inner, progress });

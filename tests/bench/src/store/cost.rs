@@ -4,8 +4,8 @@ use std::slice;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_contract::store::Store;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
+use pumphouse_store::Store;
 use tokio::time::{sleep, timeout};
 
 use super::HIGH_CONCURRENCY;

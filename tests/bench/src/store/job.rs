@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Source, Version};
-use pumphouse_contract::store::Store;
 use pumphouse_contract::{Fault, HeaderValue};
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::{CrashGuard, Deduplicate, DeduplicationKey, Subscription};
+use pumphouse_store::Store;
 use tokio::time::sleep;
 
 use crate::measure::Sample;
@@ -91,7 +91,7 @@ impl Job {
 /// Adds the crash guard, which every subscription of a host has.
 pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) -> Subscription {
     for binding in &mut subscription.bindings {
-        let (state, scope) = (store.state.clone(), subscription.name.clone());
+        let (state, scope) = (store.keys.clone(), subscription.name.clone());
         binding.crash_guard = Some(CrashGuard { state, scope, suspect_lock: Arc::default() });
     }
     subscription
@@ -100,7 +100,7 @@ pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) ->
 fn with_deduplication(mut subscription: Subscription, store: &Store) -> Subscription {
     for binding in &mut subscription.bindings {
         binding.deduplicate = Some(Deduplicate {
-            state: store.state.clone(),
+            state: store.keys.clone(),
             scope: subscription.name.clone(),
             key: DeduplicationKey::Header(KEY_HEADER.to_owned()),
             ttl: MARK_TTL,

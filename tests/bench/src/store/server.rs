@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 use pumphouse_test_brokers::Postgres;
 use tokio::time::sleep;
 use tokio_postgres::Client;

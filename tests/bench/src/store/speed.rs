@@ -4,7 +4,7 @@ use std::slice;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 
 use super::HIGH_CONCURRENCY;
 use super::job::Job;

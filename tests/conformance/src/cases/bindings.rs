@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use pumphouse_contract::DeadLetterResult::{Discarded, Handled};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::dead_letters::DeadLetterResult::{Discarded, Handled};
-use pumphouse_contract::dead_letters::{Entry, Operation, Redrive, Via};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::{Delivery, Outgoing, Reason};
+use pumphouse_store::dead_letters::{Entry, Operation, Redrive, Via};
 use serde_json::{Value, json};
 
 use super::{Case, Holds, Verdict, ack, case, defer_ms, defer_then_ack, is_exact, metadata};

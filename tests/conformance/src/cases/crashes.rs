@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use anyhow::{Result, bail, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::store::{Change, CommitResult, Key, LeaseResult, State};
-use pumphouse_sqlite::SqliteState;
+use pumphouse_contract::store::{Change, CommitResult, Key, KeyStore, LockResult};
+use pumphouse_sqlite::SqliteKeyStore;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, metadata};
 use crate::backend::Role;
@@ -35,9 +35,9 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// The state of a host that was killed during this many calls for a message.
-async fn state_after_crashes(key: &Key, calls: u32) -> Result<Arc<dyn State>> {
-    let state = SqliteState::open(None)?;
-    let LeaseResult::Granted(lease) = state.lease(key).await? else { bail!("no lease") };
+async fn state_after_crashes(key: &Key, calls: u32) -> Result<Arc<dyn KeyStore>> {
+    let state = SqliteKeyStore::open(None)?;
+    let LockResult::Granted(lease) = state.lock(key).await? else { bail!("no lease") };
     let result = state.commit(&lease, Change::UnfinishedCalls(calls)).await?;
     ensure_eq("the commit", result, CommitResult::Stored)?;
     Ok(Arc::new(state))

@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, IdHash, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyLock, KeyStore, LockResult, StoreError, StoreResult,
 };
 use pumphouse_contract::{Headers, Outgoing};
-use pumphouse_sqlite::SqliteState;
+use pumphouse_sqlite::SqliteKeyStore;
 use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;
@@ -52,7 +52,7 @@ struct Store {
 impl Store {
     fn open() -> Result<Self> {
         let directory = tempfile::tempdir()?;
-        let inner = SqliteState::open(Some(directory.path()))?;
+        let inner = SqliteKeyStore::open(Some(directory.path()))?;
         let state = Arc::new(FaultyState { inner, failures_left: AtomicUsize::new(0) });
         Ok(Self { state, _directory: directory })
     }
@@ -68,19 +68,19 @@ impl Store {
 
 /// The real store, with commits that fail `failures_left` times.
 struct FaultyState {
-    inner: SqliteState,
+    inner: SqliteKeyStore,
     failures_left: AtomicUsize,
 }
 
-impl State for FaultyState {
-    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
-        self.inner.lease(key)
+impl KeyStore for FaultyState {
+    fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
+        self.inner.lock(key)
     }
 
-    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+    fn commit<'a>(&'a self, lease: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         let decrement = |left: usize| left.checked_sub(1);
         if self.failures_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement).is_ok() {
-            let error = StateError { location: "state".to_owned(), text: "scripted".to_owned() };
+            let error = StoreError { location: "state".to_owned(), text: "scripted".to_owned() };
             return Box::pin(std::future::ready(Err(error)));
         }
         self.inner.commit(lease, change)
@@ -135,7 +135,7 @@ async fn duplicate(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_events("Duplicate", 1).await?;
     stop_when_empty(&queues, &host).await?;
     ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
-    store.state.inner.close().await;
+    store.keys.inner.close().await;
     Ok(Holds)
 }
 
@@ -149,14 +149,14 @@ async fn before_the_ack(fixture: Fixture) -> Result<Verdict> {
     stop_when_empty(&queues, &host).await?;
     ensure_eq("calls", host.calls.counts("m"), vec![0])?;
     ensure!(host.source.deliveries().len() > 1, "it was not delivered again");
-    store.state.inner.close().await;
+    store.keys.inner.close().await;
     Ok(Holds)
 }
 
 async fn before_the_mark(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_short_lease_queues().await?;
     let store = Store::open()?;
-    store.state.failures_left.store(usize::MAX, Ordering::SeqCst);
+    store.keys.failures_left.store(usize::MAX, Ordering::SeqCst);
     let first = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
     send(&queues, "m", Some("k")).await?;
     first.wait_for_ack("m").await?;
@@ -164,12 +164,12 @@ async fn before_the_mark(fixture: Fixture) -> Result<Verdict> {
         .await?;
     ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
     first.abort().await;
-    store.state.failures_left.store(2, Ordering::SeqCst);
+    store.keys.failures_left.store(2, Ordering::SeqCst);
     let second = queues.start_host(store.options(-1)).await?;
     second.wait_for_ack("m").await?;
     stop_when_empty(&queues, &second).await?;
     ensure_eq("calls while the store recovers", second.calls.len(), 1)?;
-    store.state.inner.close().await;
+    store.keys.inner.close().await;
     Ok(Holds)
 }
 
@@ -185,6 +185,6 @@ async fn no_key(fixture: Fixture) -> Result<Verdict> {
     stop_when_empty(&queues, &host).await?;
     ensure_eq("calls for the first message", host.calls.counts("one"), vec![0])?;
     ensure_eq("calls for the second message", host.calls.counts("other"), vec![0])?;
-    store.state.inner.close().await;
+    store.keys.inner.close().await;
     Ok(Holds)
 }

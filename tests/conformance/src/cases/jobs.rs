@@ -3,10 +3,10 @@
 use std::sync::atomic::Ordering::SeqCst;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::dead_letters::DeadLetterResult::{
+use pumphouse_contract::DeadLetterResult::{
     Discarded, Failed, Handled, NotRemoved, Planned, Removed,
 };
-use pumphouse_contract::dead_letters::{JobRequest, Operation, Redrive, Via};
+use pumphouse_store::dead_letters::{JobRequest, Operation, Redrive, Via};
 use serde_json::{Value, json};
 use tracing::Level;
 

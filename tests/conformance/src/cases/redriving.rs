@@ -3,14 +3,12 @@
 use std::sync::atomic::Ordering::SeqCst;
 
 use anyhow::{Context, Result, ensure};
+use pumphouse_contract::DeadLetterResult::{Duplicate, Failed, Handled, Published, Unknown};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::dead_letters::DeadLetterResult::{
-    Duplicate, Failed, Handled, Published, Unknown,
-};
-use pumphouse_contract::dead_letters::{Operation, Redrive, Via};
 use pumphouse_contract::{
     Count, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
 };
+use pumphouse_store::dead_letters::{Operation, Redrive, Via};
 use serde_json::json;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, reject};

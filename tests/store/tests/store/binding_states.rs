@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use pumphouse_contract::Message;
 use pumphouse_contract::routing::BindingState::{self, Done, DueIn};
 use pumphouse_contract::routing::MessageKey;
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 
 use crate::common::{HOUR, Hosts, eventually};
 

@@ -3,7 +3,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, Store};
+use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLock, LockResult};
+use pumphouse_store::Store;
 use pumphouse_test_brokers::Postgres;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -46,7 +47,7 @@ pub(crate) async fn shared_server() -> Arc<Postgres> {
 /// Returns when the store works.
 pub(crate) async fn open(url: &str) -> Store {
     let store = try_open(url).await.unwrap();
-    eventually("the store works", async || store.state.check().await.ok()).await;
+    eventually("the store works", async || store.keys.check().await.ok()).await;
     store
 }
 
@@ -64,29 +65,29 @@ pub(crate) fn suspect(name: &str) -> Key {
 }
 
 /// Waits until the key is free. Returns `None` if it is marked.
-pub(crate) async fn wait_for(store: &Store, key: &Key) -> Option<KeyLease> {
-    let ask = async || match store.state.lease(key).await.unwrap() {
-        LeaseResult::Granted(lease) => Some(Some(lease)),
-        LeaseResult::Handled => Some(None),
-        LeaseResult::Busy => None,
+pub(crate) async fn wait_for(store: &Store, key: &Key) -> Option<KeyLock> {
+    let ask = async || match store.keys.lock(key).await.unwrap() {
+        LockResult::Granted(lock) => Some(Some(lock)),
+        LockResult::Handled => Some(None),
+        LockResult::Busy => None,
     };
     eventually("the key is free", ask).await
 }
 
-pub(crate) async fn lease(store: &Store, key: &Key) -> KeyLease {
+pub(crate) async fn lock(store: &Store, key: &Key) -> KeyLock {
     wait_for(store, key).await.unwrap_or_else(|| panic!("{key:?} is marked"))
 }
 
-/// A lease for writes to the index. No other job wants its destination.
-pub(crate) async fn job_lease(store: &Store) -> KeyLease {
+/// A lock for writes to the index. No other job wants its destination.
+pub(crate) async fn job_lock(store: &Store) -> KeyLock {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     let name = NEXT.fetch_add(1, Ordering::Relaxed).to_string();
-    lease(store, &Key { kind: KeyKind::Destination, ..key(name) }).await
+    lock(store, &Key { kind: KeyKind::Destination, ..key(name) }).await
 }
 
 pub(crate) async fn commit(store: &Store, key: &Key, change: Change) {
-    let lease = lease(store, key).await;
-    assert_eq!(store.state.commit(&lease, change).await, Ok(CommitResult::Stored));
+    let lock = lock(store, key).await;
+    assert_eq!(store.keys.commit(&lock, change).await, Ok(CommitResult::Stored));
 }
 
 pub(crate) async fn is_handled(store: &Store, key: &Key) -> bool {
@@ -94,7 +95,7 @@ pub(crate) async fn is_handled(store: &Store, key: &Key) -> bool {
 }
 
 pub(crate) async fn is_busy(store: &Store, key: &Key) -> bool {
-    matches!(store.state.lease(key).await.unwrap(), LeaseResult::Busy)
+    matches!(store.keys.lock(key).await.unwrap(), LockResult::Busy)
 }
 
 /// Repeats `attempt` until it returns something, for a minute at most.

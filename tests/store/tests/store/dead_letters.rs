@@ -2,17 +2,18 @@
 
 use futures_util::future::{join, join_all};
 use pumphouse_contract::copy::names::{HISTORY, RESERVED};
-use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
-use pumphouse_contract::dead_letters::{
-    DeadLetter, Entry, EntryState, Filter, Index, LEASE_LOST, MAX_RECORDED_BYTES, Owner, Query,
-    Stored, StoredLetter, stored_size,
-};
-use pumphouse_contract::store::{KeyLease, Store};
+use pumphouse_contract::store::KeyLock;
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use pumphouse_sqlite::SqliteIndex;
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
+use pumphouse_store::dead_letters::{
+    DeadLetter, Entry, EntryState, Filter, Index, LOCK_LOST, MAX_RECORDED_BYTES, Owner, Query,
+    Stored, StoredLetter, stored_size,
+};
 use pumphouse_test_brokers::Postgres;
 
-use crate::common::{Hosts, eventually, job_lease, open};
+use crate::common::{Hosts, eventually, job_lock, open};
 use crate::shared::{database, execute};
 
 on_every_store!(
@@ -64,12 +65,12 @@ fn names(entries: &[Entry]) -> String {
 }
 
 async fn add(store: &Store, letters: Vec<DeadLetter>) -> Vec<Entry> {
-    store.dead_letters.add(&job_lease(store).await, None, letters).await.unwrap()
+    store.dead_letters.add(&job_lock(store).await, None, letters).await.unwrap()
 }
 
 pub(crate) async fn set_state(store: &Store, letter: &DeadLetter, state: EntryState) {
-    let lease = job_lease(store).await;
-    store.dead_letters.set_state(&lease, vec![letter.entry.id.clone()], state).await.unwrap();
+    let lock = job_lock(store).await;
+    store.dead_letters.set_state(&lock, vec![letter.entry.id.clone()], state).await.unwrap();
 }
 
 async fn has(index: &dyn Index, name: &str) -> bool {
@@ -131,9 +132,9 @@ async fn huge_fields_stay_out_of_lists_and_whole_in_their_messages(hosts: Hosts)
 async fn duplicates_can_be_selected(hosts: Hosts) {
     let letters = vec![plain("a", 1), plain("b", 2), plain("c", 3)];
     let entries = add(&hosts.a, letters).await;
-    let (index, lease) = (&hosts.a.dead_letters, job_lease(&hosts.a).await);
+    let (index, lock) = (&hosts.a.dead_letters, job_lock(&hosts.a).await);
     for (entry, error) in entries.iter().zip([Entry::DUPLICATE, "failed: duplicate key"]) {
-        index.add_failure(&lease, entry.id.clone(), error.into()).await.unwrap();
+        index.add_failure(&lock, entry.id.clone(), error.into()).await.unwrap();
     }
 
     let duplicates = query(Filter { duplicates: true, ..Filter::default() });
@@ -159,7 +160,7 @@ async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_n
 
     let ids = vec![lost.entry.id, done.entry.id];
     assert_eq!(index.stored(ids.clone()).await.unwrap(), [Stored::Message, Stored::Entry]);
-    index.forget(&job_lease(&hosts.b).await, ids.clone()).await.unwrap();
+    index.forget(&job_lock(&hosts.b).await, ids.clone()).await.unwrap();
     assert_eq!(index.stored(ids).await.unwrap(), [Stored::Nothing; 2]);
 }
 
@@ -254,7 +255,7 @@ async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(h
         unnamed("sqs removed", "d"),
     ];
     let index = &hosts.a.dead_letters;
-    let entries = index.add(&job_lease(&hosts.a).await, None, letters).await.unwrap();
+    let entries = index.add(&job_lock(&hosts.a).await, None, letters).await.unwrap();
 
     let owner = Owner { tenant: "acme".into(), destinations: vec![DESTINATION.into()] };
     let filter = Filter { owner: Some(owner), ..Filter::default() };
@@ -293,7 +294,7 @@ async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {
 }
 
 async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
-    let lease = job_lease(&hosts.a).await;
+    let lock = job_lock(&hosts.a).await;
     for (one, other, expected) in [
         (Missing, Missing, Missing),
         (Missing, Waiting, Waiting),
@@ -302,7 +303,7 @@ async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
     ] {
         for states in [[one, other], [other, one]] {
             let letter = plain(&format!("{states:?}"), 1);
-            hosts.a.dead_letters.forget(&lease, vec![letter.entry.id.clone()]).await.unwrap();
+            hosts.a.dead_letters.forget(&lock, vec![letter.entry.id.clone()]).await.unwrap();
             for (store, state) in [&hosts.a, &hosts.b].into_iter().zip(states) {
                 let mut stored = StoredLetter::from(letter.clone());
                 stored.entry.state = state;
@@ -322,12 +323,12 @@ async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
 async fn hosts_change_the_same_entries_in_opposite_orders(hosts: Hosts) {
     let own = |n| DeadLetter { is_own: true, ..with_body(&format!("t{}", n % 7), n, 1) };
     let change = async |store: &Store, letters: Vec<DeadLetter>| {
-        let (index, lease) = (&store.dead_letters, job_lease(store).await);
+        let (index, lock) = (&store.dead_letters, job_lock(store).await);
         for part in letters.chunks(100).cycle().take(10) {
             let ids: Vec<_> = part.iter().map(|letter| letter.entry.id.clone()).collect();
             index.import(part.iter().cloned().map(Into::into).collect()).await.unwrap();
-            index.set_state(&lease, ids.clone(), Resolved).await.unwrap();
-            index.forget(&lease, ids).await.unwrap();
+            index.set_state(&lock, ids.clone(), Resolved).await.unwrap();
+            index.forget(&lock, ids).await.unwrap();
         }
     };
 
@@ -339,14 +340,14 @@ async fn hosts_change_the_same_entries_in_opposite_orders(hosts: Hosts) {
 }
 
 async fn a_destination_is_leased_until_it_is_released(hosts: Hosts) {
-    let (index, lease) = (&hosts.a.dead_letters, job_lease(&hosts.a).await);
+    let (index, lock) = (&hosts.a.dead_letters, job_lock(&hosts.a).await);
     for (is_leased, before) in [(true, false), (true, true), (false, true), (false, false)] {
-        assert_eq!(index.set_leased(&lease, "d".into(), is_leased).await, Ok(before));
+        assert_eq!(index.set_leased(&lock, "d".into(), is_leased).await, Ok(before));
     }
 }
 
 /// `index` has room for 1,000,000 bytes.
-async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lease: &KeyLease) {
+async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lock: &KeyLock) {
     let large = |tenant, number| with_body(tenant, number, 90_000);
     let has_room = async |letter: DeadLetter| {
         index.record(letter.clone()).await;
@@ -358,13 +359,13 @@ async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lease: &
 
     // A job adds all that it reads, but not at the expense of others.
     let letters = (0..20).map(|number| large("greedy", number)).collect();
-    let entries = index.add(lease, None, letters).await.unwrap();
+    let entries = index.add(lock, None, letters).await.unwrap();
     assert!(has(index, "greedy-19").await);
     assert!(has_room(large("modest", 0)).await);
     assert!(has_room(large("third", 0)).await);
 
     let ids = entries.into_iter().map(|entry| entry.id).collect();
-    index.set_state(lease, ids, Removed).await.unwrap();
+    index.set_state(lock, ids, Removed).await.unwrap();
     assert!(has_room(large("greedy", 20)).await);
 }
 
@@ -372,7 +373,7 @@ async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lease: &
 async fn a_tenant_can_fill_only_its_own_share_of_sqlite() {
     let hosts = Hosts::on_sqlite();
     let index = SqliteIndex::with_limit(None, 1_000_000).unwrap();
-    assert_a_tenant_can_fill_only_its_own_share(&index, &job_lease(&hosts.a).await).await;
+    assert_a_tenant_can_fill_only_its_own_share(&index, &job_lock(&hosts.a).await).await;
 }
 
 #[tokio::test]
@@ -382,38 +383,38 @@ async fn a_tenant_can_fill_only_its_own_share_of_postgres() {
     let index = &store.dead_letters;
     let used = MAX_RECORDED_BYTES - 1_000_000;
     execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('others', {used})")).await;
-    assert_a_tenant_can_fill_only_its_own_share(&**index, &job_lease(&store).await).await;
+    assert_a_tenant_can_fill_only_its_own_share(&**index, &job_lock(&store).await).await;
 }
 
 #[tokio::test]
-async fn postgres_refuses_every_write_of_a_job_whose_lease_has_ended() {
+async fn postgres_refuses_every_write_of_a_job_whose_lock_has_ended() {
     for (end, sql) in [
         ("expired", "UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'"),
         ("taken over", "UPDATE pumphouse.keys SET token = ~token"),
     ] {
         let (url, _server) = database().await;
         let store = open(&url).await;
-        let (index, lease) = (&store.dead_letters, job_lease(&store).await);
-        let before = index.add(&lease, None, vec![plain("a", 1)]).await.unwrap();
-        index.set_leased(&lease, "leased".into(), true).await.unwrap();
+        let (index, lock) = (&store.dead_letters, job_lock(&store).await);
+        let before = index.add(&lock, None, vec![plain("a", 1)]).await.unwrap();
+        index.set_leased(&lock, "leased".into(), true).await.unwrap();
         execute(&url, sql).await;
 
         let id = || plain("a", 1).entry.id;
         let errors = [
-            index.add(&lease, None, vec![plain("b", 1)]).await.err(),
-            index.add_failure(&lease, id(), "late".into()).await.err(),
-            index.set_state(&lease, vec![id()], Missing).await.err(),
-            index.forget(&lease, vec![id()]).await.err(),
-            index.set_leased(&lease, "leased".into(), false).await.err(),
-            index.set_leased(&lease, "free".into(), true).await.err(),
+            index.add(&lock, None, vec![plain("b", 1)]).await.err(),
+            index.add_failure(&lock, id(), "late".into()).await.err(),
+            index.set_state(&lock, vec![id()], Missing).await.err(),
+            index.forget(&lock, vec![id()]).await.err(),
+            index.set_leased(&lock, "leased".into(), false).await.err(),
+            index.set_leased(&lock, "free".into(), true).await.err(),
         ];
 
         assert_eq!(index.page(None, None, 10).await, Ok(before), "{end}");
-        let next = job_lease(&store).await;
+        let next = job_lock(&store).await;
         assert_eq!(index.set_leased(&next, "leased".into(), true).await, Ok(true), "{end}");
         assert_eq!(index.set_leased(&next, "free".into(), true).await, Ok(false), "{end}");
         for error in errors {
-            assert_eq!(error.unwrap().text, LEASE_LOST, "{end}");
+            assert_eq!(error.unwrap().text, LOCK_LOST, "{end}");
         }
     }
 }
@@ -461,7 +462,7 @@ async fn blocked_requests_to_the_index_delay_neither_rejections_nor_marks() {
 
     let work = async {
         store.dead_letters.record(plain("a", 1)).await;
-        store.state.check().await.unwrap();
+        store.keys.check().await.unwrap();
         blocker.batch_execute("COMMIT").await.unwrap();
     };
     join(join_all((0..10).map(|_| store.dead_letters.counts())), work).await;

@@ -1,20 +1,20 @@
 //! Dead-letter jobs on two hosts that share a store and a destination.
 //!
-//! The destination opens only when a test allows it. Until then, a job holds its lease and removes
+//! The destination opens only when a test allows it. Until then, a job holds its lock and removes
 //! nothing, so the test can act in the middle of the job.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::Outgoing;
-use pumphouse_contract::dead_letters::{
-    DeadLetterReport, DeadLetterResult, DeadLetters, Filter, JobRequest, JobStatus, Jobs, Operation,
-};
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
-use pumphouse_contract::store::Store;
+use pumphouse_contract::{DeadLetterResult, Outgoing};
 use pumphouse_dead_letters::{Catalog, DeadLetterService, DestinationInfo, Target};
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::SystemClock;
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::{
+    DeadLetterReport, DeadLetters, Filter, JobRequest, JobStatus, Jobs, Operation,
+};
 use pumphouse_test_brokers::Postgres;
 use tokio::sync::watch;
 
@@ -103,7 +103,7 @@ impl Fixture {
         self.catalog.depth("dead").await.unwrap()
     }
 
-    /// Starts a discard on the host `a`, and returns when it has leased the destination.
+    /// Starts a discard on the host `a`, and returns when it has locked the destination.
     async fn begin_discard(&self) -> String {
         let job = start(&self.a, Operation::Discard).await;
         let is_opening = async || (self.catalog.is_open.receiver_count() > 0).then_some(());
@@ -228,7 +228,7 @@ async fn a_job_waits_while_another_host_reads_its_destination() {
 }
 
 #[tokio::test]
-async fn a_job_whose_lease_has_expired_removes_nothing_and_can_be_repeated_on_another_host() {
+async fn a_job_whose_lock_has_expired_removes_nothing_and_can_be_repeated_on_another_host() {
     let hosts = Fixture::start().await;
     let frozen = hosts.begin_discard().await;
     hosts.execute("UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'").await;

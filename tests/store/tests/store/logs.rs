@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use futures_util::future::join3;
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 
 use crate::common::{Hosts, eventually};
 

@@ -27,7 +27,7 @@ mod common;
 mod dead_letters;
 mod handlers;
 mod jobs;
-mod leases;
+mod locks;
 mod logs;
 mod pauses;
 mod shared;

@@ -1,6 +1,6 @@
 //! Pauses.
 
-use pumphouse_contract::store::Store;
+use pumphouse_store::Store;
 
 use crate::common::Hosts;
 

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::routing::BindingState::Done;
-use pumphouse_contract::store::{Change, CommitResult, HOST_TIMEOUT, Store};
+use pumphouse_contract::store::{Change, CommitResult};
+use pumphouse_store::Store;
+use pumphouse_store::cluster::HOST_TIMEOUT;
 use pumphouse_test_brokers::Postgres;
 
 use crate::binding_states::{BILLING, DUE, SHIPPING, handlers, load, message, save, states};
 use crate::common::{
-    HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lease, open, shared_server, suspect,
+    HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lock, open, shared_server, suspect,
     try_open,
 };
 
@@ -34,7 +36,7 @@ async fn heartbeat(store: &Store, report: &str) -> u32 {
 }
 
 async fn check_error(store: &Store) -> String {
-    store.state.check().await.unwrap_err().to_string()
+    store.keys.check().await.unwrap_err().to_string()
 }
 
 #[tokio::test]
@@ -103,27 +105,27 @@ async fn a_lost_pause_is_restored_unless_it_was_resumed_later() {
     assert!(!restore().await.unwrap() && !is_paused().await);
 }
 
-/// The host is "frozen" by moving its leases into the past.
+/// The host is "frozen" by moving its locks into the past.
 #[tokio::test]
-async fn an_expired_lease_commits_nothing_and_is_never_renewed() {
+async fn an_expired_lock_commits_nothing_and_is_never_renewed() {
     let (url, _server) = database().await;
     let (frozen, other) = (open(&url).await, open(&url).await);
-    let (mark, calls) = (lease(&frozen, &key("m")).await, lease(&frozen, &suspect("m")).await);
+    let (mark, calls) = (lock(&frozen, &key("m")).await, lock(&frozen, &suspect("m")).await);
     execute(&url, "UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'").await;
 
-    // Shows that the host has renewed its leases since.
-    let _valid = lease(&frozen, &key("valid")).await;
+    // Shows that the host has renewed its locks since.
+    let _valid = lock(&frozen, &key("valid")).await;
     execute(&url, "CREATE TABLE before AS SELECT max(expires_at) FROM pumphouse.keys").await;
     let renewed = "pumphouse.keys WHERE expires_at > (TABLE before) + interval '1 s'";
     eventually("a renewal", async || (count(&url, renewed).await > 0).then_some(())).await;
 
-    let lost = Ok(CommitResult::LeaseLost);
-    assert_eq!(frozen.state.commit(&mark, Change::Mark(HOUR)).await, lost);
-    assert_eq!(frozen.state.commit(&calls, Change::UnfinishedCalls(1)).await, lost);
+    let lost = Ok(CommitResult::LockLost);
+    assert_eq!(frozen.keys.commit(&mark, Change::Mark(HOUR)).await, lost);
+    assert_eq!(frozen.keys.commit(&calls, Change::UnfinishedCalls(1)).await, lost);
 
-    let _taken_over = lease(&other, &suspect("m")).await;
+    let _taken_over = lock(&other, &suspect("m")).await;
     drop(calls);
-    frozen.state.flush().await;
+    frozen.keys.flush().await;
     assert!(is_busy(&frozen, &suspect("m")).await, "the old holder can't release it");
 }
 
@@ -134,10 +136,10 @@ async fn marks_with_different_lifetimes_share_a_statement() {
     let (url, _server) = database().await;
     let store = open(&url).await;
     let keys = Vec::from_iter((0..20).map(|number| key(number.to_string())));
-    let leases = join_all(keys.iter().map(|key| lease(&store, key))).await;
+    let locks = join_all(keys.iter().map(|key| lock(&store, key))).await;
 
     let marks = (1..).map(|hours| Change::Mark(HOUR * hours));
-    join_all(leases.iter().zip(marks).map(|(lease, mark)| store.state.commit(lease, mark))).await;
+    join_all(locks.iter().zip(marks).map(|(lock, mark)| store.keys.commit(lock, mark))).await;
 
     let count = "SELECT count(DISTINCT xmin::text), count(DISTINCT expires_at)
         FROM pumphouse.keys WHERE expires_at > now()";
@@ -145,12 +147,12 @@ async fn marks_with_different_lifetimes_share_a_statement() {
     assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1, 20));
 }
 
-/// A job locks the row of its lease while it writes. Waiting for it would delay the whole batch.
+/// A job locks the row of its lock while it writes. Waiting for it would delay the whole batch.
 #[tokio::test]
-async fn a_request_does_not_wait_for_a_lease_that_is_in_use() {
+async fn a_request_does_not_wait_for_a_lock_that_is_in_use() {
     let (url, _server) = database().await;
     let (holder, other) = (open(&url).await, open(&url).await);
-    let _held = lease(&holder, &key("m")).await;
+    let _held = lock(&holder, &key("m")).await;
 
     let job = Postgres::connect(&url).await.unwrap();
     job.batch_execute("BEGIN; SELECT FROM pumphouse.keys FOR SHARE").await.unwrap();
@@ -200,23 +202,23 @@ async fn a_failure_of_binding_states_is_a_failure_of_the_store() {
     let store = open(&url).await;
     execute(&url, "ALTER TABLE pumphouse.binding_states ADD CONSTRAINT broken CHECK (false)").await;
     store.binding_states.save(&message(1), BILLING, Done).await.unwrap_err();
-    assert!(store.state.has_failed());
+    assert!(store.keys.has_failed());
 
     execute(&url, "ALTER TABLE pumphouse.binding_states DROP CONSTRAINT broken").await;
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     save(&store, &message(1), BILLING, Done).await;
-    assert!(!store.state.has_failed());
+    assert!(!store.keys.has_failed());
 }
 
-/// `pg_restore` creates the indexes last. Without the primary key, every request would get the lease.
+/// `pg_restore` creates the indexes last. Without the primary key, every request would get the lock.
 #[tokio::test]
-async fn no_lease_is_granted_while_the_index_of_keys_is_missing() {
+async fn no_lock_is_granted_while_the_index_of_keys_is_missing() {
     let (url, _server) = database().await;
     let store = open(&url).await;
     commit(&store, &key("m"), Change::Mark(HOUR)).await;
 
     execute(&url, "ALTER TABLE pumphouse.keys DROP CONSTRAINT keys_pkey").await;
-    store.state.lease(&key("m")).await.unwrap_err();
+    store.keys.lock(&key("m")).await.unwrap_err();
 
     execute(&url, "ALTER TABLE pumphouse.keys ADD PRIMARY KEY (key)").await;
     assert!(is_handled(&store, &key("m")).await);
@@ -276,7 +278,7 @@ async fn a_plan_for_the_empty_table_reads_few_rows_of_a_large_one() {
 async fn ten_hosts_can_start_on_an_empty_database_together() {
     let (url, _server) = database().await;
     for store in join_all([&*url; 10].map(try_open)).await {
-        store.unwrap().state.check().await.unwrap();
+        store.unwrap().keys.check().await.unwrap();
     }
     let rollbacks = "pg_stat_database WHERE datname = current_database() AND xact_rollback > 0";
     assert_eq!(count(&url, rollbacks).await, 0);
@@ -335,7 +337,7 @@ async fn a_new_password_is_used_without_a_restart_and_never_shown() {
     );
 
     *current.lock().unwrap() = with_password("right");
-    eventually("the store works", async || store.state.check().await.ok()).await;
+    eventually("the store works", async || store.keys.check().await.ok()).await;
 }
 
 #[tokio::test]
@@ -347,10 +349,10 @@ async fn the_store_fails_while_the_database_is_away_silent_or_read_only() {
     let fails_with = async |expected: &str| {
         let has_error = async || check_error(&store).await.contains(expected).then_some(());
         eventually(expected, has_error).await;
-        assert!(store.state.has_failed());
+        assert!(store.keys.has_failed());
     };
     let recovers = async || {
-        eventually("the store works", async || store.state.check().await.ok()).await;
+        eventually("the store works", async || store.keys.check().await.ok()).await;
         assert!(is_handled(&store, &key("m")).await);
     };
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::tokens::{SignInCode, SignInCodes, hash};
+use pumphouse_store::tokens::{SignInCode, SignInCodes, hash};
 
 use crate::common::open;
 use crate::shared::{database, execute};

@@ -1,11 +1,11 @@
 //! What one tenant may store, and how it is erased.
 
-use pumphouse_contract::dead_letters::{MAX_RECORDED_BYTES, Stored};
-use pumphouse_contract::store::Store;
-use pumphouse_contract::versions::VersionChange::{self, Deploy, StartCanary};
-use pumphouse_contract::versions::{ChangeError, Digest, Quota};
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::{MAX_RECORDED_BYTES, Stored};
+use pumphouse_store::versions::VersionChange::{self, Deploy, StartCanary};
+use pumphouse_store::versions::{ChangeError, Digest, Quota};
 
-use crate::common::{Hosts, job_lease, open};
+use crate::common::{Hosts, job_lock, open};
 use crate::dead_letters::with_body;
 use crate::shared::{database, execute};
 use crate::versions::{ORDERS, PLAN, get, history, put};
@@ -59,7 +59,7 @@ async fn a_tenant_that_keeps_uploading_stays_within_its_quota(hosts: Hosts) {
 
 async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
-    let (tenants, lease) = (["acme", "acme2", "Acme", "my-acme"], job_lease(a).await);
+    let (tenants, lock) = (["acme", "acme2", "Acme", "my-acme"], job_lock(a).await);
     for tenant in tenants {
         let handler = format!("{tenant}/orders");
         let digest = put(a, &handler, b"code").await;
@@ -70,7 +70,7 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
         a.dead_letters.record(with_body(tenant, 0, 1)).await;
         let mut unnamed = with_body(tenant, 1, 1);
         unnamed.entry.handler = None;
-        a.dead_letters.add(&lease, Some(tenant), vec![unnamed]).await.unwrap();
+        a.dead_letters.add(&lock, Some(tenant), vec![unnamed]).await.unwrap();
     }
 
     for had_data in [true, false] {
@@ -95,7 +95,7 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
 async fn a_scan_can_fill_only_its_tenants_share_of_postgres() {
     let (url, _server) = database().await;
     let store = open(&url).await;
-    let (index, lease) = (&store.dead_letters, job_lease(&store).await);
+    let (index, lock) = (&store.dead_letters, job_lock(&store).await);
     let used = MAX_RECORDED_BYTES - 500_000;
     execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('/jobs/acme', {used})")).await;
 
@@ -103,7 +103,7 @@ async fn a_scan_can_fill_only_its_tenants_share_of_postgres() {
         [(Some("acme"), Stored::Entry), (Some("beta"), Stored::Message), (None, Stored::Message)]
     {
         let letters = (0..2).map(|number| with_body(tenant.unwrap_or("any"), number, 600_000));
-        let entries = index.add(&lease, tenant, letters.collect()).await.unwrap();
+        let entries = index.add(&lock, tenant, letters.collect()).await.unwrap();
         let ids = entries.into_iter().map(|entry| entry.id).collect();
         assert_eq!(index.stored(ids).await.unwrap(), [Stored::Message, second], "{tenant:?}");
     }

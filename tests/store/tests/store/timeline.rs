@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join;
-use pumphouse_contract::store::Store;
-use pumphouse_contract::timeline::{Counts, Figures, MinuteRow, SumQuery, minute_of};
+use pumphouse_contract::outcome::Counts;
+use pumphouse_store::Store;
+use pumphouse_store::timeline::{Figures, MinuteRow, SumQuery, minute_of};
 
 use crate::common::Hosts;
 

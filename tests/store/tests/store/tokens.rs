@@ -3,7 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::tokens::{Role, Token, hash};
+use pumphouse_store::tokens::{Role, Token, hash};
 
 use crate::common::Hosts;
 

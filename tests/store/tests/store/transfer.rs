@@ -1,13 +1,14 @@
 //! Going from one host to several.
 
 use futures_util::future::join_all;
-use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
 use pumphouse_contract::routing::BindingState::Done;
-use pumphouse_contract::store::{Change, Store};
-use pumphouse_contract::tokens::Role;
+use pumphouse_contract::store::Change;
+use pumphouse_store::Store;
+use pumphouse_store::dead_letters::{EntryState, StoredLetter};
+use pumphouse_store::tokens::Role;
 
 use crate::binding_states::{BILLING, DUE, SHIPPING, load, message, save, states};
-use crate::common::{HOUR, Hosts, commit, is_handled, job_lease, key, suspect};
+use crate::common::{HOUR, Hosts, commit, is_handled, job_lock, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
 use crate::tokens::token;
@@ -34,7 +35,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
 
     let handled = join_all(keys.iter().map(|key| is_handled(b, key))).await;
     assert!(!handled.contains(&false));
-    assert_eq!(b.state.unfinished_calls(&suspect("m")).await, Ok(2));
+    assert_eq!(b.keys.unfinished_calls(&suspect("m")).await, Ok(2));
     assert_eq!(paused(b).await, ["orders"]);
     assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
 
@@ -90,12 +91,12 @@ async fn the_index_moves_with_states_errors_and_messages() {
     let directory = tempfile::tempdir().unwrap();
     let single = pumphouse_sqlite::open(directory.path()).unwrap();
     let named = |name: &str| letter("acme", name, 1, "no order");
-    let (index, lease) = (&single.dead_letters, job_lease(&single).await);
+    let (index, lock) = (&single.dead_letters, job_lock(&single).await);
 
-    index.add(&lease, None, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
+    index.add(&lock, None, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
     index.record(named("own")).await;
     index.import(vec![StoredLetter { message: None, ..named("bare").into() }]).await.unwrap();
-    index.add_failure(&lease, named("own").entry.id, "failed\0again".into()).await.unwrap();
+    index.add_failure(&lock, named("own").entry.id, "failed\0again".into()).await.unwrap();
     set_state(&single, &named("1"), EntryState::Resolved).await;
     set_state(&single, &named("2"), EntryState::Removed).await;
     set_state(&single, &named("3"), EntryState::Missing).await;
@@ -105,19 +106,19 @@ async fn the_index_moves_with_states_errors_and_messages() {
         (index.page(None, None, 1_000).await.unwrap(), join_all(letters).await)
     };
     let before = contents(&single).await;
-    drop((lease, single));
+    drop((lock, single));
 
     let hosts = Hosts::on_postgres().await;
     pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
 
     assert_eq!(contents(&hosts.b).await, before);
-    let (index, lease) = (&hosts.b.dead_letters, job_lease(&hosts.b).await);
+    let (index, lock) = (&hosts.b.dead_letters, job_lock(&hosts.b).await);
     assert_eq!(
-        index.add(&lease, None, vec![named("2")]).await.unwrap()[0].state,
+        index.add(&lock, None, vec![named("2")]).await.unwrap()[0].state,
         EntryState::Removed
     );
 
-    index.add_failure(&lease, named("own").entry.id, "failed\0twice".into()).await.unwrap();
+    index.add_failure(&lock, named("own").entry.id, "failed\0twice".into()).await.unwrap();
     let entry = index.get("own".into()).await.unwrap().unwrap().entry;
     assert_eq!((entry.redrives, entry.redrive_error.as_deref()), (2, Some("failed\0twice")));
 }

@@ -1,8 +1,8 @@
 //! The settings and secrets that tenants set.
 
 use futures_util::future::join_all;
-use pumphouse_contract::store::Store;
-use pumphouse_contract::values::StoredValues;
+use pumphouse_store::Store;
+use pumphouse_store::values::StoredValues;
 
 use crate::common::Hosts;
 

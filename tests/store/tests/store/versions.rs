@@ -1,13 +1,14 @@
 //! The histories and components of handlers.
 
 use futures_util::future::join_all;
-use pumphouse_contract::store::Store;
-use pumphouse_contract::versions::VersionChange::{
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_store::Store;
+use pumphouse_store::versions::VersionChange::{
     Deploy, PromoteCanary, RollBackCanary, Rollback, StartCanary,
 };
-use pumphouse_contract::versions::{
-    CHUNK_BYTES, CanaryPlan, ChangeError, ChangeKind, Digest, History, HistoryEntry,
-    MAX_COMPONENTS, VersionChange,
+use pumphouse_store::versions::{
+    CHUNK_BYTES, ChangeError, ChangeKind, Digest, History, HistoryEntry, MAX_COMPONENTS,
+    VersionChange,
 };
 
 use crate::common::Hosts;

@@ -8,9 +8,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{DeadLetterResult, Entry, Filter, MAX_IDS_PER_JOB, Page};
+use pumphouse_contract::{Clock, DeadLetterResult};
 use pumphouse_pump::SystemClock;
+use pumphouse_store::dead_letters::{Entry, Filter, MAX_IDS_PER_JOB, Page};
 use pumphouse_telemetry::escape_invisible;
 use serde_json::{Value, json};
 

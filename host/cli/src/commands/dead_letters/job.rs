@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use indicatif::ProgressBar;
-use pumphouse_contract::dead_letters::{DeadLetterReport, DeadLetterResult, JobStatus};
+use pumphouse_contract::DeadLetterResult;
+use pumphouse_store::dead_letters::{DeadLetterReport, JobStatus};
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 use ureq::http::Method;

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use pumphouse_admin::{JobList, RunningJob};
-use pumphouse_contract::dead_letters::Filter;
+use pumphouse_store::dead_letters::Filter;
 use pumphouse_telemetry::Escaped;
 use serde_json::json;
 

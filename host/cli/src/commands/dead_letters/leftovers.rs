@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_contract::dead_letters::{DeadLetterReport, DeadLetterResult};
+use pumphouse_contract::DeadLetterResult;
+use pumphouse_store::dead_letters::DeadLetterReport;
 
 /// The first `not-removed` report of each, by id.
 #[derive(Default)]

@@ -16,7 +16,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
 use pumphouse_admin::JsonDeadLetter;
-use pumphouse_contract::dead_letters::{DestinationCount, Entry, Filter, Page, Summary};
+use pumphouse_store::dead_letters::{DestinationCount, Entry, Filter, Page, Summary};
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 

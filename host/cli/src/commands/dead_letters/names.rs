@@ -1,9 +1,9 @@
 //! Checks the names in a filter, so that a typo doesn't look like an empty destination.
 
 use anyhow::{Result, ensure};
-use pumphouse_contract::dead_letters::{Filter, Page};
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::routing::all_handlers;
-use pumphouse_contract::tokens::tenant_of;
+use pumphouse_store::dead_letters::{Filter, Page};
 
 use super::Selected;
 use crate::commands::handler_name::find_handler;

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_admin::JsonMessage;
-use pumphouse_contract::dead_letters::Page;
+use pumphouse_store::dead_letters::Page;
 use pumphouse_telemetry::escape_invisible;
 use toml_writer::{ToTomlKey as _, ToTomlValue as _, TomlStringBuilder};
 

@@ -4,8 +4,8 @@ use anyhow::{Error, Result};
 use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::dead_letters::{DestinationCount, Entry, Summary};
-use pumphouse_contract::versions::short_digest;
+use pumphouse_contract::names::short_digest;
+use pumphouse_store::dead_letters::{DestinationCount, Entry, Summary};
 use pumphouse_telemetry::Escaped;
 use serde::de::IgnoredAny;
 

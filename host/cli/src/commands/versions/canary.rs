@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use pumphouse_admin::{Rollout, RolloutState};
-use pumphouse_contract::canary::CanaryCounts;
-use pumphouse_contract::versions::{CanaryPlan, ChangeKind, History, HistoryEntry};
+use pumphouse_contract::canary::{CanaryCounts, CanaryPlan};
+use pumphouse_store::versions::{ChangeKind, History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
 use super::rollout::{POLL_INTERVAL, describe, get_patiently, wait_for_hosts};

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::Result;
 use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::RollbackRequest;
-use pumphouse_contract::versions::{Digest, History, HistoryEntry};
+use pumphouse_store::versions::{Digest, History, HistoryEntry};
 
 use super::canary::wait_for_verdict;
 use super::rollout::wait_for_hosts;

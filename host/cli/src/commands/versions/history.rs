@@ -1,7 +1,7 @@
 //! `pumphouse history`.
 
 use anyhow::Result;
-use pumphouse_contract::versions::{History, HistoryEntry};
+use pumphouse_store::versions::{History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
 use crate::args::versions;

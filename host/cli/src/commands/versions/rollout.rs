@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_admin::{HostRollout, Rollout, RolloutState};
-use pumphouse_contract::versions::{ChangeKind, HistoryEntry};
+use pumphouse_store::versions::{ChangeKind, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 use serde::de::DeserializeOwned;
 

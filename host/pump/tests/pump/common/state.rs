@@ -8,7 +8,7 @@ use std::time::Duration;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
-    Change, CommitResult, IdHash, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+    Change, CommitResult, IdHash, Key, KeyLock, KeyStore, LockResult, StoreError, StoreResult,
 };
 use tokio::time::Instant;
 
@@ -26,42 +26,42 @@ pub struct FakeState {
 }
 
 impl FakeState {
-    fn write(&self) -> Result<(), StateError> {
+    fn write(&self) -> Result<(), StoreError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if *self.fail.lock().unwrap() {
-            return Err(StateError { location: "state".into(), text: "disk full".into() });
+            return Err(StoreError { location: "state".into(), text: "disk full".into() });
         }
         Ok(())
     }
 
-    fn read(&self) -> Result<(), StateError> {
+    fn read(&self) -> Result<(), StoreError> {
         self.write().or_else(|error| self.is_readable.lock().unwrap().then_some(()).ok_or(error))
     }
 }
 
-impl State for FakeState {
-    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
+impl KeyStore for FakeState {
+    fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
         Box::pin(async move {
             self.read()?;
             if self.handled.lock().unwrap().contains(&key.name) {
-                return Ok(LeaseResult::Handled);
+                return Ok(LockResult::Handled);
             }
 
             let token = self.requests.load(Ordering::Relaxed);
             if *self.leases.lock().unwrap().entry(key.clone()).or_insert(token) != token {
-                return Ok(LeaseResult::Busy);
+                return Ok(LockResult::Busy);
             }
             let leases = self.leases.clone();
             let release = move || leases.lock().unwrap().retain(|_, other| *other != token);
-            Ok(LeaseResult::Granted(KeyLease::new(key.clone(), token, release)))
+            Ok(LockResult::Granted(KeyLock::new(key.clone(), token, release)))
         })
     }
 
     /// Stores a number of calls even if it fails, like a request whose answer is lost.
-    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+    fn commit<'a>(&'a self, lease: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         Box::pin(async move {
             if self.leases.lock().unwrap().get(lease.key()) != Some(&lease.token()) {
-                return self.write().map(|()| CommitResult::LeaseLost);
+                return self.write().map(|()| CommitResult::LockLost);
             }
 
             let name = lease.key().name.clone();
@@ -113,10 +113,10 @@ pub struct FakeBindingStates {
 }
 
 impl FakeBindingStates {
-    fn request(&self) -> Result<(), StateError> {
+    fn request(&self) -> Result<(), StoreError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if self.is_failing.load(Ordering::Relaxed) {
-            return Err(StateError { location: "state".into(), text: "disk full".into() });
+            return Err(StoreError { location: "state".into(), text: "disk full".into() });
         }
         Ok(())
     }

@@ -1,19 +1,19 @@
-//! Refuses the writes of a job whose lease has ended.
+//! Refuses the writes of a job whose lock has ended.
 
-use pumphouse_contract::dead_letters::LEASE_LOST;
-use pumphouse_contract::store::KeyLease;
+use pumphouse_contract::store::KeyLock;
+use pumphouse_store::dead_letters::LOCK_LOST;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Parameter, Result};
-use crate::state::hash;
+use crate::keys::hash;
 
 /// Runs an `INSERT`, `UPDATE` or `DELETE` that has the condition `EXISTS (TABLE held)`. Returns
-/// whether it has changed a row. Fails if the lease has ended.
+/// whether it has changed a row. Fails if the lock has ended.
 ///
 /// The check and the write are one statement, so a host can't freeze between them.
 pub(super) async fn write_if_held(
     database: &Database,
-    lease: &KeyLease,
+    lock: &KeyLock,
     write: &str,
     parameters: &[Parameter<'_>],
 ) -> Result<bool> {
@@ -24,10 +24,10 @@ pub(super) async fn write_if_held(
         SELECT EXISTS (TABLE changed) AS has_changed FROM held"
     );
 
-    let (key, token) = (hash(lease.key()).to_vec(), lease.token());
-    let of_lease: [Parameter<'_>; 2] = [(&key, Type::BYTEA), (&token, Type::INT8)];
+    let (key, token) = (hash(lock.key()).to_vec(), lock.token());
+    let of_lock: [Parameter<'_>; 2] = [(&key, Type::BYTEA), (&token, Type::INT8)];
 
-    let rows = database.query(&statement, &[parameters, &of_lease].concat()).await?;
-    let row = rows.first().ok_or_else(|| database.failure(LEASE_LOST.to_owned()))?;
+    let rows = database.query(&statement, &[parameters, &of_lock].concat()).await?;
+    let row = rows.first().ok_or_else(|| database.failure(LOCK_LOST.to_owned()))?;
     database.get(row, "has_changed")
 }

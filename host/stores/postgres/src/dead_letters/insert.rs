@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use pumphouse_contract::dead_letters::{StoredLetter, job_share, stored_size};
-use pumphouse_contract::store::KeyLease;
+use pumphouse_contract::store::KeyLock;
+use pumphouse_store::dead_letters::{StoredLetter, job_share, stored_size};
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
@@ -30,14 +30,14 @@ const ON_CONFLICT: &str = "
         envelope = coalesce(known.envelope, excluded.envelope),
         body = coalesce(known.body, excluded.body)";
 
-/// Stores the letters without checking their shares. Safe to repeat. A job passes its lease, and
+/// Stores the letters without checking their shares. Safe to repeat. A job passes its lock, and
 /// the tenant of its destination.
 ///
 /// The statement returns no entries. A frozen host wouldn't read them, and so would keep its
 /// locks.
 pub(super) async fn insert(
     database: &Database,
-    lease: Option<&KeyLease>,
+    lock: Option<&KeyLock>,
     tenant: Option<&str>,
     letters: &[StoredLetter],
 ) -> Result<()> {
@@ -72,7 +72,7 @@ pub(super) async fn insert(
     let parameters: Vec<Parameter<'_>> =
         columns.iter().map(|(values, kind)| (&**values as _, kind.clone())).collect();
     let arrays = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}"))).join(", ");
-    let condition = if lease.is_some() { "WHERE EXISTS (TABLE held)" } else { "" };
+    let condition = if lock.is_some() { "WHERE EXISTS (TABLE held)" } else { "" };
 
     // Numbers the letters in their given order, and then locks them in the order of their ids.
     let statement = format!(
@@ -83,8 +83,8 @@ pub(super) async fn insert(
         ) AS letter
         ORDER BY id, sequence {ON_CONFLICT}"
     );
-    match lease {
-        Some(lease) => write_if_held(database, lease, &statement, &parameters).await.map(drop),
+    match lock {
+        Some(lock) => write_if_held(database, lock, &statement, &parameters).await.map(drop),
         None => database.query(&statement, &parameters).await.map(drop),
     }
 }

@@ -1,8 +1,8 @@
 //! The index of dead letters.
 //!
 //! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
-//! `insert.rs` adds entries, and `query.rs` reads them. `fence.rs` checks the lease of a job that
-//! writes. Every statement locks that lease first, and then entries in the order of their ids, so
+//! `insert.rs` adds entries, and `query.rs` reads them. `fence.rs` checks the lock of a job that
+//! writes. Every statement locks that lock first, and then entries in the order of their ids, so
 //! hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
 
 mod envelope;
@@ -16,12 +16,12 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use pumphouse_contract::dead_letters::{
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::KeyLock;
+use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
     Query, Stored, StoredLetter, is_job_share, job_share, room_in_share, stored_size,
 };
-use pumphouse_contract::ports::BoxFuture;
-use pumphouse_contract::store::KeyLease;
 use tokio::time::{sleep, timeout};
 use tokio_postgres::types::Type;
 
@@ -117,7 +117,7 @@ impl Index for PostgresIndex {
 
     fn add<'a>(
         &'a self,
-        lease: &'a KeyLease,
+        lock: &'a KeyLock,
         tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
     ) -> IndexResult<'a, Vec<Entry>> {
@@ -135,7 +135,7 @@ impl Index for PostgresIndex {
                 own += message.as_ref().map_or(0, stored_size);
                 added.push(StoredLetter { entry, message, is_own: false });
             }
-            insert(database, Some(lease), tenant, &added).await?;
+            insert(database, Some(lock), tenant, &added).await?;
 
             let ids: Vec<_> = added.iter().map(|letter| letter.entry.id.clone()).collect();
             let known = query::entries(database, &ids).await?;
@@ -187,22 +187,22 @@ impl Index for PostgresIndex {
 
     fn set_state<'a>(
         &'a self,
-        lease: &'a KeyLease,
+        lock: &'a KeyLock,
         ids: Vec<String>,
         state: EntryState,
     ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (ids, state) = (all_as_bytes(&ids), state as i16);
             let parameters = [(&ids as _, Type::BYTEA_ARRAY), (&state as _, Type::INT2)];
-            write_if_held(self.caught_up().await, lease, SET_STATE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, SET_STATE, &parameters).await.map(drop)
         })
     }
 
-    fn forget<'a>(&'a self, lease: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()> {
+    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let ids = all_as_bytes(&ids);
             let parameters = [(&ids as _, Type::BYTEA_ARRAY)];
-            write_if_held(self.caught_up().await, lease, FORGET, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, FORGET, &parameters).await.map(drop)
         })
     }
 
@@ -227,27 +227,27 @@ impl Index for PostgresIndex {
 
     fn add_failure<'a>(
         &'a self,
-        lease: &'a KeyLease,
+        lock: &'a KeyLock,
         id: String,
         error: String,
     ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (id, error) = (id.as_bytes(), error.as_bytes());
             let parameters = [(&id as _, Type::BYTEA), (&error as _, Type::BYTEA)];
-            write_if_held(self.caught_up().await, lease, ADD_FAILURE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, ADD_FAILURE, &parameters).await.map(drop)
         })
     }
 
     fn set_leased<'a>(
         &'a self,
-        lease: &'a KeyLease,
+        lock: &'a KeyLock,
         destination: String,
         is_leased: bool,
     ) -> IndexResult<'a, bool> {
         Box::pin(async move {
             let write = if is_leased { ADD_LEASED } else { REMOVE_LEASED };
             let parameters = [(&destination as _, Type::TEXT)];
-            let has_changed = write_if_held(&self.database, lease, write, &parameters).await?;
+            let has_changed = write_if_held(&self.database, lock, write, &parameters).await?;
             Ok(if has_changed { !is_leased } else { is_leased })
         })
     }

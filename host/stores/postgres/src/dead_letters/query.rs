@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{
+use pumphouse_contract::ordering_key::abbreviate;
+use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
     is_job_share,
 };
-use pumphouse_contract::ordering_key::abbreviate;
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 

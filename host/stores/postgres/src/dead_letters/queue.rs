@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use pumphouse_contract::dead_letters::{DeadLetter, room_in_share, stored_size};
+use pumphouse_store::dead_letters::{DeadLetter, room_in_share, stored_size};
 
 /// The limit for all tenants, which they share like the index.
 const MAX_QUEUED_BYTES: i64 = 128 << 20;

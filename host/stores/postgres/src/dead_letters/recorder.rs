@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::dead_letters::{
+use pumphouse_store::dead_letters::{
     DeadLetter, MAX_RECORDED_BYTES, StoredLetter, is_job_share, room_in_share, stored_size,
 };
 use tokio::sync::{Notify, watch};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
+use pumphouse_store::dead_letters::{StoredLetter, stored_size};
 use rusqlite::{Connection, Result};
 
 use super::rows::{read_entry, read_letter};

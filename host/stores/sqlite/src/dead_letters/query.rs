@@ -1,6 +1,6 @@
 //! Filters, groups and counts entries.
 
-use pumphouse_contract::dead_letters::{
+use pumphouse_store::dead_letters::{
     Entry, EntryCount, EntryState, Filter, Group, Owner, Query, common_cause,
 };
 use rusqlite::types::Value;

@@ -1,10 +1,10 @@
 //! Reads and writes the rows of single dead letters.
 
-use pumphouse_contract::dead_letters::{
-    DeadLetter, Entry, EntryState, Stored, is_job_share, stored_size,
-};
 use pumphouse_contract::ordering_key::{abbreviate, is_long};
 use pumphouse_contract::{Message, Timestamp};
+use pumphouse_store::dead_letters::{
+    DeadLetter, Entry, EntryState, Stored, is_job_share, stored_size,
+};
 use rusqlite::types::Type;
 use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
 

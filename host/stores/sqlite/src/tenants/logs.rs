@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_contract::logs::{Logs, MAX_LINES, StoredLine};
-use pumphouse_contract::store::{StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
 use rusqlite::{Connection, Result, Row, params};
 
 use super::TenantDatabase;
@@ -42,7 +42,7 @@ impl Logs for TenantDatabase {
 
 impl TenantDatabase {
     /// Skips the handlers that already have lines there, so that a repeated move copies none twice.
-    pub(crate) async fn copy_logs(&self, to: &dyn Logs) -> Result<(), StateError> {
+    pub(crate) async fn copy_logs(&self, to: &dyn Logs) -> Result<(), StoreError> {
         let handlers = self.run(|sql| -> Result<Vec<String>> {
             sql.prepare(SELECT_HANDLERS)?.query_map([], |row| row.get(0))?.collect()
         });

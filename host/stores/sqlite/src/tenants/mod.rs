@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::store::{StateError, StoreResult};
+use pumphouse_contract::store::{StoreError, StoreResult};
 use rusqlite::{Connection, Error, Result, ffi};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
@@ -91,7 +91,7 @@ impl TenantDatabase {
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => format!("no answer within {} s", REQUEST_TIMEOUT.as_secs()),
             };
-            Err(StateError { location: self.path.display().to_string(), text })
+            Err(StoreError { location: self.path.display().to_string(), text })
         })
     }
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::timeline::{
-    Counts, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
-    minute_of,
+use pumphouse_store::timeline::{
+    Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange, minute_of,
 };
 use rusqlite::{Connection, Result, Row, params};
 use serde_json::json;

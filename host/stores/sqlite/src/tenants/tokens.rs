@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::tokens::{Role, Token, Tokens};
+use pumphouse_store::tokens::{Role, Token, Tokens};
 use rusqlite::{Result, Row, params};
 
 use super::TenantDatabase;

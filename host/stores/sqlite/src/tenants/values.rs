@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_contract::store::{StateError, StoreResult};
-use pumphouse_contract::values::{StoredValues, Values};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::values::{StoredValues, Values};
 use rusqlite::{OptionalExtension, Result, Row, params};
 
 use super::TenantDatabase;
@@ -47,7 +47,7 @@ impl Values for TenantDatabase {
 
 impl TenantDatabase {
     /// Skips the handlers that already have values there.
-    pub(crate) async fn copy_values(&self, to: &dyn Values) -> Result<(), StateError> {
+    pub(crate) async fn copy_values(&self, to: &dyn Values) -> Result<(), StoreError> {
         let handlers = self.revisions().await?.into_keys().collect();
         for stored in Values::read(self, handlers).await? {
             to.write(stored.handler, None, stored.document).await?;

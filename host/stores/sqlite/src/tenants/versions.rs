@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::store::StoreResult;
-use pumphouse_contract::versions::{
+use pumphouse_store::versions::{
     ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
 };
 use rusqlite::types::Type;

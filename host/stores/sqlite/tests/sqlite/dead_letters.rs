@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use pumphouse_contract::dead_letters::{DeadLetter, EntryState, Filter, Index, Query};
-use pumphouse_contract::store::{Key, KeyKind, KeyLease};
+use pumphouse_contract::store::{Key, KeyKind, KeyLock};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use pumphouse_sqlite::SqliteIndex;
+use pumphouse_store::dead_letters::{DeadLetter, EntryState, Filter, Index, Query};
 
 fn letter(id: &str, at: u64) -> DeadLetter {
     let values = [HeaderValue::Binary(vec![0xff].into()), HeaderValue::Number("1".into())];
@@ -21,10 +21,10 @@ fn letter(id: &str, at: u64) -> DeadLetter {
     DeadLetter::new("sqs dead", message, Timestamp(at))
 }
 
-/// SQLite's index accepts any lease.
-fn any_lease() -> KeyLease {
+/// SQLite's index accepts any lock.
+fn any_lock() -> KeyLock {
     let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
-    KeyLease::new(key, 0, || ())
+    KeyLock::new(key, 0, || ())
 }
 
 #[tokio::test]
@@ -32,7 +32,7 @@ async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refu
     let folder = tempfile::tempdir().unwrap();
     let open = || SqliteIndex::open(Some(folder.path())).unwrap();
     let letters = vec![letter("a", 1), letter("b", 2)];
-    open().add(&any_lease(), None, letters.clone()).await.unwrap();
+    open().add(&any_lock(), None, letters.clone()).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
@@ -56,7 +56,7 @@ async fn a_long_key_in_an_older_index_stays_whole_in_its_message() {
     let open = || SqliteIndex::open(Some(folder.path())).unwrap();
     let message = Message { ordering_key: Some("k".repeat(5_000)), ..letter("a", 1).message };
     let letter = DeadLetter::new("sqs dead", message, Timestamp(1));
-    open().add(&any_lease(), None, vec![letter.clone()]).await.unwrap();
+    open().add(&any_lock(), None, vec![letter.clone()]).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
@@ -91,7 +91,7 @@ async fn a_scan_can_fill_only_its_tenants_share_of_the_disk() {
     let index = SqliteIndex::open(Some(folder.path())).unwrap();
     let scan = async |tenant, number| {
         let letters = vec![letter_of(tenant, number, String::new())];
-        index.add(&any_lease(), Some(tenant), letters).await.unwrap();
+        index.add(&any_lock(), Some(tenant), letters).await.unwrap();
         index.get(format!("{tenant}-{number}")).await.unwrap()
     };
     assert!(!scan("acme", 0).await.unwrap().is_own);
@@ -125,13 +125,13 @@ async fn removed_bodies_leave_the_disk_and_their_space_comes_back() {
     let body =
         |number: usize| format!("secret:{number:04};").repeat([1, 4, 9, 30, 500][number % 5]);
     let letters = (0..COUNT).map(|number| letter_of("acme", number, body(number)));
-    let entries = index.add(&any_lease(), None, letters.collect()).await.unwrap();
+    let entries = index.add(&any_lock(), None, letters.collect()).await.unwrap();
     let size_before = read_all_files(folder.path()).unwrap().len();
 
     let order: Vec<_> = (0..COUNT).map(|step| step * 617 % COUNT).collect();
     let (kept, removed) = order.split_at(COUNT / 10);
     let ids = removed.iter().map(|number| entries[*number].id.clone()).collect();
-    index.set_state(&any_lease(), ids, EntryState::Removed).await.unwrap();
+    index.set_state(&any_lock(), ids, EntryState::Removed).await.unwrap();
     index.erase_deleted().await.unwrap();
 
     let files = read_all_files(folder.path()).unwrap();

@@ -5,5 +5,5 @@
 mod common;
 
 mod dead_letters;
+mod keys;
 mod recovery;
-mod state;

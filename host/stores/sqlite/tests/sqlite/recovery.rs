@@ -7,8 +7,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once};
 
-use pumphouse_contract::store::State;
-use pumphouse_sqlite::{DATABASE_FILE, SqliteState};
+use pumphouse_contract::store::KeyStore;
+use pumphouse_sqlite::{DATABASE_FILE, SqliteKeyStore};
 use rusqlite::Connection;
 
 use crate::common::{is_handled, key, mark};
@@ -31,7 +31,7 @@ impl Write for Log {
 /// A store with access to its file.
 struct Fixture {
     directory: tempfile::TempDir,
-    state: SqliteState,
+    state: SqliteKeyStore,
 }
 
 impl Fixture {
@@ -40,7 +40,7 @@ impl Fixture {
         static SUBSCRIBER: Once = Once::new();
         SUBSCRIBER.call_once(|| tracing_subscriber::fmt().with_writer(|| Log).init());
         let directory = tempfile::tempdir().unwrap();
-        let state = SqliteState::open(Some(directory.path())).unwrap();
+        let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
         let store = Self { directory, state };
         store.commit("m-1").await;
         store
@@ -62,7 +62,7 @@ impl Fixture {
     async fn restart(self, change: impl FnOnce(&Path)) -> Self {
         self.state.close().await;
         change(&self.file());
-        let state = SqliteState::open(Some(self.directory.path())).unwrap();
+        let state = SqliteKeyStore::open(Some(self.directory.path())).unwrap();
         Self { state, ..self }
     }
 
@@ -105,7 +105,7 @@ async fn a_check_fails_while_another_program_has_locked_the_store() {
     let error = store.expect_check_failure().await;
     assert!(error.contains("locked"), "{error}");
     other.execute_batch("ROLLBACK").unwrap();
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     assert!(store.seen("m-1").await);
     assert_eq!(store.warnings(), 0);
 }
@@ -122,7 +122,7 @@ async fn a_store_that_is_locked_at_the_start_is_opened_later() {
     let error = store.expect_check_failure().await;
     assert!(error.contains("locked"), "{error}");
     drop(other);
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     assert!(store.seen("m-1").await);
     assert_eq!(store.warnings(), 0);
 }
@@ -130,14 +130,14 @@ async fn a_store_that_is_locked_at_the_start_is_opened_later() {
 #[tokio::test]
 async fn a_damaged_store_fails_until_its_file_is_deleted() {
     let store = Fixture::new().await.restart(damage).await;
-    let error = store.state.lease(&key("m-1")).await.unwrap_err().to_string();
+    let error = store.keys.lock(&key("m-1")).await.unwrap_err().to_string();
     assert!(error.contains("malformed") && error.contains("replace the damaged file"), "{error}");
     for _ in 0..2 {
         let error = store.expect_check_failure().await;
         assert!(error.contains("malformed"), "{error}");
     }
     fs::remove_file(store.file()).unwrap();
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     assert!(!store.seen("m-1").await);
     store.commit("new").await;
     assert!(store.seen("new").await);
@@ -149,10 +149,10 @@ async fn a_damaged_store_works_again_once_its_file_is_replaced_by_a_backup() {
     let store = Fixture::new().await;
     let copy = store.back_up();
     let store = store.restart(damage).await;
-    store.state.lease(&key("m-1")).await.unwrap_err();
+    store.keys.lock(&key("m-1")).await.unwrap_err();
     store.expect_check_failure().await;
     fs::copy(copy, store.file()).unwrap();
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     assert!(store.seen("m-1").await);
 }
 
@@ -225,7 +225,7 @@ async fn a_check_fails_while_the_file_cannot_be_written() {
     assert!(error.contains("unable to open"), "{error}");
     fs::remove_dir(store.file()).unwrap();
     fs::rename(moved, store.file()).unwrap();
-    store.state.check().await.unwrap();
+    store.keys.check().await.unwrap();
     assert!(store.seen("m-1").await);
     assert_eq!(store.warnings(), 0);
 }

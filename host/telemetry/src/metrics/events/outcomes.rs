@@ -1,9 +1,8 @@
 //! The metrics of what happens to a message, whether or not a handler got it.
 
 use prometheus_client::metrics::counter::Counter;
-use pumphouse_contract::dead_letters::DeadLetterResult;
 use pumphouse_contract::ports::Event;
-use pumphouse_contract::{Count, Decision, Destination, Reason};
+use pumphouse_contract::{Count, DeadLetterResult, Decision, Destination, Reason};
 
 use super::Subscription;
 use crate::metrics::NATIVE;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use pumphouse_contract::ports::{DatabaseGrant, RunawayStatement};
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 
 use super::{Call, PASSWORD, Role, STUBBORN, grant, through_counting_proxy};
 use crate::common::eventually;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use pumphouse_contract::ports::{Begun, Database, Mark};
 use pumphouse_contract::store::IdHash;
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 
 use super::{Call, Role, mark, open};
 use crate::common::{HOUR, eventually};

@@ -18,7 +18,7 @@ use pumphouse_contract::ports::{
     SqlError, Statement, Transaction,
 };
 use pumphouse_contract::store::IdHash;
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 use pumphouse_test_brokers::{Postgres, unique};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};

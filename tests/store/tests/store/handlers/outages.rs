@@ -1,7 +1,7 @@
 //! A server that is away, silent or read-only, and a handler that only pretends so.
 
 use pumphouse_contract::ports::{CommitError, Interruption, LockWait};
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 use pumphouse_test_brokers::Postgres;
 
 use super::{Call, Role, mark, open};

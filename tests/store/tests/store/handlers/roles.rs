@@ -1,7 +1,7 @@
 //! Which roles a handler may use.
 
 use pumphouse_contract::ports::DatabaseGrant;
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 use pumphouse_test_brokers::Postgres;
 
 use super::{Call, PASSWORD, Role, grant, open, read_url, through_proxy};

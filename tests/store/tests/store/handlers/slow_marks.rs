@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Database, DatabaseGrant, Mark};
-use pumphouse_postgres::databases;
+use pumphouse_sql::databases;
 use tokio::time::{sleep, timeout};
 
 use super::{Call, Role, grant, mark};

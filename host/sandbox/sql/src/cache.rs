@@ -1,0 +1,69 @@
+//! The handler's prepared statements on one connection.
+
+use std::collections::HashMap;
+
+use pumphouse_contract::ports::Statement;
+
+use crate::wire::Wire;
+
+/// There is no eviction: a full cache accepts no more statements.
+const MAX_STATEMENTS: usize = 100;
+const MAX_TEXT_BYTES: usize = 8 << 10;
+const MAX_PARAMETERS: usize = 100;
+
+#[derive(Default)]
+pub(crate) struct StatementCache {
+    /// By text. A text can be prepared with several lists of types.
+    statements: HashMap<String, Vec<Prepared>>,
+    count: usize,
+    /// The pool's count of schema changes when this cache was last emptied.
+    generation: u64,
+}
+
+pub(crate) struct Prepared {
+    pub(crate) name: String,
+    /// As the handler gave them.
+    types: Vec<u32>,
+    /// Empty if the statement doesn't need them.
+    pub(crate) inferred_types: Vec<u32>,
+}
+
+impl StatementCache {
+    pub(crate) fn count(&self) -> usize {
+        self.count
+    }
+
+    pub(crate) fn find(&self, statement: &Statement) -> Option<&Prepared> {
+        let mut candidates = self.statements.get(&statement.text)?.iter();
+        candidates.find(|it| it.types.iter().copied().eq(types(statement)))
+    }
+
+    /// A name for a new statement, if it is worth keeping. One without parameters usually has its
+    /// values in the text, and is never seen again.
+    pub(crate) fn new_name(&self, statement: &Statement) -> Option<String> {
+        let is_kept = self.count < MAX_STATEMENTS
+            && statement.text.len() <= MAX_TEXT_BYTES
+            && (1..=MAX_PARAMETERS).contains(&statement.parameters.len());
+        is_kept.then(|| format!("pumphouse_{}", self.count))
+    }
+
+    pub(crate) fn insert(&mut self, name: String, statement: &Statement, inferred_types: Vec<u32>) {
+        let prepared = Prepared { name, types: types(statement).collect(), inferred_types };
+        self.statements.entry(statement.text.clone()).or_default().push(prepared);
+        self.count += 1;
+    }
+
+    /// Empties the cache if it is from an earlier generation.
+    pub(crate) fn refresh(&mut self, generation: u64, wire: &mut Wire) {
+        if self.generation != generation {
+            for prepared in self.statements.values().flatten() {
+                wire.deallocate(&prepared.name);
+            }
+            *self = Self { generation, ..Self::default() };
+        }
+    }
+}
+
+fn types(statement: &Statement) -> impl Iterator<Item = u32> {
+    statement.parameters.iter().map(|parameter| parameter.type_oid)
+}

@@ -1,0 +1,134 @@
+//! Begins transactions.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{
+    Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement, StoredMark,
+};
+use pumphouse_contract::store::IdHash;
+use tokio::time::{Instant, sleep};
+
+use crate::locks::LockWatcher;
+use crate::marks::{self, MarkRow};
+use crate::pool::{Pool, PooledConnection};
+use crate::transaction::PostgresTransaction;
+use crate::wire::{MAX_REPLY_BYTES, WireError};
+
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+/// The role's `lock_timeout` and `statement_timeout` end the wait for a mark with these codes.
+const TIMEOUTS: [&str; 2] = ["55P03", "57014"];
+
+pub(crate) struct PostgresDatabase(pub(crate) Arc<Pool>);
+
+impl Database for PostgresDatabase {
+    fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
+        Box::pin(async move {
+            let mark = mark.map(MarkRow::new);
+            Ok(match self.begin_with_retries(mark.as_ref()).await? {
+                (_, Some(found)) => Begun::Handled(found),
+                (pooled, None) => Begun::Open(Arc::new(PostgresTransaction::new(pooled, mark))),
+            })
+        })
+    }
+
+    fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
+        Box::pin(async move {
+            let mark = needs_marks.then(|| {
+                let key = rand::random::<u64>().to_string();
+                MarkRow::new(Mark {
+                    scope: "check".into(),
+                    key,
+                    id: IdHash(0),
+                    ttl: Duration::ZERO,
+                })
+            });
+            self.begin_with_retries(mark.as_ref()).await.map(drop)
+        })
+    }
+
+    fn runaway_statement(&self) -> Option<RunawayStatement> {
+        self.0.runaway_statement()
+    }
+
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.0.lock_waits.recent()
+    }
+}
+
+impl PostgresDatabase {
+    /// Also returns the mark that stops the message, if any. Then the transaction has ended.
+    async fn begin_with_retries(
+        &self,
+        mark: Option<&MarkRow>,
+    ) -> Result<(PooledConnection, Option<StoredMark>), DatabaseUnavailable> {
+        let mut first_attempt = None;
+        loop {
+            let mut pooled = self.0.acquire().await?;
+            let start = *first_attempt.get_or_insert_with(Instant::now);
+            let watcher = LockWatcher::new(&pooled);
+            let error = match watcher.run(begin(&mut pooled, mark), |_| {}).await {
+                Ok(found) => return Ok((pooled, found)),
+                Err(error) => error,
+            };
+
+            let has_time = start.elapsed() < pooled.max_wait;
+            let text = format!("{}: {error}", pooled.location);
+            match error {
+                // Above `read committed`, only a new transaction can see a mark that it waited for.
+                WireError::Refused(error)
+                    if has_time
+                        && (error.is_conflict() || TIMEOUTS.contains(&&*error.error.code)) =>
+                {
+                    drop(pooled);
+                    sleep(RETRY_DELAY).await;
+                }
+                // A frozen host can lock the mark for longer than the deadline.
+                WireError::MarksTimeout(_) if has_time && self.lock_wait().is_some() => {
+                    pooled.discard();
+                }
+                WireError::Unresponsive | WireError::MarksTimeout(_) => {
+                    self.0.expire_connections();
+                    return Err(self.0.report_outage(DatabaseUnavailable::Other(text)));
+                }
+                // The server may have restarted while the connection was idle, or the marks table
+                // may be gone.
+                _ if has_time && !pooled.is_new => pooled.discard(),
+                _ => {
+                    pooled.discard();
+                    return Err(DatabaseUnavailable::Other(text));
+                }
+            }
+        }
+    }
+}
+
+async fn begin(
+    pooled: &mut PooledConnection,
+    mark: Option<&MarkRow>,
+) -> Result<Option<StoredMark>, WireError> {
+    let cache_generation = pooled.pool.cache_generation.load(Ordering::Relaxed);
+    let Some(mark) = mark else {
+        pooled.begin(cache_generation);
+        return pooled.run(MAX_REPLY_BYTES).await.map(|_| None);
+    };
+
+    let deadline = pooled.pool.grant.deadline;
+    marks::with_timeout(deadline, begin_with_mark(pooled, mark, cache_generation)).await
+}
+
+async fn begin_with_mark(
+    pooled: &mut PooledConnection,
+    mark: &MarkRow,
+    cache_generation: u64,
+) -> Result<Option<StoredMark>, WireError> {
+    let statements = marks::prepare(pooled).await?;
+    pooled.begin(cache_generation);
+    let found = statements.insert(pooled, mark).await?;
+    if found.is_some() {
+        // Commits the mark's new `kept_until`.
+        pooled.commit(None).await?;
+    }
+    Ok(found)
+}

@@ -1,0 +1,82 @@
+//! The databases of handlers. The SQL is hostile, and so is everything that it can make the server
+//! send. ADR 52 has the reasons for this design.
+//!
+//! From the bottom up: `address` opens sockets, `login` adds TLS and the password, and `wire`
+//! speaks the protocol. `connection` is one session, which `pool` lends to a `transaction`.
+//! `database` begins transactions, and uses `marks` to detect duplicates. `roles` and `statement`
+//! decide what is refused.
+
+mod address;
+mod backend;
+mod cache;
+mod connection;
+mod database;
+mod locks;
+mod login;
+mod login_backoff;
+mod marks;
+mod marks_table;
+mod parameters;
+mod pool;
+mod reply;
+mod roles;
+mod statement;
+mod transaction;
+mod wire;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{BoxFuture, Database, DatabaseGrant, Databases, ReadUrl};
+use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
+
+use crate::database::PostgresDatabase;
+use crate::pool::{Pool, RunawayStatements};
+use crate::roles::Roles;
+
+/// Terminating a backend takes just over a second. A supervisor kills the host ten seconds after
+/// its shutdown timeout.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Opens the databases of one host's handlers, on PostgreSQL 14 or later.
+///
+/// `store_url` reads the URL of the host's own store, if that is in PostgreSQL. Roles that could
+/// reach the store are refused. So is its server, unless the grant allows it.
+#[must_use]
+pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
+    Arc::new(PostgresDatabases {
+        roles: Arc::new(Roles::new(store_url)),
+        in_use: TaskTracker::new(),
+        runaway_statements: Arc::default(),
+    })
+}
+
+struct PostgresDatabases {
+    roles: Arc<Roles>,
+    /// Counts the connections that aren't idle, also those of pools that a reload has replaced.
+    in_use: TaskTracker,
+    runaway_statements: Arc<RunawayStatements>,
+}
+
+impl Databases for PostgresDatabases {
+    fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database> {
+        let pool = Pool::new(
+            grant,
+            self.roles.clone(),
+            self.in_use.clone(),
+            self.runaway_statements.clone(),
+        );
+        Arc::new(PostgresDatabase(Arc::new(pool)))
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.in_use.close();
+            if timeout(CLOSE_TIMEOUT, self.in_use.wait()).await.is_err() {
+                let connections = self.in_use.len();
+                tracing::warn!(connections, "statements of handlers may still be running");
+            }
+        })
+    }
+}

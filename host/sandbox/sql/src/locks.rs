@@ -1,0 +1,98 @@
+//! Finds out whether a slow statement waits for a lock. Only another connection can ask that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::LockWait;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::address::ANSWER_TIMEOUT;
+use crate::login::Server;
+use crate::pool::{Pool, PooledConnection};
+
+const MIN_INTERVAL: Duration = Duration::from_millis(500);
+const MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// Longer than the interval, so that the status is steady while one call follows another.
+const SHOWN_FOR: Duration = Duration::from_secs(5);
+
+/// Returns `BACKEND=HOLDER` for each of the role's backends that waits. It may be queued behind
+/// others, so the holder is the process at the end of that chain.
+const FIND_WAITS: &str = "
+    SELECT string_agg(concat(pid, '/', extract(epoch FROM backend_start), '=', (
+        WITH RECURSIVE blockers (blocker) AS (
+            SELECT unnest(pg_blocking_pids(pid))
+            UNION SELECT unnest(pg_blocking_pids(blocker)) FROM blockers
+        )
+        SELECT min(blocker) FROM blockers WHERE pg_blocking_pids(blocker) = '{}'
+    )), ' ')
+    FROM pg_stat_activity WHERE usename = session_user AND wait_event_type = 'Lock'";
+
+/// What a pool knows about waits for locks.
+#[derive(Default)]
+pub(crate) struct LockWaits {
+    /// The last result of [`FIND_WAITS`]. All slow statements share it.
+    answer: tokio::sync::Mutex<Option<(Instant, String)>>,
+    last: Mutex<Option<(Instant, LockWait)>>,
+}
+
+impl LockWaits {
+    pub(crate) fn recent(&self) -> Option<LockWait> {
+        self.last.lock().filter(|(at, _)| at.elapsed() < SHOWN_FOR).map(|(_, wait)| wait)
+    }
+}
+
+/// Watches the statements of one connection.
+pub(crate) struct LockWatcher {
+    pool: Arc<Pool>,
+    server: Arc<Server>,
+    backend: Arc<str>,
+}
+
+impl LockWatcher {
+    pub(crate) fn new(pooled: &PooledConnection) -> Self {
+        let (server, backend) = (pooled.backend.server.clone(), pooled.backend.id.clone());
+        Self { pool: pooled.pool.clone(), server, backend }
+    }
+
+    /// Runs a request, and calls `report` whenever it learns whether the request waits for a lock.
+    pub(crate) async fn run<F: Future>(
+        self,
+        request: F,
+        report: impl Fn(Option<LockWait>),
+    ) -> F::Output {
+        let interval = (self.pool.grant.deadline / 2).clamp(MIN_INTERVAL, MAX_INTERVAL);
+        let watch = async {
+            loop {
+                sleep(interval).await;
+                report(Box::pin(self.find_wait(interval)).await);
+            }
+        };
+
+        let output = tokio::select! {
+            biased;
+            output = request => output,
+            never = watch => never,
+        };
+        report(None);
+        output
+    }
+
+    async fn find_wait(&self, max_age: Duration) -> Option<LockWait> {
+        let LockWaits { answer, last } = &self.pool.lock_waits;
+        let mut answer = answer.lock().await;
+        if answer.as_ref().is_none_or(|(at, _)| at.elapsed() >= max_age) {
+            let _guard = self.pool.extra_connection.lock().await;
+            let reply = timeout(ANSWER_TIMEOUT, self.server.query(FIND_WAITS, &[])).await;
+            let waits = reply.ok().flatten().map(|reply| reply.text(0));
+            *answer = Some((Instant::now(), waits.unwrap_or_default()));
+        }
+
+        let (_, waits) = answer.as_ref()?;
+        let mut waits = waits.split(' ').filter_map(|wait| wait.split_once('='));
+        let (_, holder) = waits.find(|(backend, _)| *backend == &*self.backend)?;
+        let wait = LockWait { holder: holder.parse().ok()? };
+        *last.lock() = Some((Instant::now(), wait));
+        Some(wait)
+    }
+}

@@ -1,0 +1,347 @@
+//! Writes, finds and removes the marks in the handler's database.
+//!
+//! A key has one row, which is also the lock against duplicates. If a new message takes over an
+//! expired row, the old mark moves to a separate row that only its own message finds. That row is
+//! removed no later than the key's, so a new key needs no second lookup.
+//!
+//! The prepared statements schema-qualify every name, because the server resolves their names again
+//! when the handler changes its `search_path`.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{Mark, StoredMark};
+use pumphouse_contract::store::IdHash;
+use sha2::{Digest, Sha256};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::address::ANSWER_TIMEOUT;
+use crate::connection::{Connection, HostStatement};
+use crate::marks_table::{self, MarksTable};
+use crate::pool::{Pool, PooledConnection};
+use crate::reply::Reply;
+use crate::wire::{MAX_REPLY_BYTES, WireError};
+
+/// Leaves room for the encoding of a call's 10 MiB of messages.
+pub(crate) const MAX_MESSAGES_BYTES: usize = 32 << 20;
+const MAX_PLAIN_KEY_BYTES: usize = 200;
+const HASH_PREFIX: &str = "sha256:";
+const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
+
+const EXPIRY: &str = "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
+const HAS_KEY: &str = "scope OPERATOR(pg_catalog.=) $1::pg_catalog.text
+    AND key OPERATOR(pg_catalog.=) $2::pg_catalog.text";
+
+/// However short the `ttl` is, a message that returns after a crash must find its unsent messages.
+const KEPT_AFTER_EXPIRY: Duration = Duration::from_hours(1);
+const MAX_PURGE_DELAY: Duration = Duration::from_mins(5);
+const MIN_PURGE_DELAY: Duration = Duration::from_secs(1);
+/// Keeps each statement short.
+const MAX_PURGED_ROWS: u64 = 1_000;
+/// How long after their expiry another subscription may remove marks. Their own may only be paused,
+/// so this is the longest that SQS or Pub/Sub keeps a message.
+const ABANDONED_AFTER: Duration = Duration::from_hours(31 * 24);
+
+/// A mark as the table has it.
+pub(crate) struct MarkRow {
+    scope: Arc<str>,
+    key: String,
+    id: IdHash,
+    ttl: Duration,
+    created_at: Instant,
+}
+
+impl MarkRow {
+    pub(crate) fn new(Mark { scope, key, id, ttl }: Mark) -> Self {
+        // Index keys have a size limit, and `text` can't contain zero bytes.
+        let is_plain = key.len() <= MAX_PLAIN_KEY_BYTES
+            && key.bytes().all(|byte| byte.is_ascii_graphic())
+            && !key.starts_with(HASH_PREFIX);
+        Self {
+            scope,
+            key: if is_plain { key } else { hash(&key) },
+            id,
+            ttl,
+            created_at: Instant::now(),
+        }
+    }
+
+    /// Whether the call has used up a part of the `ttl` that matters. The commit then starts the
+    /// `ttl` again. Doing that for every call would cost a statement and an entry in the index.
+    pub(crate) fn needs_renewal(&self) -> bool {
+        self.created_at.elapsed() > self.ttl / 100
+    }
+
+    /// The key of the row that keeps a replaced mark. No other key contains a space.
+    fn replaced_key(&self, id: IdHash) -> String {
+        format!("{} {}", self.key, id.0)
+    }
+}
+
+fn hash(key: &str) -> String {
+    format!("{HASH_PREFIX}{}", hex::encode(Sha256::digest(key)))
+}
+
+/// The binary form of an `interval`: microseconds, then no days and no months.
+fn to_interval(duration: Duration) -> [u8; 16] {
+    (duration.min(MAX_TTL).as_micros() << 64).to_be_bytes()
+}
+
+/// The statements for the table that a connection has found.
+pub(crate) struct MarkStatements {
+    table: MarksTable,
+    insert: String,
+    store: String,
+}
+
+impl MarkStatements {
+    fn new(table: MarksTable) -> Self {
+        let name = &table.name;
+        let insert = format!(
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash) VALUES ($1, $2, {EXPIRY}, $4)
+             ON CONFLICT (scope, key) DO UPDATE SET kept_until = GREATEST(mark.kept_until, {EXPIRY})
+             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
+                kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
+        );
+        // An `UPDATE` would search the index, which makes serializable transactions conflict.
+        let store = format!(
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
+             VALUES ($1, $2, {EXPIRY}, $4, $5)
+             ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages,
+                expires_at = CASE WHEN $6 THEN excluded.expires_at ELSE mark.expires_at END"
+        );
+        Self { table, insert, store }
+    }
+
+    pub(crate) fn all(&self) -> [HostStatement<'_>; 2] {
+        [("pumphouse_insert_mark", &self.insert), ("pumphouse_store_messages", &self.store)]
+    }
+
+    /// Inserts the mark. If an earlier one stops the message, returns it and delays its removal.
+    pub(crate) async fn insert(
+        &self,
+        connection: &mut Connection,
+        mark: &MarkRow,
+    ) -> Result<Option<StoredMark>, WireError> {
+        let [insert, _] = self.all();
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        connection.execute(insert, &[mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id]);
+
+        let reply = connection.run(MAX_MESSAGES_BYTES + MAX_REPLY_BYTES).await;
+        let reply = reply.map_err(|error| self.table.advise(error))?;
+        let (is_new, is_expired) = (reply.value(2) == [1], reply.value(3) == [1]);
+        if is_new {
+            return Ok(None);
+        }
+
+        let found = to_stored(&reply);
+        if found.id == mark.id {
+            return Ok(Some(found));
+        }
+        if let Some(own) = Box::pin(self.find_replaced(connection, mark)).await? {
+            return Ok(Some(own));
+        }
+        if !is_expired {
+            return Ok(Some(found));
+        }
+        Box::pin(self.replace(connection, found.id, mark)).await.map(|()| None)
+    }
+
+    async fn find_replaced(
+        &self,
+        connection: &mut Connection,
+        mark: &MarkRow,
+    ) -> Result<Option<StoredMark>, WireError> {
+        let table = &self.table.name;
+        let text = format!(
+            "UPDATE {table} SET kept_until = GREATEST(kept_until, {EXPIRY}) WHERE {HAS_KEY}
+             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES})"
+        );
+
+        let (key, ttl) = (mark.replaced_key(mark.id), to_interval(mark.ttl));
+        connection.wire().execute_once(&text, &[mark.scope.as_bytes(), key.as_bytes(), &ttl]);
+        let reply = connection.run(MAX_MESSAGES_BYTES + MAX_REPLY_BYTES).await?;
+        Ok((!reply.rows.is_empty()).then(|| to_stored(&reply)))
+    }
+
+    /// Moves the expired mark of the message `old` to a separate row, and gives its row to `mark`.
+    async fn replace(
+        &self,
+        connection: &mut Connection,
+        old: IdHash,
+        mark: &MarkRow,
+    ) -> Result<(), WireError> {
+        let table = &self.table.name;
+        let text = format!(
+            "WITH replaced AS (
+                INSERT INTO {table} (scope, key, expires_at, kept_until, id_hash, messages)
+                SELECT scope, $5::pg_catalog.text, expires_at, kept_until, id_hash, messages
+                FROM {table} WHERE {HAS_KEY} ON CONFLICT (scope, key) DO NOTHING
+            )
+            UPDATE {table} SET expires_at = {EXPIRY}, id_hash = $4, messages = '' WHERE {HAS_KEY}"
+        );
+
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        let old_key = mark.replaced_key(old);
+        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, old_key.as_bytes()];
+        connection.wire().execute_once(&text, &values);
+        connection.run(MAX_REPLY_BYTES).await.map(drop)
+    }
+
+    /// Stores the messages in the mark, and commits.
+    pub(crate) async fn commit(
+        &self,
+        connection: &mut Connection,
+        mark: &MarkRow,
+        messages: &[u8],
+    ) -> Result<Reply, WireError> {
+        let [_, store] = self.all();
+        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+        let renews = [u8::from(mark.needs_renewal())];
+        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, messages, &renews];
+        connection.commit(Some((store, &values))).await
+    }
+}
+
+/// Reads a row that starts with `id_hash` and `messages`.
+fn to_stored(reply: &Reply) -> StoredMark {
+    let id = IdHash(i64::from_be_bytes(reply.value(0).try_into().unwrap_or_default()));
+    StoredMark { id, messages: Bytes::copy_from_slice(reply.value(1)) }
+}
+
+/// Limits a request that uses the table outside a call. A handler that owns the table can make the
+/// request run any code, for example with a trigger. Dropping the connection ends that code.
+pub(crate) async fn with_timeout<T>(
+    deadline: Duration,
+    request: impl Future<Output = Result<T, WireError>>,
+) -> Result<T, WireError> {
+    let limit = deadline.max(ANSWER_TIMEOUT);
+    timeout(limit, request).await.unwrap_or(Err(WireError::MarksTimeout(limit)))
+}
+
+/// Finds or creates the table and prepares its statements, once for each connection.
+pub(crate) async fn prepare(
+    connection: &mut PooledConnection,
+) -> Result<Arc<MarkStatements>, WireError> {
+    if let Some(statements) = &connection.marks {
+        return Ok(statements.clone());
+    }
+
+    let table = Box::pin(marks_table::find_or_create(connection)).await?;
+    let statements = Arc::new(MarkStatements::new(table));
+    for (name, text) in statements.all() {
+        connection.wire().prepare(name, text, &[]);
+    }
+    connection.run(MAX_REPLY_BYTES).await.map_err(|error| statements.table.advise(error))?;
+    connection.marks = Some(statements.clone());
+    Ok(statements)
+}
+
+/// Called after a commit. A while later, removes the marks of the same subscription that had expired
+/// [`KEPT_AFTER_EXPIRY`] before that commit.
+///
+/// A subscription commits nothing while it is paused or waits for an outage, so its marks stay.
+/// Afterwards, the delay lets the broker deliver the messages whose marks still have something to
+/// publish.
+///
+/// A subscription that was renamed or removed never commits again, so this also removes the marks of
+/// one other subscription that expired long ago.
+pub(crate) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
+    if !pool.scheduled_purges.lock().insert(mark.scope.clone()) {
+        return;
+    }
+
+    let (pool, scope, committed_at) = (Arc::downgrade(pool), mark.scope.clone(), Instant::now());
+    let delay = mark.ttl.clamp(MIN_PURGE_DELAY, MAX_PURGE_DELAY);
+    tokio::spawn(async move {
+        sleep(delay).await;
+        purge(&pool, &scope, || committed_at.elapsed() + KEPT_AFTER_EXPIRY).await;
+        if let Some(abandoned) = find_abandoned(&pool, &scope).await {
+            purge(&pool, &abandoned, || ABANDONED_AFTER).await;
+        }
+
+        if let Some(pool) = pool.upgrade() {
+            pool.scheduled_purges.lock().remove(&scope);
+        }
+    });
+}
+
+/// Removes the marks that expired more than `min_age` ago. Each step queues for a connection like a
+/// call.
+async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
+    while let Some(mut pooled) = acquire(pool).await {
+        let deadline = pooled.pool.grant.deadline;
+        let deleted = with_timeout(deadline, delete(&mut pooled, scope, &min_age)).await;
+        if log_failure(&pooled.pool, deleted) != Some(MAX_PURGED_ROWS) {
+            return;
+        }
+    }
+}
+
+/// Returns a scope of the same tenant that has abandoned marks.
+async fn find_abandoned(pool: &Weak<Pool>, scope: &str) -> Option<String> {
+    let mut pooled = acquire(pool).await?;
+    let found =
+        with_timeout(pooled.pool.grant.deadline, select_abandoned(&mut pooled, scope)).await;
+    let reply = log_failure(&pooled.pool, found)?;
+    (!reply.rows.is_empty()).then(|| reply.text(0))
+}
+
+async fn acquire(pool: &Weak<Pool>) -> Option<PooledConnection> {
+    pool.upgrade()?.acquire().await.ok()
+}
+
+fn log_failure<T>(pool: &Pool, result: Result<T, WireError>) -> Option<T> {
+    let handler = &pool.grant.handler;
+    result.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
+}
+
+/// The recursion jumps from scope to scope in the index, instead of reading all marks.
+async fn select_abandoned(
+    connection: &mut PooledConnection,
+    scope: &str,
+) -> Result<Reply, WireError> {
+    let statements = prepare(connection).await?;
+    let text = format!(
+        "WITH RECURSIVE scopes (name) AS (
+            SELECT min(scope) FROM {table}
+            UNION ALL
+            SELECT (SELECT min(scope) FROM {table} WHERE scope > name) FROM scopes
+            WHERE name IS NOT NULL
+        )
+        SELECT name FROM scopes WHERE split_part(name, '/', 1) = split_part($2::text, '/', 1)
+            AND (SELECT min(expires_at) FROM {table} WHERE scope = name) < now() - $1::interval
+        LIMIT 1",
+        table = statements.table.name
+    );
+
+    connection.wire().execute_in_catalog(&text, &[&to_interval(ABANDONED_AFTER), scope.as_bytes()]);
+    connection.run(MAX_REPLY_BYTES).await
+}
+
+async fn delete(
+    connection: &mut PooledConnection,
+    scope: &str,
+    min_age: impl Fn() -> Duration,
+) -> Result<u64, WireError> {
+    let statements = prepare(connection).await?;
+    let text = format!(
+        "DELETE FROM {table} WHERE (scope, key) IN (
+            SELECT scope, key FROM {table}
+            WHERE scope OPERATOR(pg_catalog.=) $2::pg_catalog.text
+                AND expires_at OPERATOR(pg_catalog.<) {cutoff}
+                AND (kept_until IS NULL OR kept_until OPERATOR(pg_catalog.<) {cutoff})
+            ORDER BY expires_at LIMIT {MAX_PURGED_ROWS} FOR UPDATE SKIP LOCKED
+        )",
+        table = statements.table.name,
+        cutoff = "(pg_catalog.now() OPERATOR(pg_catalog.-) $1::pg_catalog.interval)"
+    );
+
+    connection.wire().execute_once("BEGIN ISOLATION LEVEL READ COMMITTED", &[]);
+    let age = to_interval(min_age());
+    connection.wire().execute_once(&text, &[&age, scope.as_bytes()]);
+    let deleted = connection.run(MAX_REPLY_BYTES).await?.row_count();
+    connection.commit(None).await?;
+    Ok(deleted)
+}

@@ -1,0 +1,218 @@
+//! The connections of one handler.
+//!
+//! Each connection that isn't idle has a permit, also while it is being closed. A new one is opened
+//! only if none is idle. So the server never has more than `max_connections` of them.
+
+use std::collections::HashSet;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, RunawayStatement};
+use pumphouse_postgres::url::MAX_CONNECTION_AGE;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use crate::backend::Backend;
+use crate::connection::Connection;
+use crate::locks::LockWaits;
+use crate::login_backoff::LoginBackoff;
+use crate::roles::{RoleGuard, Roles};
+
+/// The runaway statements of a host, each with its handler's name. All pools share the list,
+/// because a reload can replace a handler's pool.
+pub(crate) type RunawayStatements = Mutex<Vec<(String, RunawayStatement)>>;
+
+pub(crate) struct Pool {
+    pub(crate) grant: DatabaseGrant,
+    /// Increases when prepared statements may no longer fit the schema.
+    pub(crate) cache_generation: AtomicU64,
+    /// The scopes whose old marks will be removed soon.
+    pub(crate) scheduled_purges: Mutex<HashSet<Arc<str>>>,
+    roles: Arc<Roles>,
+    /// Reserves the role for this handler, even while no connection is open.
+    role: Mutex<Option<Arc<RoleGuard>>>,
+    permits: Arc<Semaphore>,
+    /// Lets a stopping host wait until each connection is idle or its backend has exited.
+    in_use: TaskTracker,
+    idle: Mutex<Vec<Connection>>,
+    /// Connections from before this time aren't used again.
+    last_outage: Mutex<Option<Instant>>,
+    /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
+    /// timeout.
+    failures: watch::Sender<DatabaseUnavailable>,
+    /// Allows one connection without a permit, which terminates a statement or asks about locks.
+    pub(crate) extra_connection: tokio::sync::Mutex<()>,
+    pub(crate) lock_waits: LockWaits,
+    login_backoff: Arc<LoginBackoff>,
+    runaway_statements: Arc<RunawayStatements>,
+    /// Whether a connection has found or created the table of marks.
+    pub(crate) has_used_marks: AtomicBool,
+}
+
+impl Pool {
+    pub(crate) fn new(
+        grant: DatabaseGrant,
+        roles: Arc<Roles>,
+        in_use: TaskTracker,
+        runaway_statements: Arc<RunawayStatements>,
+    ) -> Self {
+        Self {
+            permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
+            grant,
+            cache_generation: AtomicU64::new(0),
+            scheduled_purges: Mutex::default(),
+            roles,
+            in_use,
+            role: Mutex::default(),
+            idle: Mutex::default(),
+            last_outage: Mutex::default(),
+            failures: watch::Sender::new(DatabaseUnavailable::Other(String::new())),
+            extra_connection: tokio::sync::Mutex::default(),
+            lock_waits: LockWaits::default(),
+            login_backoff: Arc::default(),
+            runaway_statements,
+            has_used_marks: AtomicBool::new(false),
+        }
+    }
+
+    /// Waits for a connection.
+    pub(crate) async fn acquire(self: &Arc<Self>) -> Result<PooledConnection, DatabaseUnavailable> {
+        loop {
+            let permit = self.wait_for_permit().await?;
+            let idle = self.idle.lock().pop();
+            let is_new = idle.is_none();
+            let connection = match idle {
+                Some(connection) => connection,
+                None => Box::pin(self.connect()).await?,
+            };
+
+            let is_expired = !is_new && self.is_expired(&connection);
+            let parts = Some((Box::new(connection), permit, self.in_use.token()));
+            let (pool, runtime) = (self.clone(), Handle::current());
+            let pooled =
+                PooledConnection { parts, pool, runtime, is_new, is_discarded: is_expired };
+            if !is_expired {
+                return Ok(pooled);
+            }
+        }
+    }
+
+    /// After a failover, all open connections may lead to a dead or read-only server.
+    pub(crate) fn expire_connections(&self) {
+        *self.last_outage.lock() = Some(Instant::now());
+    }
+
+    /// Fails the calls that wait for a connection.
+    pub(crate) fn report_outage(&self, error: DatabaseUnavailable) -> DatabaseUnavailable {
+        self.failures.send_replace(error.clone());
+        error
+    }
+
+    pub(crate) fn runaway_statement(&self) -> Option<RunawayStatement> {
+        let statements = self.runaway_statements.lock();
+        let own = statements.iter().find(|(handler, _)| *handler == self.grant.handler);
+        own.map(|(_, statement)| *statement)
+    }
+
+    /// Ends the backend, however long that takes. If the first attempts fail, the handler gets no
+    /// connections in the meantime, so it can't start more runaway statements.
+    async fn stop(&self, mut backend: Backend) {
+        if backend.try_stop(&self.extra_connection).await {
+            return;
+        }
+
+        let statement = RunawayStatement { process: backend.process };
+        let (handler, problem) = (&self.grant.handler, statement.to_string());
+        tracing::error!(handler, problem, "runaway statement");
+        let entry = (handler.clone(), statement);
+        self.runaway_statements.lock().push(entry.clone());
+        self.report_outage(DatabaseUnavailable::Other(problem));
+
+        backend.retry_until_stopped(&self.extra_connection).await;
+        self.runaway_statements.lock().retain(|other| *other != entry);
+        tracing::info!(handler, process = statement.process, "runaway statement ended");
+    }
+
+    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, DatabaseUnavailable> {
+        let mut failures = self.failures.subscribe();
+        if let Some(statement) = self.runaway_statement() {
+            return Err(DatabaseUnavailable::Other(statement.to_string()));
+        }
+
+        tokio::select! {
+            biased;
+            permit = self.permits.clone().acquire_owned() => {
+                permit.map_err(|it| DatabaseUnavailable::Other(it.to_string()))
+            }
+            _ = failures.changed() => Err(self.failures.borrow().clone()),
+        }
+    }
+
+    async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
+        let connection = Connection::open(&self.grant, &self.roles, &self.login_backoff).await;
+        let connection = connection.map_err(|error| self.report_outage(error))?;
+        *self.role.lock() = Some(connection.role.clone());
+        Ok(connection)
+    }
+
+    /// Only new connections notice that the role's privileges have changed.
+    fn is_expired(&self, connection: &Connection) -> bool {
+        connection.opened_at.elapsed() > MAX_CONNECTION_AGE
+            || self.last_outage.lock().is_some_and(|outage| connection.opened_at <= outage)
+    }
+}
+
+/// A connection in use. Dropping it rolls back, and returns it to the pool in the background.
+pub(crate) struct PooledConnection {
+    parts: Option<(Box<Connection>, OwnedSemaphorePermit, TaskTrackerToken)>,
+    pub(crate) pool: Arc<Pool>,
+    /// The sandbox may drop it on a thread outside the runtime.
+    runtime: Handle,
+    /// The connection was opened for this use.
+    pub(crate) is_new: bool,
+    is_discarded: bool,
+}
+
+impl PooledConnection {
+    /// Closes the connection.
+    pub(crate) fn discard(mut self) {
+        self.is_discarded = true;
+    }
+}
+
+impl Drop for PooledConnection {
+    fn drop(&mut self) {
+        let Some((mut connection, permit, in_use)) = self.parts.take() else { return };
+        let (pool, is_discarded) = (self.pool.clone(), self.is_discarded);
+
+        self.runtime.spawn(async move {
+            if !is_discarded && connection.reset().await {
+                pool.idle.lock().push(*connection);
+            } else {
+                Box::pin(pool.stop(connection.backend)).await;
+            }
+            drop((permit, in_use));
+        });
+    }
+}
+
+#[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
+impl Deref for PooledConnection {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.parts.as_ref().expect("the pooled has a connection").0
+    }
+}
+
+#[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
+impl DerefMut for PooledConnection {
+    fn deref_mut(&mut self) -> &mut Connection {
+        &mut self.parts.as_mut().expect("the pooled has a connection").0
+    }
+}

@@ -1,0 +1,159 @@
+//! What the server answers to a batch.
+
+use std::io;
+
+use postgres_protocol::message::backend::{
+    DataRowBody, ErrorResponseBody, Message, RowDescriptionBody,
+};
+use pumphouse_contract::ports::{Column, QueryResult, SqlError};
+use tokio_postgres::fallible_iterator::FallibleIterator;
+
+use crate::wire::WireError;
+
+/// Longer parts of an error are cut off.
+const MAX_ERROR_FIELD_BYTES: usize = 8 << 10;
+
+#[derive(Default)]
+pub(crate) struct Reply {
+    columns: Option<RowDescriptionBody>,
+    /// The rows of all statements.
+    pub(crate) rows: Vec<DataRowBody>,
+    /// The tag of the last statement that succeeded, such as `UPDATE 2`.
+    pub(crate) tag: String,
+    pub(crate) error: Option<ServerError>,
+    /// The OIDs of the parameters, if the batch has asked for them.
+    pub(crate) parameter_types: Vec<u32>,
+    pub(crate) was_parsed: bool,
+    /// The server has planned the statement and accepted its parameters.
+    pub(crate) was_bound: bool,
+    /// One of the settings that the server reports, such as the time zone, has changed.
+    pub(crate) changed_setting: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct ServerError {
+    pub(crate) error: Box<SqlError>,
+    /// It comes from a `RAISE`, so its code says nothing about the server.
+    pub(crate) was_raised: bool,
+}
+
+impl Reply {
+    /// Adds a message other than a row. Fails if it means that the session is over.
+    pub(crate) fn add(&mut self, message: Message) -> io::Result<()> {
+        match message {
+            Message::ParseComplete => self.was_parsed = true,
+            Message::BindComplete => self.was_bound = true,
+            Message::ParameterDescription(body) => {
+                self.parameter_types = body.parameters().collect()?;
+            }
+            Message::RowDescription(columns) => self.columns = Some(columns),
+            Message::CommandComplete(body) => body.tag()?.clone_into(&mut self.tag),
+            Message::ErrorResponse(body) => self.error = Some(ServerError::parse(&body)?),
+            Message::ParameterStatus(_) => self.changed_setting = true,
+            Message::CloseComplete
+            | Message::EmptyQueryResponse
+            | Message::NoData
+            | Message::NoticeResponse(_)
+            | Message::NotificationResponse(_) => {}
+            _ => return Err(io::Error::other("the server sent an unexpected message")),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn into_result(mut self) -> Result<Self, WireError> {
+        self.error.take().map_or(Ok(self), |error| Err(WireError::Refused(error)))
+    }
+
+    /// A value in the last row. Empty if it is `NULL` or missing.
+    pub(crate) fn value(&self, column: usize) -> &[u8] {
+        let find = |row: &DataRowBody| row.ranges().nth(column).ok()??;
+        self.rows.last().and_then(|row| row.buffer().get(find(row)?)).unwrap_or_default()
+    }
+
+    pub(crate) fn text(&self, column: usize) -> String {
+        String::from_utf8_lossy(self.value(column)).into_owned()
+    }
+
+    /// The number of rows that the last statement returned or changed.
+    pub(crate) fn row_count(&self) -> u64 {
+        let count = self.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+        count.unwrap_or(self.rows.len() as u64)
+    }
+
+    /// Fails if a text isn't UTF-8.
+    pub(crate) fn to_query_result(&self) -> io::Result<QueryResult> {
+        let columns = match &self.columns {
+            Some(columns) => columns
+                .fields()
+                .map(|it| Ok(Column { name: it.name().to_owned(), type_oid: it.type_oid() }))
+                .collect()?,
+            None => Vec::new(),
+        };
+
+        Ok(QueryResult {
+            rows: self.rows.iter().map(to_texts).collect::<io::Result<_>>()?,
+            columns,
+            command: self.tag.split(' ').next().unwrap_or_default().to_owned(),
+            row_count: self.row_count(),
+        })
+    }
+}
+
+fn to_texts(row: &DataRowBody) -> io::Result<Vec<Option<String>>> {
+    let to_text = |range: std::ops::Range<usize>| {
+        let bytes = row.buffer().get(range).unwrap_or_default();
+        str::from_utf8(bytes).map(str::to_owned).map_err(io::Error::other)
+    };
+
+    // `collect` would allocate up to four times as much.
+    let mut texts = Vec::with_capacity(row.ranges().count()?);
+    for range in row.ranges().iterator() {
+        texts.push(range?.map(to_text).transpose()?);
+    }
+    Ok(texts)
+}
+
+impl ServerError {
+    /// Fails if the error ends the session.
+    fn parse(body: &ErrorResponseBody) -> io::Result<Self> {
+        let mut error = Box::<SqlError>::default();
+        let (mut is_fatal, mut was_raised) = (false, false);
+
+        let mut fields = body.fields();
+        while let Some(field) = fields.next()? {
+            let bytes = field.value_bytes();
+            let text = String::from_utf8_lossy(bytes.get(..MAX_ERROR_FIELD_BYTES).unwrap_or(bytes));
+            match field.type_() {
+                b'C' => error.code = text.into_owned(),
+                b'M' => error.message = text.into_owned(),
+                b'D' => error.detail = Some(text.into_owned()),
+                b'H' => error.hint = Some(text.into_owned()),
+                b'n' => error.constraint = Some(text.into_owned()),
+                b'V' => is_fatal = text != "ERROR",
+                b'R' => was_raised = text == "exec_stmt_raise",
+                _ => {}
+            }
+        }
+
+        if is_fatal { Err(io::Error::other(error)) } else { Ok(Self { error, was_raised }) }
+    }
+
+    /// Describes an error that the handler's SQL may have caused, for logs and dead letters.
+    ///
+    /// Many messages quote a value, and only the sandbox can tell whether that is a secret. So this
+    /// has the message only for constraints, transactions, conflicts and the server's resources.
+    pub(crate) fn without_values(&self) -> String {
+        let code = &self.error.code;
+        let is_safe = ["23", "25", "40", "53"].iter().any(|class| code.starts_with(class));
+        if is_safe && !self.was_raised {
+            self.error.to_string()
+        } else {
+            format!("SQLSTATE {code}")
+        }
+    }
+
+    /// A serialization failure or a deadlock.
+    pub(crate) fn is_conflict(&self) -> bool {
+        matches!(self.error.code.as_str(), "40001" | "40P01")
+    }
+}

@@ -1,0 +1,250 @@
+//! The transaction of one call.
+
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pumphouse_contract::ports::{
+    BoxFuture, CommitError, Interruption, LockWait, QueryResult, Queryable, SqlError, Statement,
+    Transaction,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::locks::LockWatcher;
+use crate::marks::{self, MAX_MESSAGES_BYTES, MarkRow};
+use crate::pool::PooledConnection;
+use crate::reply::{Reply, ServerError};
+use crate::statement::{
+    self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, PROGRAM_LIMIT_EXCEEDED,
+};
+use crate::wire::{TransactionStatus, WireError};
+
+const CONNECTION_FAILURE: &str = "08006";
+const IN_FAILED_TRANSACTION: &str = "25P02";
+const ENDED: &str = "the transaction has ended, or one of its statements was abandoned";
+
+pub(crate) struct PostgresTransaction {
+    mark: Option<MarkRow>,
+    state: Mutex<State>,
+    /// Lets one statement run at a time.
+    running: tokio::sync::Mutex<()>,
+    rolled_back: CancellationToken,
+}
+
+#[derive(Default)]
+struct State {
+    /// `None` while a statement runs. The statement's future owns the connection, and drops it when
+    /// cancelled.
+    pooled: Option<PooledConnection>,
+    interruption: Option<Interruption>,
+    lock_wait: Option<LockWait>,
+    /// The error that has failed the transaction.
+    failure: Option<String>,
+}
+
+impl Queryable for PostgresTransaction {
+    fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        Box::pin(async move {
+            let result = self.rolled_back.run_until_cancelled(self.run(&statement)).await;
+            result.unwrap_or_else(|| Err(ended()))
+        })
+    }
+}
+
+impl Transaction for PostgresTransaction {
+    fn interruption(&self) -> Option<Interruption> {
+        self.state.lock().interruption.clone()
+    }
+
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.state.lock().lock_wait
+    }
+
+    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+        Box::pin(async move {
+            // A statement that is still running has the connection, so this fails immediately.
+            let pooled = self.state.lock().pooled.take();
+            self.rolled_back.cancel();
+            match pooled {
+                Some(pooled) if pooled.backend.wire.status == TransactionStatus::Open => {
+                    LockWatcher::new(&pooled).run(self.commit_open(pooled, &messages), |_| {}).await
+                }
+                _ => Err(self.why_failed()),
+            }
+        })
+    }
+
+    fn roll_back(&self) {
+        self.rolled_back.cancel();
+        self.state.lock().pooled = None;
+    }
+}
+
+impl PostgresTransaction {
+    pub(crate) fn new(pooled: PooledConnection, mark: Option<MarkRow>) -> Self {
+        Self {
+            mark,
+            state: Mutex::new(State { pooled: Some(pooled), ..State::default() }),
+            running: tokio::sync::Mutex::default(),
+            rolled_back: CancellationToken::new(),
+        }
+    }
+
+    async fn run(&self, statement: &Statement) -> Result<QueryResult, Box<SqlError>> {
+        let kind = statement::classify(statement)?;
+        let _running = self.running.lock().await;
+        let mut pooled = self.state.lock().pooled.take().ok_or_else(ended)?;
+
+        let record_wait = |wait| self.state.lock().lock_wait = wait;
+        let query = LockWatcher::new(&pooled).run(pooled.query(statement, kind), record_wait);
+        let (mut reply, was_cached) = match query.await {
+            Ok(answer) => answer,
+            Err(error) => return Err(self.abandon(&pooled, &error)),
+        };
+        if pooled.backend.wire.status == TransactionStatus::Idle {
+            pooled.discard();
+            let message = "the statement ended the transaction, which a handler must not do";
+            return Err(self.fail(SqlError::new(INVALID_TRANSACTION_TERMINATION, message), None));
+        }
+
+        let result = match reply.error.take() {
+            Some(error) => {
+                let is_stale = was_cached && !reply.was_bound && handle_stale(&mut pooled, &error);
+                let failure = error.without_values();
+                let interruption = if is_stale {
+                    Some(Interruption::Conflict(format!("the schema changed: {failure}")))
+                } else {
+                    to_interruption(&pooled, &error)
+                };
+                // That code only repeats that an earlier statement failed.
+                if error.error.code != IN_FAILED_TRANSACTION {
+                    self.record_failure(failure, interruption);
+                }
+                Err(error.error)
+            }
+            None => to_result(&reply),
+        };
+
+        let mut state = self.state.lock();
+        if !self.rolled_back.is_cancelled() {
+            state.pooled = Some(pooled);
+        }
+        result
+    }
+
+    async fn commit_open(
+        &self,
+        mut pooled: PooledConnection,
+        messages: &[u8],
+    ) -> Result<(), CommitError> {
+        let reply = match (&self.mark, pooled.marks.clone()) {
+            (Some(_), _) if messages.len() > MAX_MESSAGES_BYTES => {
+                let text = "the outgoing messages need more than 32 MiB in the table of marks";
+                return Err(CommitError::Refused(text.to_owned()));
+            }
+            (Some(mark), Some(statements)) if !messages.is_empty() || mark.needs_renewal() => {
+                statements.commit(&mut pooled, mark, messages).await
+            }
+            _ => pooled.commit(None).await,
+        };
+
+        match reply {
+            Ok(reply) if reply.tag == "COMMIT" => {
+                if let Some(mark) = &self.mark {
+                    marks::schedule_purge(&pooled.pool, mark);
+                }
+                Ok(())
+            }
+            Ok(_) => Err(self.why_failed()),
+            Err(WireError::Refused(error)) => Err(match to_interruption(&pooled, &error) {
+                Some(interruption) => CommitError::Interrupted(interruption),
+                None => CommitError::Refused(error.without_values()),
+            }),
+            Err(error) => Err(CommitError::Interrupted(outage(&pooled, &error))),
+        }
+    }
+
+    /// Records that the connection can't be used any more.
+    fn abandon(&self, pooled: &PooledConnection, error: &WireError) -> Box<SqlError> {
+        if matches!(error, WireError::TooLarge) {
+            let message = format!("{error}, so the transaction was rolled back; select less");
+            return self.fail(SqlError::new(PROGRAM_LIMIT_EXCEEDED, message), None);
+        }
+        self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(pooled, error)))
+    }
+
+    /// Fails the transaction with one of the host's own errors.
+    fn fail(&self, error: SqlError, interruption: Option<Interruption>) -> Box<SqlError> {
+        self.record_failure(error.to_string(), interruption);
+        Box::new(error)
+    }
+
+    fn record_failure(&self, failure: String, interruption: Option<Interruption>) {
+        let mut state = self.state.lock();
+        state.failure = Some(failure);
+        if interruption.is_some() {
+            state.interruption = interruption;
+        }
+    }
+
+    fn why_failed(&self) -> CommitError {
+        let state = self.state.lock();
+        match (&state.interruption, &state.failure) {
+            (Some(interruption), _) => CommitError::Interrupted(interruption.clone()),
+            (None, Some(failure)) => CommitError::Refused(format!(
+                "a statement failed, and the handler didn't return to a savepoint: {failure}"
+            )),
+            (None, None) => CommitError::Refused(ENDED.to_owned()),
+        }
+    }
+}
+
+fn ended() -> Box<SqlError> {
+    Box::new(SqlError::new(IN_FAILED_TRANSACTION, ENDED))
+}
+
+fn to_result(reply: &Reply) -> Result<QueryResult, Box<SqlError>> {
+    reply.to_query_result().map_err(|_| {
+        let message = "the result isn't UTF-8; don't change `client_encoding`";
+        Box::new(SqlError::new(CHARACTER_NOT_IN_REPERTOIRE, message))
+    })
+}
+
+/// Called when the server refuses a statement that was prepared earlier. Its types are fixed, so a
+/// change of the schema may be the cause. Returns whether that is likely.
+fn handle_stale(pooled: &mut PooledConnection, error: &ServerError) -> bool {
+    let code = error.error.code.as_str();
+    let is_likely = code != "42501" && ["0A", "26", "42"].iter().any(|it| code.starts_with(it));
+
+    // A value that doesn't fit its parameter is usually just a wrong value.
+    if is_likely || code.starts_with("22") {
+        pooled.pool.cache_generation.fetch_add(1, Ordering::Relaxed);
+        pooled.is_modified = true;
+    }
+    is_likely
+}
+
+/// `None` if the handler is to blame.
+fn to_interruption(pooled: &PooledConnection, error: &ServerError) -> Option<Interruption> {
+    if error.is_conflict() {
+        return Some(Interruption::Conflict(error.without_values()));
+    }
+
+    match error.error.code.as_str() {
+        _ if error.was_raised => None,
+        "53100" | "58030" => {
+            pooled.pool.expire_connections();
+            Some(Interruption::Disk(format!("{}: {}", pooled.location, error.without_values())))
+        }
+        // The transaction is read-only, and neither the URL nor the handler asked for that.
+        "25006" if !pooled.backend.is_read_only && !pooled.is_modified => {
+            Some(outage(pooled, &error.without_values()))
+        }
+        _ => None,
+    }
+}
+
+fn outage(pooled: &PooledConnection, error: &impl std::fmt::Display) -> Interruption {
+    pooled.pool.expire_connections();
+    Interruption::Outage(format!("{}: {error}", pooled.location))
+}

@@ -1,0 +1,257 @@
+//! PostgreSQL's extended protocol. Requests are collected in batches, and each batch has one reply.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{BufMut, BytesMut};
+use postgres_protocol::IsNull;
+use postgres_protocol::message::backend::{Header, Message};
+use postgres_protocol::message::frontend;
+use pumphouse_contract::ports::Parameter;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
+use tokio::time::timeout;
+use tokio_postgres::fallible_iterator::FallibleIterator;
+
+use crate::address::Stream;
+use crate::parameters::{Encoded, Format};
+use crate::reply::{Reply, ServerError};
+
+/// The maximum size of a reply, including its notices and errors.
+pub(crate) const MAX_REPLY_BYTES: usize = 10 << 20;
+const MAX_ROWS: usize = 100_000;
+/// Each value adds this to the size of its reply. A `NULL` has four bytes on the wire, but needs as
+/// much memory as an empty `String`.
+const VALUE_OVERHEAD_BYTES: usize = 32;
+/// The name of each statement that runs only once.
+pub(crate) const ONCE: &str = "pumphouse_once";
+
+const BUFFER_SIZE: usize = 16 << 10;
+/// How long, and for how many bytes, to wait until the server closes the connection.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_DISCARDED_BYTES: u64 = 4 << 20;
+
+/// Why a batch failed. The connection remains usable only after `Refused`.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum WireError {
+    #[error("connection lost: {0}")]
+    Lost(#[from] io::Error),
+    #[error("the server doesn't answer")]
+    Unresponsive,
+    #[error(
+        "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
+         and the table's locks and triggers"
+    )]
+    MarksTimeout(Duration),
+    #[error(
+        "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
+    )]
+    TooLarge,
+    #[error("{}", .0.error)]
+    Refused(ServerError),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TransactionStatus {
+    Idle,
+    Open,
+    Failed,
+}
+
+pub(crate) struct Wire {
+    stream: Stream,
+    input: BytesMut,
+    output: BytesMut,
+    /// A request in `output` couldn't be encoded.
+    is_malformed: bool,
+    /// The number of batches whose replies weren't read to the end.
+    pub(crate) pending: usize,
+    /// As of the last reply.
+    pub(crate) status: TransactionStatus,
+}
+
+impl Wire {
+    pub(crate) fn new(stream: Stream) -> Self {
+        Self {
+            stream,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            is_malformed: false,
+            pending: 0,
+            status: TransactionStatus::Idle,
+        }
+    }
+
+    pub(crate) fn prepare(&mut self, name: &str, text: &str, parameters: &[Parameter]) {
+        let types = parameters.iter().map(|parameter| parameter.type_oid);
+        self.is_malformed |= frontend::parse(name, text, types, &mut self.output).is_err();
+    }
+
+    /// Removes a prepared statement, if it exists.
+    pub(crate) fn deallocate(&mut self, name: &str) {
+        self.is_malformed |= frontend::close(b'S', name, &mut self.output).is_err();
+    }
+
+    /// Asks for the types of a prepared statement's parameters.
+    pub(crate) fn describe(&mut self, name: &str) {
+        self.is_malformed |= frontend::describe(b'S', name, &mut self.output).is_err();
+    }
+
+    /// Runs a prepared statement of the handler. Its results are text.
+    pub(crate) fn execute_for_handler(&mut self, name: &str, parameters: &[Encoded<'_>]) {
+        let formats = parameters.iter().map(|(format, _)| *format);
+        let values = parameters.iter().map(|(_, value)| value.as_deref());
+        self.bind(name, formats, values, Format::Text);
+        self.is_malformed |= frontend::describe(b'P', "", &mut self.output).is_err();
+        self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
+    }
+
+    /// Runs a prepared statement of the host. Its values are binary, so no setting changes them.
+    pub(crate) fn execute(&mut self, name: &str, values: &[&[u8]]) {
+        self.bind(name, [Format::Binary], values.iter().copied().map(Some), Format::Binary);
+        self.is_malformed |= frontend::execute("", 0, &mut self.output).is_err();
+    }
+
+    /// Like [`execute`](Self::execute), for a statement that isn't prepared.
+    pub(crate) fn execute_once(&mut self, text: &str, values: &[&[u8]]) {
+        self.deallocate(ONCE);
+        self.prepare(ONCE, text, &[]);
+        self.execute(ONCE, values);
+    }
+
+    /// Like [`execute_once`](Self::execute_once), but ignores the role's own settings until the
+    /// transaction ends. With its `search_path`, a role could replace the catalog's functions.
+    pub(crate) fn execute_in_catalog(&mut self, text: &str, values: &[&[u8]]) {
+        const SETTINGS: &str = "
+            SELECT FROM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true) AS path,
+                pg_catalog.set_config('role', 'none', true) AS role,
+                pg_catalog.set_config('jit', 'off', true) AS jit
+            OFFSET 1";
+        self.execute_once(SETTINGS, &[]);
+        self.execute_once(text, values);
+    }
+
+    /// A single format applies to all values.
+    fn bind<'a>(
+        &mut self,
+        name: &str,
+        formats: impl IntoIterator<Item = Format>,
+        values: impl Iterator<Item = Option<&'a [u8]>>,
+        result_format: Format,
+    ) {
+        let write = |value: Option<&[u8]>, output: &mut BytesMut| {
+            output.put_slice(value.unwrap_or_default());
+            Ok(if value.is_some() { IsNull::No } else { IsNull::Yes })
+        };
+        let formats = formats.into_iter().map(|format| format as i16);
+        let results = [result_format as i16];
+        let bound = frontend::bind("", name, formats, values, write, results, &mut self.output);
+        self.is_malformed |= bound.is_err();
+    }
+
+    /// After an error, the server skips the rest of the batch.
+    pub(crate) fn end_batch(&mut self) {
+        frontend::sync(&mut self.output);
+        self.pending += 1;
+    }
+
+    /// Ends the batch, and waits for its reply. An error of the server is an `Err`.
+    pub(crate) async fn run(&mut self) -> Result<Reply, WireError> {
+        self.end_batch();
+        self.exchange(MAX_REPLY_BYTES).await?.into_result()
+    }
+
+    /// Sends all batches, and reads the next reply.
+    pub(crate) async fn exchange(&mut self, max_bytes: usize) -> Result<Reply, WireError> {
+        self.send().await?;
+
+        let mut reply = Reply::default();
+        let mut bytes_left = max_bytes;
+        loop {
+            match self.receive(&mut bytes_left).await? {
+                Message::ReadyForQuery(body) => {
+                    self.status = match body.status() {
+                        b'I' => TransactionStatus::Idle,
+                        b'T' => TransactionStatus::Open,
+                        _ => TransactionStatus::Failed,
+                    };
+                    break;
+                }
+                Message::DataRow(_) if reply.rows.len() == MAX_ROWS => {
+                    return Err(WireError::TooLarge);
+                }
+                Message::DataRow(row) => {
+                    let overhead = row.ranges().count()? * VALUE_OVERHEAD_BYTES;
+                    bytes_left = bytes_left.checked_sub(overhead).ok_or(WireError::TooLarge)?;
+                    reply.rows.push(row);
+                }
+                message => reply.add(message)?,
+            }
+        }
+
+        self.pending = self.pending.saturating_sub(1);
+        if max_bytes - bytes_left > BUFFER_SIZE {
+            // An idle connection shouldn't keep a large buffer.
+            self.input = BytesMut::from(&*self.input);
+        }
+        Ok(reply)
+    }
+
+    async fn send(&mut self) -> io::Result<()> {
+        if self.is_malformed {
+            return Err(io::Error::other("a request can't be encoded"));
+        }
+
+        let is_large = self.output.len() > BUFFER_SIZE;
+        self.stream.write_all_buf(&mut self.output).await?;
+        if is_large {
+            self.output = BytesMut::new();
+        }
+        self.stream.flush().await
+    }
+
+    /// Checks the size of each message before it is buffered.
+    async fn receive(&mut self, bytes_left: &mut usize) -> Result<Message, WireError> {
+        loop {
+            if let Some(header) = Header::parse(&self.input)? {
+                let size = usize::try_from(header.len()).unwrap_or(usize::MAX).saturating_add(1);
+                let rest = bytes_left.checked_sub(size).ok_or(WireError::TooLarge)?;
+                if let Some(message) = Message::parse(&mut self.input)? {
+                    *bytes_left = rest;
+                    return Ok(message);
+                }
+            }
+
+            if self.input.capacity() == self.input.len() {
+                self.input.reserve(BUFFER_SIZE);
+            }
+            if self.stream.read_buf(&mut self.input).await? == 0 {
+                return Err(io::Error::other("the server closed it").into());
+            }
+        }
+    }
+
+    /// Asks the server to end the session after the running statement.
+    pub(crate) async fn request_close(&mut self) {
+        self.input = BytesMut::new();
+        // A batch that wasn't sent completely must not be completed now.
+        if std::mem::take(&mut self.output).is_empty() {
+            frontend::terminate(&mut self.output);
+            let _ = timeout(CLOSE_TIMEOUT, self.send()).await;
+        }
+    }
+
+    /// Waits briefly for the server to close the connection, which it does when its process exits.
+    pub(crate) async fn is_closed(&mut self) -> bool {
+        self.closes_within(CLOSE_TIMEOUT).await
+    }
+
+    /// Whether the server closes the connection in time. Gives up early if the server keeps sending.
+    pub(crate) async fn closes_within(&mut self, limit: Duration) -> bool {
+        let mut rest = (&mut self.stream).take(MAX_DISCARDED_BYTES);
+        match timeout(limit, copy(&mut rest, &mut sink())).await {
+            Ok(Ok(discarded)) => discarded < MAX_DISCARDED_BYTES,
+            Ok(Err(_)) => true,
+            Err(_) => false,
+        }
+    }
+}

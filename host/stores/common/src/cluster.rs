@@ -1,0 +1,55 @@
+//! The hosts that share a store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::store::StoreResult;
+
+use crate::dead_letters::Jobs;
+use crate::tokens::SignInCodes;
+
+/// A host counts as dead if its last heartbeat is older than this.
+pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a host that vanished without leaving is still listed. It may only be cut off from the
+/// store, and still handle messages.
+pub const SILENT_HOST_RETENTION: Duration = Duration::from_hours(1);
+
+/// The last heartbeat of another host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Heartbeat {
+    /// What the host said about itself.
+    pub report: String,
+    /// The time since then. Compare it with [`HOST_TIMEOUT`].
+    pub age: Duration,
+}
+
+/// The hosts that share a store.
+pub trait Cluster: Send + Sync {
+    /// Records that this host is alive, with a report for the others. Returns the number of living
+    /// hosts, including this one.
+    ///
+    /// A report is a JSON object that begins with `name`. The first one replaces those with the same
+    /// name, because their host has restarted.
+    fn heartbeat(&self, report: String) -> StoreResult<'_, u32>;
+
+    /// The other hosts that have sent a heartbeat within [`SILENT_HOST_RETENTION`], and
+    /// haven't left.
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
+
+    /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.
+    fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
+
+    /// Writes a pause that a failover or a restore has lost, with its original revision. Returns
+    /// false if the store already has that revision or a later one.
+    fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool>;
+
+    /// The dead-letter jobs of all hosts.
+    fn jobs(&self) -> &dyn Jobs;
+
+    /// The sign-in codes of all hosts.
+    fn sign_in_codes(&self) -> Arc<dyn SignInCodes>;
+
+    /// Removes this host, so that the others needn't wait for [`HOST_TIMEOUT`].
+    fn leave(&self) -> StoreResult<'_, ()>;
+}

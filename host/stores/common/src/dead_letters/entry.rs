@@ -1,0 +1,394 @@
+//! One dead letter, the message that redrives it, and filters.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use pumphouse_contract::copy::{clean, is_dead_letter, names, shorten};
+use pumphouse_contract::decide::{COMMITTED_MARKER, RejectionCause, UNDECODABLE_MARKER};
+use pumphouse_contract::names::hash;
+use pumphouse_contract::ordering_key::abbreviate;
+use pumphouse_contract::routing::is_all_handlers;
+use pumphouse_contract::{FaultKind, HeaderValue, Message, Reason, Timestamp};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+use utoipa::ToSchema;
+
+/// The most ids in the filter of one job. Each gets a result, even if no dead letter has it, and
+/// the host keeps those in memory.
+pub const MAX_IDS_PER_JOB: usize = 100_000;
+
+/// The maximum length of an entry's texts, in bytes. The message has the whole texts.
+const MAX_TEXT: usize = 2_048;
+/// The maximum length of a header that a redrive adds, in bytes. Pub/Sub allows 1,024.
+const MAX_HEADER: usize = 512;
+const NO_METADATA: &str =
+    "the broker or another program put it there; redrive it with --to SUBSCRIPTION";
+
+/// What the index knows about a dead letter, apart from its message. Fields are null if the message
+/// has no rejection metadata.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Entry {
+    /// Identifies the dead letter. It is the same on every host.
+    pub id: String,
+    /// Where it waits: the broker, and the queue or topic.
+    pub destination: String,
+    /// The id of the original message, as in the log.
+    pub message_id: String,
+    /// The subscription that rejected it.
+    pub subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    pub handler: Option<String>,
+    /// The start of that handler's digest.
+    pub version: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    pub reason: Option<String>,
+    /// Why it was rejected.
+    pub error: String,
+    /// The number of deliveries before it was rejected.
+    #[serde(rename = "deliveries")]
+    pub attempts: Option<u32>,
+    /// When it was rejected, or else when it was published.
+    pub rejected_at: Timestamp,
+    /// Its ordering key, abbreviated if it has more than 1,024 bytes. The message has the whole key.
+    pub ordering_key: Option<String>,
+    /// How often it was redriven.
+    pub redrives: u32,
+    /// When and why it was first rejected, if it has been through its source again since.
+    pub first_error: Option<String>,
+    /// Why the handler didn't acknowledge its last redrive: an error, or `duplicate`.
+    pub redrive_error: Option<String>,
+    /// The queue whose own policy moved it to the destination, if the broker reports that.
+    pub moved_from: Option<String>,
+    /// The API shows only waiting and missing dead letters.
+    #[serde(skip)]
+    pub state: EntryState,
+}
+
+/// What has happened to a dead letter. The index stores the numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum EntryState {
+    /// It waits in its destination.
+    #[default]
+    Waiting = 0,
+    /// It was redriven or discarded, but is still in its destination. The next job removes it.
+    Resolved = 1,
+    /// It was resolved and removed. If the broker delivers it again, the next job removes it again.
+    Removed = 2,
+    /// A job didn't find it in its destination, so the index may have the last copy. If a later job
+    /// finds it, it waits again.
+    Missing = 3,
+}
+
+impl Entry {
+    /// The `redrive_error` of a duplicate. The index stores it. A handler can't forge it, because
+    /// the host puts its own words before a handler's error.
+    pub const DUPLICATE: &str = "duplicate";
+
+    /// Whether its delivery or its last redrive has committed a transaction (T-6).
+    #[must_use]
+    pub fn is_committed(&self) -> bool {
+        // Only the start counts, because a handler's error may quote its message.
+        let start = RejectionCause::Fault(FaultKind::Host, COMMITTED_MARKER.to_owned()).to_string();
+        let redrive_error = self.redrive_error.as_deref().unwrap_or_default();
+        let redrive_error = match redrive_error.split_once(": ") {
+            // A redrive to several handlers names the one that failed.
+            Some((handler, error)) if !handler.contains(' ') => error,
+            _ => redrive_error,
+        };
+        self.error.starts_with(&start) || redrive_error.starts_with(&start)
+    }
+
+    /// Whether a broker couldn't decode the message. Its body is then not the one that the
+    /// sender meant.
+    #[must_use]
+    pub fn is_undecodable(&self) -> bool {
+        self.error.starts_with(UNDECODABLE_MARKER)
+    }
+}
+
+/// A message in a rejection destination.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeadLetter {
+    /// Its description.
+    pub entry: Entry,
+    /// The message in the destination, with the rejection metadata as headers.
+    pub message: Message,
+    /// Whether the index got it from the host that rejected it. Its metadata then can't be
+    /// forged.
+    pub is_own: bool,
+}
+
+impl DeadLetter {
+    /// Reads the rejection metadata of a message in a destination. Uses `now` if the message has no
+    /// time.
+    #[must_use]
+    pub fn new(destination: &str, message: Message, now: Timestamp) -> Self {
+        Self::received(destination, message, None, now)
+    }
+
+    /// Like [`new`](Self::new). If a broker has moved the message, its sender wrote all headers, so
+    /// it has no metadata.
+    #[must_use]
+    pub fn received(
+        destination: &str,
+        mut message: Message,
+        moved_from: Option<String>,
+        now: Timestamp,
+    ) -> Self {
+        if moved_from.is_some() {
+            message.headers.retain(|name| !names::RESERVED.contains(&name));
+        }
+
+        let header = |name| message.headers.text(name).map(|text| shorten(text, MAX_TEXT));
+        let has_metadata = is_dead_letter(&message.headers);
+        let metadata = |name| if has_metadata { header(name) } else { None };
+
+        let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
+        let (subscription, rest) = rejected_by.split_once('/').unzip();
+        let (handler, version) = rest.and_then(|rest| rest.rsplit_once('@')).unzip();
+        let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
+        let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
+        let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
+        let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
+        let no_description = if subscription.is_some() { "" } else { NO_METADATA };
+
+        let entry = Entry {
+            // Includes the body, because a sender can choose the id on RocketMQ.
+            id: hash(&[destination.as_bytes(), message.id.as_bytes(), &message.body], 16),
+            destination: destination.to_owned(),
+            message_id: metadata(names::ORIGINAL_MESSAGE_ID)
+                .unwrap_or_else(|| shorten(&message.id, MAX_TEXT)),
+            subscription: subscription.map(str::to_owned),
+            handler: handler.map(str::to_owned),
+            version: version.map(str::to_owned),
+            reason: reason.map(|reason| reason.label().to_owned()),
+            error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| no_description.to_owned()),
+            attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
+            // Jobs skip dead letters that are newer than they are, so a time in the future would
+            // hide this one.
+            rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),
+            ordering_key: message.ordering_key.as_deref().map(abbreviate),
+            redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
+            first_error: header(names::FIRST_REJECTION),
+            redrive_error: None,
+            moved_from,
+            state: EntryState::Waiting,
+        };
+        Self { entry, message, is_own: false }
+    }
+
+    /// An id for a message whose sender may have used the same message id and body for another one.
+    #[must_use]
+    pub fn id_from_all_fields(&self) -> String {
+        let Message { headers, content_type, ordering_key, published_at, .. } = &self.message;
+        let mut headers: Vec<_> = headers.iter().collect();
+        headers.sort_by_key(|(name, _)| *name);
+
+        let time = published_at.map(Timestamp::rfc3339).unwrap_or_default();
+        let mut parts = vec![self.entry.id.as_bytes(), time.as_bytes()];
+        for text in [content_type, ordering_key] {
+            parts.push(text.as_deref().unwrap_or_default().as_bytes());
+        }
+        for (name, value) in headers {
+            let value: &[u8] = match value {
+                HeaderValue::Text(text) | HeaderValue::Number(text) => text.as_bytes(),
+                HeaderValue::Binary(bytes) => bytes,
+            };
+            parts.extend([name.as_bytes(), value]);
+        }
+        hash(&parts, 16)
+    }
+
+    /// Whether its headers say that a broker has moved it. A sender can write them too, so this
+    /// proves nothing else.
+    #[must_use]
+    pub fn claims_to_be_moved(&self) -> bool {
+        self.message.headers.iter().any(|(name, _)| name.starts_with(names::MOVED_PREFIX))
+    }
+
+    /// The id and the time that the message had before any redrive.
+    fn first_identity(&self) -> (String, Option<Timestamp>) {
+        let headers = &self.message.headers;
+        let time = |name| headers.text(name).and_then(Timestamp::parse);
+        match (headers.get(names::REDRIVEN_FROM), headers.text(names::FIRST_MESSAGE_ID)) {
+            (Some(_), Some(id)) => (id.to_owned(), time(names::FIRST_PUBLISHED_AT)),
+            _ if is_dead_letter(headers) => {
+                (self.entry.message_id.clone(), time(names::ORIGINAL_TIMESTAMP))
+            }
+            _ => (self.entry.message_id.clone(), self.message.published_at),
+        }
+    }
+
+    /// The message that redrives this dead letter (D-2): the original with a new id, and headers
+    /// that record the redrive. The id stays the same until the handler fails again or `body`
+    /// changes, so that a repeat can be deduplicated.
+    #[must_use]
+    pub fn into_redriven(self, body: Option<Bytes>) -> Message {
+        let (first_id, first_published_at) = self.first_identity();
+        let Self { entry, mut message, .. } = self;
+        let redrives = entry.redrives.saturating_add(1).to_string();
+        let first = entry.first_error.clone();
+        let first =
+            first.unwrap_or_else(|| format!("{} {}", entry.rejected_at.rfc3339(), entry.cause()));
+
+        message.body = body.unwrap_or(message.body);
+        message.id = hash(&[entry.id.as_bytes(), redrives.as_bytes(), &message.body], 32);
+        message.published_at = first_published_at.or(message.published_at);
+
+        let headers = &mut message.headers;
+        headers.retain(|name| {
+            !names::RESERVED.contains(&name)
+                && !names::COUNTERS.contains(&name)
+                && !name.starts_with(names::MOVED_PREFIX)
+        });
+        headers.set(names::REDRIVEN_FROM, shorten(&clean(&entry.message_id), MAX_HEADER));
+        headers.set(names::FIRST_MESSAGE_ID, shorten(&clean(&first_id), MAX_HEADER));
+        match first_published_at {
+            Some(at) => headers.set(names::FIRST_PUBLISHED_AT, at.rfc3339()),
+            None => headers.remove(names::FIRST_PUBLISHED_AT),
+        }
+        headers.set(names::REDRIVE_COUNT, redrives);
+        headers.set(names::FIRST_REJECTION, shorten(&clean(&first), MAX_HEADER));
+        message
+    }
+}
+
+/// Selects dead letters. A dead letter must match all fields that are set. No field may be null or
+/// empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Filter {
+    /// Ids of dead letters, or of their original messages.
+    #[serde(default, deserialize_with = "read_ids", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<Vec<String>>, min_items = 1)]
+    pub ids: Option<BTreeSet<String>>,
+    /// The id of a group in the summary.
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
+    pub group: Option<String>,
+    /// The subscription that rejected them.
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
+    pub subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
+    pub handler: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
+    pub reason: Option<String>,
+    /// A part of the error. Case-sensitive.
+    #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
+    pub text: Option<String>,
+    /// The earliest time of rejection.
+    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub since: Option<Timestamp>,
+    /// The latest time of rejection.
+    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub until: Option<Timestamp>,
+    /// Only those whose last redrive had the result `duplicate`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub duplicates: bool,
+    /// Selects from the dead letters that only this host's index still has, instead of those in the
+    /// destinations.
+    #[serde(default)]
+    pub missing: bool,
+    /// Limits the selection to one tenant. The host sets it from the caller's token.
+    #[serde(skip)]
+    pub owner: Option<Owner>,
+}
+
+/// Null and empty conditions usually come from a script's unset variable. Ignoring them would
+/// select more than its author meant.
+const EMPTY_CONDITION: &str = "the condition is null or empty";
+
+fn read_ids<'a, D: Deserializer<'a>>(from: D) -> Result<Option<BTreeSet<String>>, D::Error> {
+    let ids = Option::<Vec<String>>::deserialize(from)?.unwrap_or_default();
+    match ids.len() {
+        0 => Err(D::Error::custom(EMPTY_CONDITION)),
+        1..=MAX_IDS_PER_JOB => Ok(Some(ids.into_iter().collect())),
+        _ => {
+            Err(D::Error::custom(format!("more than {MAX_IDS_PER_JOB} ids; send several requests")))
+        }
+    }
+}
+
+fn read_text<'a, D: Deserializer<'a>>(from: D) -> Result<Option<String>, D::Error> {
+    let text = Option::<String>::deserialize(from)?.filter(|text| !text.is_empty());
+    text.map(Some).ok_or_else(|| D::Error::custom(EMPTY_CONDITION))
+}
+
+fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Timestamp>, D::Error> {
+    Timestamp::deserialize(from).map(Some)
+}
+
+/// A tenant, with the destinations that only its subscriptions use.
+///
+/// A destination that tenants share belongs to the operator: senders may forge the metadata there,
+/// and a job would lock the other tenants' messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Owner {
+    /// The tenant's name.
+    pub tenant: String,
+    /// The names of its destinations.
+    pub destinations: Vec<String>,
+}
+
+impl Owner {
+    /// Whether the tenant may see a dead letter. Another tenant may have used the destination
+    /// before, so the handler must match too, if the dead letter names one.
+    #[must_use]
+    pub fn owns(&self, entry: &Entry) -> bool {
+        self.destinations.contains(&entry.destination)
+            && entry.handler.as_ref().is_none_or(|name| name.starts_with(&self.handler_prefix()))
+    }
+
+    /// How the names of its handlers begin.
+    #[must_use]
+    pub fn handler_prefix(&self) -> String {
+        format!("{}/", self.tenant)
+    }
+}
+
+impl Filter {
+    /// Whether it selects the dead letters of all tenants, without any condition.
+    #[must_use]
+    pub fn selects_all(&self) -> bool {
+        *self == Self { missing: self.missing, ..Self::default() }
+    }
+
+    /// Whether it selects this dead letter.
+    #[must_use]
+    pub fn matches(&self, entry: &Entry) -> bool {
+        let Self {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            since,
+            until,
+            duplicates,
+            missing,
+            owner,
+        } = self;
+        *missing == (entry.state == EntryState::Missing)
+            && owner.as_ref().is_none_or(|owner| owner.owns(entry))
+            && ids
+                .as_ref()
+                .is_none_or(|ids| ids.contains(&entry.id) || ids.contains(&entry.message_id))
+            && (subscription.is_none() || *subscription == entry.subscription)
+            && (handler.is_none() || *handler == entry.handler)
+            && (reason.is_none() || *reason == entry.reason)
+            && text.as_ref().is_none_or(|text| entry.error.contains(text))
+            && (!duplicates || entry.redrive_error.as_deref() == Some(Entry::DUPLICATE))
+            && since.is_none_or(|since| entry.rejected_at >= since)
+            && until.is_none_or(|until| entry.rejected_at <= until)
+            && group.as_ref().is_none_or(|group| *group == entry.group_id())
+    }
+}

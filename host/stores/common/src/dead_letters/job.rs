@@ -1,0 +1,195 @@
+//! A job reads rejection destinations, and redrives or discards the dead letters that it selects.
+
+use std::num::NonZeroU32;
+
+use bytes::Bytes;
+use pumphouse_contract::DeadLetterResult;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Filter;
+
+/// What a job does.
+#[derive(Debug, Clone)]
+pub struct JobRequest {
+    /// What it does with the selected dead letters.
+    pub operation: Operation,
+    /// Selects dead letters. Those that are rejected after the job's start are never selected.
+    pub filter: Filter,
+    /// Whether it only reports what it would do.
+    pub dry_run: bool,
+    /// Who started it, for the audit log (D-9).
+    pub started_by: String,
+    /// The name of the tenant's token that started it. The job stops if that is revoked.
+    pub token: Option<String>,
+}
+
+/// The tenant that started the job with this id. `None` for the operator.
+#[must_use]
+pub fn tenant_of_job(id: &str) -> Option<&str> {
+    id.rsplit_once('.').map(|(tenant, _)| tenant)
+}
+
+impl JobRequest {
+    /// An id for the job. It begins with the tenant, so that every host can tell who may see it.
+    #[must_use]
+    pub fn job_id(&self, random: u64) -> String {
+        match &self.filter.owner {
+            Some(owner) => format!("{}.{random:016x}", owner.tenant),
+            None => format!("{random:016x}"),
+        }
+    }
+
+    /// Whether the job only updates the index.
+    #[must_use]
+    pub fn is_scan(&self) -> bool {
+        matches!(self.operation, Operation::Scan)
+    }
+
+    /// The options, if the job redrives.
+    #[must_use]
+    pub fn redrive(&self) -> Option<&Redrive> {
+        match &self.operation {
+            Operation::Redrive(redrive) => Some(redrive),
+            Operation::Scan | Operation::Discard => None,
+        }
+    }
+}
+
+/// What a job does with each selected dead letter.
+#[derive(Debug, Clone)]
+pub enum Operation {
+    /// Nothing. Like every job, a scan updates the index.
+    Scan,
+    /// Hands it back for processing, then removes it.
+    Redrive(Redrive),
+    /// Removes it.
+    Discard,
+}
+
+impl Operation {
+    /// The operation without its options.
+    #[must_use]
+    pub fn kind(&self) -> OperationKind {
+        match self {
+            Self::Scan => OperationKind::Scan,
+            Self::Redrive(_) => OperationKind::Redrive,
+            Self::Discard => OperationKind::Discard,
+        }
+    }
+}
+
+/// Whether a job scans, redrives or discards.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OperationKind {
+    /// It only updates the index.
+    #[default]
+    Scan,
+    /// It hands dead letters back for processing.
+    Redrive,
+    /// It removes dead letters.
+    Discard,
+}
+
+impl OperationKind {
+    /// The name in the API and in logs.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Scan => "scan",
+            Self::Redrive => "redrive",
+            Self::Discard => "discard",
+        }
+    }
+}
+
+/// The options of a redrive.
+#[derive(Debug, Clone, Default)]
+pub struct Redrive {
+    /// The maximum number of dead letters per second.
+    pub rate: Option<NonZeroU32>,
+    /// How messages reach the handler.
+    pub via: Via,
+    /// The subscription for dead letters that name none, or one that no longer exists.
+    pub to: Option<String>,
+    /// The handlers for dead letters that name none, or one that no longer exists. The tenant in
+    /// their names is optional.
+    pub to_handlers: Vec<String>,
+    /// Replaces the body.
+    pub body: Option<Bytes>,
+    /// Calls the handler even if that repeats a committed transaction (T-7).
+    pub force: bool,
+}
+
+/// How a redriven message reaches its handler (D-1).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Via {
+    /// The host calls the handler once.
+    #[default]
+    Handler,
+    /// The host publishes the message to the subscription's source.
+    Source,
+}
+
+/// The result for one dead letter.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DeadLetterReport {
+    /// The dead letter's id.
+    pub id: String,
+    /// What happened.
+    pub result: DeadLetterResult,
+    /// Where the message went, or why it failed.
+    pub detail: String,
+}
+
+/// The progress of a job, and its next results.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct JobStatus {
+    /// The job's id.
+    pub id: String,
+    /// What it does.
+    pub operation: OperationKind,
+    /// Whether it only reports what it would do.
+    pub dry_run: bool,
+    /// Who started it, as in the audit log.
+    pub started_by: String,
+    /// Whether the job has ended and these are its last results.
+    pub done: bool,
+    /// Whether a request has cancelled it before its end. `errors` then says so too.
+    pub cancelled: bool,
+    /// The number of messages that it has read from destinations.
+    pub read: u64,
+    /// The number of dead letters that it has selected so far.
+    pub selected: u64,
+    /// The number of results so far, including those that aren't in this response.
+    pub finished: u64,
+    /// The number of results that are `failed`, `unknown`, `duplicate`, `not-found` or `not-removed`.
+    pub failures: u64,
+    /// What it waits for, if that may take long.
+    pub waiting_for: Option<String>,
+    /// Problems that aren't about one dead letter, such as a destination that can't be read.
+    pub errors: Vec<String>,
+    /// At most 1,000 results.
+    pub results: Vec<DeadLetterReport>,
+    /// The value of `after` for the next request.
+    pub next: usize,
+}
+
+impl JobStatus {
+    /// The maximum length of `results`.
+    pub const MAX_RESULTS: usize = 1_000;
+
+    /// Whether nothing has gone wrong so far.
+    #[must_use]
+    pub fn is_success(&self) -> bool {
+        self.failures == 0 && self.errors.is_empty()
+    }
+
+    /// Whether the job redrives or discards, and isn't a dry run.
+    #[must_use]
+    pub fn is_action(&self) -> bool {
+        !self.dry_run && self.operation != OperationKind::Scan
+    }
+}

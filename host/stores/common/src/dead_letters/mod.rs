@@ -1,0 +1,224 @@
+//! Dead letters: the messages in rejection destinations, and what operators do with them (D-1 to
+//! D-9).
+//!
+//! A dead letter stays in its destination until it's redriven or discarded. The store also keeps an
+//! [`Index`] of the dead letters that hosts have seen, so that they can list them without asking a
+//! broker. An [`Entry`] is the index's record of one. The types that derive `ToSchema` are part of
+//! the admin API.
+
+mod entry;
+mod group;
+mod job;
+mod shared_jobs;
+mod storage;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner};
+pub use group::{Group, common_cause};
+pub use job::{
+    DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
+};
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_contract::store::KeyLock;
+use serde::{Deserialize, Serialize};
+pub use shared_jobs::{JobSignals, Jobs, SavedJob};
+pub use storage::{
+    EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, is_job_share, job_share, room_in_share,
+    stored_size,
+};
+use utoipa::ToSchema;
+
+/// Why a job stops if another one may have taken over its destination.
+pub const LOCK_LOST: &str = "the job lost its lock, because its host was frozen or couldn't \
+    reach the store; repeat the command";
+
+/// The result of a request to the [`Index`].
+pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
+
+/// What the [`Index`] has of a dead letter. That depends on the room on its disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stored {
+    /// Not even its entry.
+    Nothing,
+    /// Only its entry.
+    Entry,
+    /// Its entry and its message.
+    Message,
+}
+
+/// The dead letters that the hosts of one store have seen. If the index is lost, a scan of the
+/// destinations fills it again.
+///
+/// The writes of a job take its lock on the destination. If that has ended, they change nothing,
+/// and fail with [`LOCK_LOST`].
+pub trait Index: Send + Sync {
+    /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the
+    /// message if the index fails or its tenant's share is full. This host's later requests see it.
+    fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
+
+    /// Adds messages that were read from a destination, unless the index has them or has no room.
+    /// Returns the entries of all, in order. They use the [`job_share`] of `tenant`.
+    fn add<'a>(
+        &'a self,
+        lock: &'a KeyLock,
+        tenant: Option<&'a str>,
+        letters: Vec<DeadLetter>,
+    ) -> IndexResult<'a, Vec<Entry>>;
+
+    /// Adds the contents of another index, even if they exceed a share. If both have a dead letter,
+    /// resolved and removed replace waiting, and all replace missing.
+    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()>;
+
+    /// Returns what the index has for each id, in order.
+    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>>;
+
+    /// Returns the next `limit` entries of one destination or of all, after the one with the id
+    /// `after`, oldest first. Omits those that are [`EntryState::Removed`].
+    fn page(
+        &self,
+        destination: Option<String>,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Like [`page`](Self::page), with only the entries that match.
+    fn list(
+        &self,
+        query: Query,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Groups the entries that match. The largest group comes first.
+    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>>;
+
+    /// Counts the entries by destination and state.
+    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>>;
+
+    /// Returns a waiting or missing dead letter with its message. `id` is the dead letter's id, or
+    /// that of the original message.
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+
+    /// Changes the state of dead letters. Deletes the messages of resolved and removed ones.
+    fn set_state<'a>(
+        &'a self,
+        lock: &'a KeyLock,
+        ids: Vec<String>,
+        state: EntryState,
+    ) -> IndexResult<'a, ()>;
+
+    /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
+    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()>;
+
+    /// Deletes the entries that name a handler of this tenant or use its [`job_share`], with their
+    /// messages. Returns whether there were any.
+    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool>;
+
+    /// Erases what is left of deleted messages on the host's disk.
+    fn erase_deleted(&self) -> IndexResult<'_, ()>;
+
+    /// Records that the handler didn't acknowledge a redriven message.
+    fn add_failure<'a>(
+        &'a self,
+        lock: &'a KeyLock,
+        id: String,
+        error: String,
+    ) -> IndexResult<'a, ()>;
+
+    /// Records whether this host may hold leases in a destination. Returns the previous value.
+    fn set_leased<'a>(
+        &'a self,
+        lock: &'a KeyLock,
+        destination: String,
+        is_leased: bool,
+    ) -> IndexResult<'a, bool>;
+
+    /// Waits until the recorded messages are stored, for at most a second.
+    fn flush(&self) -> BoxFuture<'_, ()>;
+}
+
+/// The dead letters of a running host, for the admin API.
+pub trait DeadLetters: Send + Sync {
+    /// Says which dead letters a tenant may see.
+    fn owner(&self, tenant: &str) -> Owner;
+
+    /// Groups the dead letters that match.
+    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary>;
+
+    /// Returns at most `limit` dead letters that match, after the one with the id `after`.
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page>;
+
+    /// Like [`Index::get`].
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+
+    /// Starts a job and returns its id. `None` if too many jobs are running, or the host is
+    /// stopping. The job runs until it ends or is cancelled (D-6).
+    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>>;
+
+    /// Returns the running jobs of all hosts that share the store, without their results. They are
+    /// sorted by id.
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>>;
+
+    /// Waits until a job ends, for at most `wait`. Returns its status without the first `skip`
+    /// results, or `None` if the job doesn't exist. Doesn't wait if it has a full page of results.
+    fn wait<'a>(
+        &'a self,
+        job: &'a str,
+        skip: usize,
+        wait: Duration,
+    ) -> IndexResult<'a, Option<JobStatus>>;
+
+    /// Stops a job after the dead letters that it has begun. Returns whether the job exists.
+    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool>;
+}
+
+/// The dead letters that a host knows, grouped by handler and cause.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Summary {
+    /// The number of dead letters that match the filter.
+    pub total: u64,
+    /// The largest group comes first.
+    pub groups: Vec<Group>,
+    /// The destinations that may have matching dead letters. Shows whether the host knows all of
+    /// them.
+    pub destinations: Vec<DestinationCount>,
+}
+
+/// The number of messages in a destination. If the two numbers differ, scan the destination.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct DestinationCount {
+    /// The broker, and the queue or topic.
+    pub name: String,
+    /// Whether the configuration still has a destination with this name. If not, all its dead
+    /// letters count as missing.
+    pub is_configured: bool,
+    /// According to the host's index.
+    pub indexed: u64,
+    /// The dead letters that a job didn't find there, and that only the index may still have.
+    pub missing: u64,
+    /// According to the broker, if it reports that within half a second.
+    pub depth: Option<u64>,
+}
+
+impl DestinationCount {
+    /// Whether the broker has messages that the host doesn't know.
+    #[must_use]
+    pub fn has_unknown(&self) -> bool {
+        self.depth.is_some_and(|depth| depth > self.indexed)
+    }
+}
+
+/// A part of a list of dead letters.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Page {
+    /// Oldest first.
+    pub entries: Vec<Entry>,
+    /// The value of `after` for the next page. Null on the last page.
+    pub next: Option<String>,
+    /// The dead letters that must not be exported with this filter, by id, and why. Either the host
+    /// has no room for the message, or its sender may have forged the subscription or handler that
+    /// the filter selects. The page omits those whose owner is in doubt.
+    pub withheld: BTreeMap<String, String>,
+}

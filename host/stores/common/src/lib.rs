@@ -1,0 +1,56 @@
+//! The store: what a host remembers, apart from the messages themselves.
+//!
+//! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
+//! through it. All times come from the store's clock, never from a host's.
+//!
+//! This crate has the traits that both implement, and their records. [`Store`] lists the parts.
+//! Each has a module here, except for the two that a pump needs, which are in the contract. The
+//! modules don't use each other, but [`cluster`] hands out the parts that only a shared store has.
+
+pub mod cluster;
+pub mod dead_letters;
+pub mod logs;
+pub mod pauses;
+pub mod timeline;
+pub mod tokens;
+pub mod values;
+pub mod versions;
+
+use std::sync::Arc;
+
+use pumphouse_contract::routing::BindingStates;
+use pumphouse_contract::store::KeyStore;
+
+use crate::cluster::Cluster;
+use crate::dead_letters::Index;
+use crate::logs::Logs;
+use crate::pauses::Pauses;
+use crate::timeline::Timeline;
+use crate::tokens::Tokens;
+use crate::values::Values;
+use crate::versions::Versions;
+
+/// The parts of a store.
+#[derive(Clone)]
+pub struct Store {
+    /// Locks, handled messages and unfinished calls.
+    pub keys: Arc<dyn KeyStore>,
+    /// How far the handlers of a subscription have come with a message.
+    pub binding_states: Arc<dyn BindingStates>,
+    /// The index of dead letters.
+    pub dead_letters: Arc<dyn Index>,
+    /// The paused subscriptions.
+    pub pauses: Arc<dyn Pauses>,
+    /// The tokens of tenants.
+    pub tokens: Arc<dyn Tokens>,
+    /// The settings and secrets that tenants have set.
+    pub values: Arc<dyn Values>,
+    /// The last log lines of each handler.
+    pub logs: Arc<dyn Logs>,
+    /// The last hour, minute by minute.
+    pub timeline: Arc<dyn Timeline>,
+    /// The versions of handlers that take uploads.
+    pub versions: Arc<dyn Versions>,
+    /// The other hosts. `None` if the store can't be shared.
+    pub cluster: Option<Arc<dyn Cluster>>,
+}

@@ -1,0 +1,28 @@
+//! The subscriptions that must not call their handlers.
+
+use std::time::Duration;
+
+use pumphouse_contract::store::StoreResult;
+
+/// Whether a subscription may call its handler.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PauseState {
+    /// The subscription's name.
+    pub subscription: String,
+    /// Whether an operator has paused it.
+    pub is_paused: bool,
+    /// Increases with each pause and each resume.
+    pub revision: u64,
+    /// The rest of its [hold](crate::cluster::Cluster::hold). Zero if it has none.
+    pub held_for: Duration,
+}
+
+/// Remembers which subscriptions are paused.
+pub trait Pauses: Send + Sync {
+    /// All paused or held subscriptions, and possibly some that were resumed. In any order.
+    fn list(&self) -> StoreResult<'_, Vec<PauseState>>;
+
+    /// Pauses or resumes a subscription, and returns its new revision. Resuming ends a hold. The
+    /// name must come from a configuration, which allows only safe file names.
+    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64>;
+}

@@ -1,0 +1,430 @@
+//! The versions of handlers that take uploads.
+//!
+//! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
+//! only keeps it and replaces it with compare-and-set.
+
+mod quota;
+mod store;
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::names::short_digest;
+use pumphouse_contract::store::StoreError;
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+use utoipa::ToSchema;
+
+pub use self::quota::Quota;
+pub use self::store::{ComponentSizes, Snapshot, Versions};
+
+/// A store keeps a component in chunks of this size, so that each request is short.
+pub const CHUNK_BYTES: usize = 1 << 20;
+
+/// The number of different components that a history keeps.
+pub const MAX_COMPONENTS: usize = 10;
+/// Limits a history that names the same components again and again.
+const MAX_ENTRIES: usize = 50;
+/// A handler chooses the text of its errors.
+const MAX_ERROR_BYTES: usize = 4096;
+
+const DIGEST_LENGTH: usize = 64;
+/// Shorter text is a number, even if a digest begins with it.
+const MIN_PREFIX_LENGTH: usize = 6;
+
+/// The SHA-256 of a component, in lowercase hexadecimal digits. It is a safe file name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(try_from = "String")]
+#[schema(value_type = String, pattern = "^[0-9a-f]{64}$")]
+pub struct Digest(String);
+
+impl Digest {
+    /// The digest of a whole component.
+    #[must_use]
+    pub fn of(component: &[u8]) -> Self {
+        let mut hasher = Hasher::default();
+        hasher.update(component);
+        hasher.finish()
+    }
+
+    /// All digits.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Enough digits to distinguish versions.
+    #[must_use]
+    pub fn short(&self) -> &str {
+        short_digest(&self.0)
+    }
+}
+
+impl TryFrom<String> for Digest {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        if text.len() == DIGEST_LENGTH && text.bytes().all(is_digit) {
+            Ok(Self(text))
+        } else {
+            Err("expected a SHA-256 digest of 64 lowercase hexadecimal digits")
+        }
+    }
+}
+
+impl fmt::Display for Digest {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+/// Computes the [`Digest`] of a component that arrives in pieces.
+#[derive(Debug, Default)]
+pub struct Hasher(Sha256);
+
+impl Hasher {
+    /// Adds the next piece.
+    pub fn update(&mut self, bytes: &[u8]) {
+        sha2::Digest::update(&mut self.0, bytes);
+    }
+
+    /// The digest of all pieces.
+    #[must_use]
+    pub fn finish(self) -> Digest {
+        let bytes = sha2::Digest::finalize(self.0);
+        Digest(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
+    }
+}
+
+/// What the hosts must run for a handler.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DesiredState {
+    /// The number of the latest change. 0 before the first deployment.
+    pub number: u64,
+    /// The version that handles the messages. Absent before the first deployment.
+    pub active: Option<Digest>,
+    /// A new version that gets a share of the messages.
+    pub canary: Option<Canary>,
+    /// The first line of the error, if the latest change has rolled a canary back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary_error: Option<String>,
+}
+
+impl DesiredState {
+    /// Whether the handler's versions were erased with its tenant, and not lost.
+    #[must_use]
+    pub fn is_erased(&self) -> bool {
+        self.number > 0 && self.active.is_none()
+    }
+}
+
+/// A new version that is on trial.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Canary {
+    /// The new version.
+    pub digest: Digest,
+    /// When the trial began, by the store's clock.
+    pub started_at: Timestamp,
+    /// Its share, and when it is promoted.
+    pub plan: CanaryPlan,
+}
+
+/// One change in a history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryEntry {
+    /// Counts the handler's changes, from 1.
+    pub number: u64,
+    /// What happened.
+    pub kind: ChangeKind,
+    /// The version that became active. For the kinds about a canary, the canary.
+    pub digest: Digest,
+    /// When it happened, by the store's clock.
+    pub at: Timestamp,
+    /// The name of the token that asked for it.
+    pub author: String,
+    /// Why a canary was rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// Whether this change or a later one has rolled the version back.
+    #[serde(default)]
+    pub is_rolled_back: bool,
+}
+
+/// What a [`HistoryEntry`] records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeKind {
+    /// An uploaded version became active.
+    Deploy,
+    /// An earlier version became active.
+    Rollback,
+    /// An uploaded version became the canary.
+    CanaryStarted,
+    /// The canary became active.
+    CanaryPromoted,
+    /// The canary failed, and the active version stayed.
+    CanaryRolledBack,
+}
+
+impl ChangeKind {
+    /// The name for people.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Deploy => "deploy",
+            Self::Rollback => "rollback",
+            Self::CanaryStarted => "canary started",
+            Self::CanaryPromoted => "canary promoted",
+            Self::CanaryRolledBack => "canary rolled back",
+        }
+    }
+
+    fn is_rollback(self) -> bool {
+        matches!(self, Self::Rollback | Self::CanaryRolledBack)
+    }
+
+    fn activates(self) -> bool {
+        matches!(self, Self::Deploy | Self::Rollback | Self::CanaryPromoted)
+    }
+}
+
+/// A request to change what a handler runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum VersionChange {
+    /// Activates a new version, and ends a canary.
+    Deploy(Digest),
+    /// Activates a version from the history, and ends a canary.
+    Rollback(Digest),
+    /// Puts a new version on trial.
+    StartCanary(Digest, CanaryPlan),
+    /// Activates the canary.
+    PromoteCanary,
+    /// Ends the canary because of this error.
+    RollBackCanary(String),
+}
+
+/// Why a history wasn't changed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ChangeError {
+    /// Another change came first.
+    #[error(
+        "another deployment or rollback of this handler finished first; check the history, and try again"
+    )]
+    Conflict,
+    /// No entry has this number or digest.
+    #[error(
+        "the history has no version {0:?}; it keeps at most the last {MAX_COMPONENTS} versions, which `pumphouse history` lists"
+    )]
+    UnknownVersion(String),
+    /// Several digests begin with this text.
+    #[error("several versions begin with {0:?}; give more digits")]
+    AmbiguousVersion(String),
+    /// A rollback has no version to return to.
+    #[error("the handler has no earlier version to return to; see `pumphouse history`")]
+    NoEarlierVersion,
+    /// Another rollback would undo a second change, perhaps by accident.
+    #[error(
+        "the latest change was already a rollback, and version {} is active; to go further back, use `pumphouse rollback NUMBER` with a number from `pumphouse history`",
+        .0.short()
+    )]
+    AlreadyRolledBack(Digest),
+    /// A version that was rolled back returns only if the caller insists.
+    #[error(
+        "version {} was rolled back; see `pumphouse history`, and add --force to run it again",
+        .0.short()
+    )]
+    RolledBackVersion(Digest),
+    /// A canary needs a version to be compared with.
+    #[error("the handler has no version yet, so the first one can't be a canary")]
+    NoActiveVersion,
+    /// A canary must differ from the active version.
+    #[error("this version is already active, so it can't be a canary")]
+    AlreadyActive,
+    /// A handler has at most one canary.
+    #[error("the handler already has a canary; wait for its result, or roll it back")]
+    CanaryRunning,
+    /// There is no canary to promote or roll back.
+    #[error("the handler has no canary")]
+    NoCanary,
+    /// The versions that can't be removed would exceed the tenant's [`Quota`].
+    #[error(
+        "the tenant's versions would need {needed} bytes, limit {limit}; deploy a smaller component, or ask the operator to raise limits.storage"
+    )]
+    QuotaExceeded {
+        /// The bytes of all the tenant's versions after the change.
+        needed: u64,
+        /// The limit in bytes.
+        limit: u64,
+    },
+    /// The store failed. The change may still have been made.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// A handler's recent changes, and their result.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct History {
+    /// What the hosts must run now.
+    pub desired: DesiredState,
+    /// Oldest first. The store has the component of each.
+    pub entries: Vec<HistoryEntry>,
+}
+
+impl History {
+    /// Records a change, and forgets the oldest entries if there are too many.
+    ///
+    /// # Errors
+    /// The change isn't possible in this state. The history is unchanged then.
+    pub fn apply(
+        &mut self,
+        change: VersionChange,
+        author: &str,
+        now: Timestamp,
+    ) -> Result<(), ChangeError> {
+        let (mut canary, mut error) = (None, None);
+        let (kind, digest) = match change {
+            VersionChange::Deploy(digest) => (ChangeKind::Deploy, digest),
+            VersionChange::Rollback(digest) => (ChangeKind::Rollback, self.find(digest.as_str())?),
+            VersionChange::StartCanary(digest, plan) => {
+                self.check_new_canary(&digest)?;
+                canary = Some(Canary { digest: digest.clone(), started_at: now, plan });
+                (ChangeKind::CanaryStarted, digest)
+            }
+            VersionChange::PromoteCanary => (ChangeKind::CanaryPromoted, self.canary_digest()?),
+            VersionChange::RollBackCanary(text) => {
+                error = Some(shorten(&text, MAX_ERROR_BYTES));
+                (ChangeKind::CanaryRolledBack, self.canary_digest()?)
+            }
+        };
+
+        let running = [self.desired.active.clone(), self.canary_digest().ok()];
+        let number = self.desired.number + 1;
+        let active =
+            if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
+        let canary_error = error.as_deref().and_then(|it| it.lines().next()).map(str::to_owned);
+        self.desired = DesiredState { number, active, canary, canary_error };
+
+        let author = author.to_owned();
+        self.entries.push(HistoryEntry {
+            number,
+            kind,
+            digest,
+            at: now,
+            author,
+            error,
+            is_rolled_back: false,
+        });
+        if kind.is_rollback() {
+            running.iter().flatten().for_each(|digest| self.mark_unless_active(digest));
+        }
+        self.forget_old_entries();
+        Ok(())
+    }
+
+    /// Finds a version by the number of an entry, or by the first six or more digits of its digest.
+    ///
+    /// # Errors
+    /// There is no such version, or several.
+    pub fn find(&self, version: &str) -> Result<Digest, ChangeError> {
+        if let Some(entry) = self.entries.iter().find(|it| version.parse() == Ok(it.number)) {
+            return Ok(entry.digest.clone());
+        }
+
+        let is_prefix = version.len() >= MIN_PREFIX_LENGTH;
+        let mut found = self.digests().into_iter().filter(|it| it.0.starts_with(version));
+        match (found.next(), found.next()) {
+            (Some(digest), None) if is_prefix => Ok(digest.clone()),
+            (Some(_), Some(_)) if is_prefix => Err(ChangeError::AmbiguousVersion(version.into())),
+            _ => Err(ChangeError::UnknownVersion(version.into())),
+        }
+    }
+
+    /// The version that a rollback returns to by default: the last one that was active before and
+    /// wasn't rolled back. During a canary, that is the active one.
+    ///
+    /// # Errors
+    /// There is no such version, or the latest change was already a rollback.
+    pub fn previous(&self) -> Result<Digest, ChangeError> {
+        let active = self.desired.active.clone().ok_or(ChangeError::NoEarlierVersion)?;
+        if self.desired.canary.is_some() {
+            return Ok(active);
+        }
+        if self.entries.last().is_some_and(|entry| entry.kind.is_rollback()) {
+            return Err(ChangeError::AlreadyRolledBack(active));
+        }
+
+        let entry = self.previous_activation().ok_or(ChangeError::NoEarlierVersion)?;
+        Ok(entry.digest.clone())
+    }
+
+    /// Checks that a version may run without the caller insisting.
+    ///
+    /// # Errors
+    /// It was rolled back the last time that it ran.
+    pub fn check_not_rolled_back(&self, digest: &Digest) -> Result<(), ChangeError> {
+        let latest = self.entries.iter().rfind(|entry| entry.digest == *digest);
+        if latest.is_some_and(|entry| entry.is_rolled_back) {
+            return Err(ChangeError::RolledBackVersion(digest.clone()));
+        }
+        Ok(())
+    }
+
+    /// The components that the store must keep.
+    #[must_use]
+    pub fn digests(&self) -> BTreeSet<&Digest> {
+        self.entries.iter().map(|entry| &entry.digest).collect()
+    }
+
+    /// The entry that made the active version active.
+    #[must_use]
+    pub fn last_activation(&self) -> Option<&HistoryEntry> {
+        self.entries.iter().rfind(|entry| entry.kind.activates())
+    }
+
+    fn previous_activation(&self) -> Option<&HistoryEntry> {
+        let active = self.desired.active.as_ref()?;
+        let mut activations = self.entries.iter().filter(|entry| entry.kind.activates());
+        activations.rfind(|entry| entry.digest != *active && !entry.is_rolled_back)
+    }
+
+    fn mark_unless_active(&mut self, digest: &Digest) {
+        if self.desired.active.as_ref() != Some(digest) {
+            let entries = self.entries.iter_mut().filter(|entry| entry.digest == *digest);
+            entries.for_each(|entry| entry.is_rolled_back = true);
+        }
+    }
+
+    fn canary_digest(&self) -> Result<Digest, ChangeError> {
+        let canary = self.desired.canary.as_ref().ok_or(ChangeError::NoCanary)?;
+        Ok(canary.digest.clone())
+    }
+
+    /// Checks that a version may become the canary.
+    ///
+    /// # Errors
+    /// There is no other version to compare it with, or there already is a canary.
+    pub fn check_new_canary(&self, digest: &Digest) -> Result<(), ChangeError> {
+        match &self.desired.active {
+            None => Err(ChangeError::NoActiveVersion),
+            Some(active) if active == digest => Err(ChangeError::AlreadyActive),
+            Some(_) if self.desired.canary.is_some() => Err(ChangeError::CanaryRunning),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Keeps the active version and the one before it, however many canaries have failed since.
+    fn forget_old_entries(&mut self) {
+        let needed = [self.last_activation(), self.previous_activation()];
+        let needed = needed.map(|entry| entry.map(|entry| entry.number));
+
+        while self.entries.len() > MAX_ENTRIES || self.digests().len() > MAX_COMPONENTS {
+            let is_optional = |entry: &HistoryEntry| !needed.contains(&Some(entry.number));
+            let Some(oldest) = self.entries.iter().position(is_optional) else { return };
+            self.entries.remove(oldest);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Limits the bytes of all versions of a tenant.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::Timestamp;
+
+use super::{ChangeError, ComponentSizes, Digest, History, VersionChange};
+
+/// A tenant's `limits.storage`, and what counts towards it when one of its handlers gets an upload.
+#[derive(Debug, Clone)]
+pub struct Quota {
+    limit: u64,
+    used_by_other_handlers: u64,
+    sizes: BTreeMap<Digest, u64>,
+}
+
+impl Quota {
+    /// `stored` has the tenant's components. `upload` is the digest and the size of the new one.
+    #[must_use]
+    pub fn new(
+        limit: u64,
+        mut stored: ComponentSizes,
+        handler: &str,
+        upload: (Digest, u64),
+    ) -> Self {
+        let mut sizes = stored.remove(handler).unwrap_or_default();
+        sizes.extend([upload]);
+
+        let used_by_other_handlers = stored.values().flat_map(BTreeMap::values).sum();
+        Self { limit, used_by_other_handlers, sizes }
+    }
+
+    /// Checks that the upload will fit, before the host receives it.
+    ///
+    /// # Errors
+    /// It won't, or the change isn't possible.
+    pub fn check(&self, mut history: History, change: VersionChange) -> Result<(), ChangeError> {
+        history.apply(change, "", Timestamp(0))?;
+        self.apply(&mut history)
+    }
+
+    /// Forgets the oldest versions while the tenant uses more than half of its limit. A change can't
+    /// shorten the history of another handler, so the other half stays free for needed versions:
+    /// the active one, the one before it, and the canary.
+    pub(super) fn apply(&self, history: &mut History) -> Result<(), ChangeError> {
+        let kept =
+            [history.last_activation(), history.previous_activation(), history.entries.last()];
+        let kept: Vec<_> = kept.into_iter().flatten().map(|entry| entry.digest.clone()).collect();
+
+        while self.used_with(history) > self.limit / 2
+            && let Some(oldest) = history.entries.iter().position(|it| !kept.contains(&it.digest))
+        {
+            history.entries.remove(oldest);
+        }
+
+        let (needed, limit) = (self.used_with(history), self.limit);
+        if needed > limit {
+            return Err(ChangeError::QuotaExceeded { needed, limit });
+        }
+        Ok(())
+    }
+
+    fn used_with(&self, history: &History) -> u64 {
+        let sizes = history.digests().into_iter().filter_map(|digest| self.sizes.get(digest));
+        self.used_by_other_handlers + sizes.sum::<u64>()
+    }
+}

@@ -1,0 +1,26 @@
+//! Describes the errors of a connection for operators.
+
+use pumphouse_contract::with_causes;
+
+/// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
+pub fn describe(error: &tokio_postgres::Error) -> String {
+    with_advice(match error.as_db_error() {
+        Some(error) => error.message().to_owned(),
+        None => with_causes(error),
+    })
+}
+
+/// Appends what to do about an error, if it comes from a usual mistake.
+pub fn with_advice(text: String) -> String {
+    // tokio-postgres has no kinds of errors for these.
+    let advice = if text.contains("UnknownIssuer") {
+        "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
+    } else if text.contains("server does not support TLS") {
+        "; enable TLS on the server, or add `sslmode=disable` to the URL"
+    } else if text.contains("prepared statement \"") {
+        "; if you connect through a pooler, it must be in session mode"
+    } else {
+        ""
+    };
+    text + advice
+}
