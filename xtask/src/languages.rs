@@ -14,10 +14,9 @@ use crate::run::{check, root, run};
 use crate::tools::{self, Missing, Tool};
 
 /// Files that affect the components of all languages.
-const SHARED: [&str; 4] = [
+const SHARED: [&str; 3] = [
     "wit",
-    "host/cli/src/commands/build",
-    "host/cli/src/commands/wrap.rs",
+    "host/build/src",
     "xtask/src/languages.rs",
 ];
 
