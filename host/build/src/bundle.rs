@@ -8,18 +8,20 @@ use ignore::WalkBuilder;
 use pumphouse_sandbox::FILES_SECTION;
 use wasm_encoder::{CustomSection, Section as _};
 
+use crate::project::Project;
+
 /// The files on this machine, by the path that the handler sees, without its leading slash.
 #[derive(Debug, Default)]
-pub(super) struct Bundle(BTreeMap<PathBuf, PathBuf>);
+pub(crate) struct Bundle(BTreeMap<PathBuf, PathBuf>);
 
 impl Bundle {
     /// Adds files of a folder, by their paths inside it.
-    pub(super) fn add(&mut self, folder: &Path, files: impl IntoIterator<Item = PathBuf>) {
+    pub(crate) fn add(&mut self, folder: &Path, files: impl IntoIterator<Item = PathBuf>) {
         self.0.extend(files.into_iter().map(|path| (path.clone(), folder.join(path))));
     }
 
     /// Adds everything in a folder that a build has written, including what its links lead to.
-    pub(super) fn add_all(&mut self, folder: &Path) -> Result<()> {
+    pub(crate) fn add_all(&mut self, folder: &Path) -> Result<()> {
         for entry in WalkBuilder::new(folder).standard_filters(false).follow_links(true).build() {
             let entry = entry?;
             if entry.file_type().is_some_and(|kind| kind.is_file()) {
@@ -30,12 +32,12 @@ impl Bundle {
     }
 
     /// Takes a file out again, if it was added.
-    pub(super) fn remove(&mut self, path: &Path) {
+    pub(crate) fn remove(&mut self, path: &Path) {
         self.0.remove(path);
     }
 
     /// Stores the files in a component. The same files always give the same bytes.
-    pub(super) fn append_to(&self, component: &mut Vec<u8>) -> Result<()> {
+    pub(crate) fn append_to(&self, component: &mut Vec<u8>) -> Result<()> {
         if self.0.is_empty() {
             return Ok(());
         }
@@ -53,5 +55,24 @@ impl Bundle {
         let data = archive.into_inner()?.into();
         CustomSection { name: FILES_SECTION.into(), data }.append_to(component);
         Ok(())
+    }
+}
+
+/// What a language's tools have made of a project.
+pub(crate) struct Built {
+    pub(crate) component: Vec<u8>,
+    pub(crate) files: Bundle,
+}
+
+impl Built {
+    /// Bundles the project's folder `assets`. Compiled code needs no other files.
+    pub(crate) fn with_assets(component: Vec<u8>, project: &Project) -> Result<Self> {
+        let mut files = Bundle::default();
+        // Listing a project takes long if it has compiled files that Git doesn't ignore.
+        if project.folder.join("assets").is_dir() {
+            let own = project.own_files()?.into_iter();
+            files.add(&project.folder, own.filter(|path| path.starts_with("assets")));
+        }
+        Ok(Self { component, files })
     }
 }

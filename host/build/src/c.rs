@@ -1,14 +1,16 @@
 //! Builds projects in C with Zig's compiler, which comes with a C library for WASI.
 
 use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use super::{Built, Project, tool};
-use crate::commands::wrap;
-use crate::exit::note;
+use crate::bundle::Built;
+use crate::project::Project;
+use crate::tool;
+use crate::wrap::wrap_module;
 
 const ZIG_VERSION: &str = "0.17.1";
 
@@ -29,7 +31,7 @@ const FLAGS: &[&[&str]] = &[
     &["-Xclang", "-fsanitize=null,array-bounds", "-fstack-protector-strong"],
 ];
 
-pub(super) fn build(project: &Project) -> Result<Built> {
+pub(crate) fn build(project: &Project) -> Result<Built> {
     let zig = install_zig(&project.tools_folder()?)
         .context("can't install the C compiler from PyPI; that needs Python 3 with pip")?;
 
@@ -39,7 +41,7 @@ pub(super) fn build(project: &Project) -> Result<Built> {
     compiler.arg("cc").args(FLAGS.concat()).args(sources(&project.folder)?);
     tool::run(compiler.arg("-o").arg(&module).current_dir(&project.folder))?;
 
-    let component = wrap::component(&fs::read(module)?).context(
+    let component = wrap_module(&fs::read(module)?).context(
         "the project isn't a handler; it needs the folder `sdk` of a project from `pumphouse new`",
     )?;
     Built::with_assets(component, project)
@@ -68,7 +70,8 @@ fn install_zig(tools: &Path) -> Result<PathBuf> {
     lock.lock()?;
 
     if !folder.exists() {
-        note(
+        let _ = writeln!(
+            std::io::stderr(),
             "installing the C compiler; the first build also compiles its library, for a minute or two",
         );
         let download = tempfile::tempdir_in(tools)?;

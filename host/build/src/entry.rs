@@ -9,17 +9,18 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{NEW_FILE_MODE, replace};
+use crate::file::{NEW_FILE_MODE, replace};
 
 const POINTER: &str = "/build/entry";
 
-pub(super) fn read(path: &Path) -> Result<Option<String>> {
+/// Reads `build.entry` from a configuration file, which needn't exist.
+pub fn read_entry(path: &Path) -> Result<Option<String>> {
     let entry = read_text(path).and_then(|text| parse(&text));
     entry.with_context(|| format!("can't read {}; `pumphouse check` shows where", path.display()))
 }
 
-/// Changes nothing else in the file.
-pub(super) fn save(path: &Path, entry: &str) -> Result<()> {
+/// Sets `build.entry`. Changes nothing else in the file.
+pub fn save_entry(path: &Path, entry: &str) -> Result<()> {
     let mut text = read_text(path)?;
     if parse(&text)?.as_deref() == Some(entry) {
         return Ok(());
@@ -72,7 +73,7 @@ mod tests {
             ("[build]\nentry = \"a.b\"", "[build]\nentry = \"app.main\""),
         ] {
             fs::write(file.path(), before).unwrap();
-            save(file.path(), "app.main").unwrap();
+            save_entry(file.path(), "app.main").unwrap();
             assert_eq!(fs::read_to_string(file.path()).unwrap(), after);
             assert_eq!(file.path().metadata().unwrap().mode() & 0o777, 0o600);
         }
@@ -83,7 +84,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let link = folder.path().join("link");
         std::os::unix::fs::symlink("target", &link).unwrap();
-        assert!(save(&link, "app.main").is_err());
+        assert!(save_entry(&link, "app.main").is_err());
         assert!(parse("build.entyr = 'app.main'").is_err());
     }
 }

@@ -10,12 +10,14 @@ use std::{fs, io};
 
 use anyhow::{Context, Result, anyhow, ensure};
 
-use super::{Built, Project, tool};
-use crate::commands::wrap;
+use crate::bundle::Built;
+use crate::project::Project;
+use crate::tool;
+use crate::wrap::wrap_module;
 
 macro_rules! overlay {
     ($($path:literal,)+) => {
-        &[$(($path, include_str!(concat!("../../../../../guests/go/overlay/", $path)))),+]
+        &[$(($path, include_str!(concat!("../../../guests/go/overlay/", $path)))),+]
     };
 }
 
@@ -36,7 +38,7 @@ const OVERLAY: &[(&str, &str)] = overlay![
 const HOOK_FILE: &str = "runtime/lock_wasip1.go";
 const HOOK: &str = "func beforeIdle(";
 
-pub(super) fn build(project: &Project) -> Result<Built> {
+pub(crate) fn build(project: &Project) -> Result<Built> {
     let scratch = tempfile::tempdir().context("can't create a temporary folder")?;
     let root = scratch.path().join("go");
     create_root(project, &root)?;
@@ -48,7 +50,7 @@ pub(super) fn build(project: &Project) -> Result<Built> {
     tool::run(go.arg("-o").arg(&module))
         .map_err(|error| explain(project, &root).unwrap_or(error))?;
 
-    let component = wrap::component(&fs::read(module)?).context(
+    let component = wrap_module(&fs::read(module)?).context(
         "the project isn't a handler; its package `main` must call `pumphouse.Handle`, \
          as in a project from `pumphouse new`",
     )?;

@@ -10,7 +10,7 @@ use toml_span::Value;
 
 /// Returns the real paths of the host's configurations among these files, of their default state
 /// folders, and of what they name.
-pub(super) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
+pub(crate) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
     let mut paths = Vec::new();
     for file in files.flatten() {
         let is_toml = file.path().extension().is_some_and(|extension| extension == "toml");

@@ -2,15 +2,16 @@
 
 use anyhow::Result;
 
-use super::script::{self, Sdk};
-use super::{Built, Project};
+use crate::bundle::Built;
+use crate::project::Project;
+use crate::script::{self, Sdk};
 
 /// Embeds files of `guests/javascript`, and the interfaces from `wit` that its world needs.
 macro_rules! sdk {
     ($($path:literal)* ; $($name:literal = $wit:literal)*) => {
         &[
-            $(($path, include_str!(concat!("../../../../../guests/javascript/", $path))),)*
-            $((concat!("wit/deps/", $name), include_str!(concat!("../../../../../wit/", $wit))),)*
+            $(($path, include_str!(concat!("../../../guests/javascript/", $path))),)*
+            $((concat!("wit/deps/", $name), include_str!(concat!("../../../wit/", $wit))),)*
         ]
     };
 }
@@ -106,7 +107,7 @@ const SDK: &Sdk = sdk! {
     "native.wit" = "native/native.wit"
 };
 
-pub(super) fn build(project: &Project) -> Result<Built> {
+pub(crate) fn build(project: &Project) -> Result<Built> {
     script::build(project, "node", "build.js", SDK)
 }
 

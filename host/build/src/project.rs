@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail, ensure};
 use ignore::{DirEntry, WalkBuilder};
 
-use super::host_files;
-use crate::commands::cache_home;
-use crate::commands::test::CASES_FOLDER;
+use crate::host_files;
+
+/// The folder of a project that has its test cases. Python can't import a name with a hyphen, so
+/// leaving it out of the component never removes code.
+pub const CASES_FOLDER: &str = "test-cases";
 
 /// The folder in a project where builds keep their intermediate results.
 const WORK_FOLDER: &str = ".pumphouse";
@@ -31,7 +33,7 @@ const LANGUAGE_MARKERS: [(Language, &[&str]); 7] = [
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Language {
+pub(crate) enum Language {
     Rust,
     Go,
     C,
@@ -41,18 +43,18 @@ pub(super) enum Language {
 }
 
 #[derive(Debug)]
-pub(super) struct Project {
+pub(crate) struct Project {
     /// An absolute path.
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The name of the folder.
-    pub(super) name: String,
-    pub(super) language: Language,
+    pub(crate) name: String,
+    pub(crate) language: Language,
     /// The entry point, as `MODULE.FUNCTION`.
-    pub(super) entry: Option<String>,
+    pub(crate) entry: Option<String>,
 }
 
 impl Project {
-    pub(super) fn open(folder: &Path, entry: Option<String>) -> Result<Self> {
+    pub(crate) fn open(folder: &Path, entry: Option<String>) -> Result<Self> {
         let cannot_read = || format!("can't read {}", folder.display());
         let folder = folder.canonicalize().with_context(cannot_read)?;
         let mut names = Vec::new();
@@ -79,7 +81,7 @@ impl Project {
 
     /// Makes other builds of this project wait until the result is dropped. They would overwrite
     /// this build's intermediate results.
-    pub(super) fn lock(&self) -> Result<File> {
+    pub(crate) fn lock(&self) -> Result<File> {
         File::open(&self.folder)
             .and_then(|folder| folder.lock().map(|()| folder))
             .with_context(|| format!("can't lock {}", self.folder.display()))
@@ -88,7 +90,7 @@ impl Project {
     /// Fails if the intermediate results contain a link. A project can come with that folder, and a
     /// build would overwrite or bundle the link's target. Removes the links that builds create,
     /// because a project can forge those too.
-    pub(super) fn refuse_links(&self) -> Result<()> {
+    pub(crate) fn refuse_links(&self) -> Result<()> {
         let work = self.folder.join(WORK_FOLDER);
         let mut pending = vec![work.clone()];
         while let Some(path) = pending.pop() {
@@ -110,7 +112,7 @@ impl Project {
     }
 
     /// Creates the folder for this project's intermediate results. Git ignores it.
-    pub(super) fn work_folder(&self) -> Result<PathBuf> {
+    pub(crate) fn work_folder(&self) -> Result<PathBuf> {
         let folder = self.folder.join(WORK_FOLDER);
         fs::create_dir_all(&folder)
             .and_then(|()| fs::write(folder.join(".gitignore"), "*\n"))
@@ -119,7 +121,7 @@ impl Project {
     }
 
     /// Creates the folder for downloaded compilers, which all of the user's projects share.
-    pub(super) fn tools_folder(&self) -> Result<PathBuf> {
+    pub(crate) fn tools_folder(&self) -> Result<PathBuf> {
         let folder = match cache_home() {
             Some(cache) => cache.join("pumphouse-tools"),
             None => self.work_folder()?.join("tools"),
@@ -133,7 +135,7 @@ impl Project {
     ///
     /// Leaves out what often holds secrets: hidden files, those that Git ignores, and those that a
     /// host's configuration names. Doesn't follow links, which could lead to such files.
-    pub(super) fn own_files(&self) -> Result<Vec<PathBuf>> {
+    pub(crate) fn own_files(&self) -> Result<Vec<PathBuf>> {
         let mut walk = self.walk();
 
         // A configuration that Git ignores may name a secret file that Git tracks.
@@ -153,7 +155,7 @@ impl Project {
     }
 
     /// Visits everything in the project that Git doesn't ignore.
-    pub(super) fn walk(&self) -> WalkBuilder {
+    pub(crate) fn walk(&self) -> WalkBuilder {
         // Only committed rules count, so that every machine builds the same component.
         let is_in_repository = self.folder.ancestors().any(|folder| folder.join(".git").exists());
         let mut walk = WalkBuilder::new(&self.folder);
@@ -161,6 +163,14 @@ impl Project {
         walk.parents(is_in_repository).require_git(is_in_repository);
         walk
     }
+}
+
+/// The user's folder for caches.
+pub fn cache_home() -> Option<PathBuf> {
+    let configured = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    configured
+        .filter(|path| path.is_absolute())
+        .or_else(|| Some(std::env::home_dir()?.join(".cache")))
 }
 
 fn detect_language(names: &[String]) -> Option<Language> {
@@ -176,7 +186,7 @@ fn detect_language(names: &[String]) -> Option<Language> {
 }
 
 /// Whether something in a project isn't hidden, installed, built or in a reserved folder.
-pub(super) fn should_bundle(entry: &DirEntry) -> bool {
+pub(crate) fn should_bundle(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy();
     let path = entry.path();
     if name.starts_with('.') {

@@ -5,12 +5,13 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::script::{self, Sdk};
-use super::{Built, Project};
+use crate::bundle::Built;
+use crate::project::Project;
+use crate::script::{self, Sdk};
 
 macro_rules! guests {
     ($path:expr) => {
-        include_str!(concat!("../../../../../guests/", $path))
+        include_str!(concat!("../../../guests/", $path))
     };
 }
 
@@ -74,7 +75,7 @@ const SDK: &Sdk = &[
     ("wit/deps/logging.wit", guests!("../wit/deps/logging/logging.wit")),
 ];
 
-pub(super) fn build(project: &Project) -> Result<Built> {
+pub(crate) fn build(project: &Project) -> Result<Built> {
     // The script reports imports of other files, which the handler wouldn't find.
     let own_files = project.own_files()?;
     let lines: Vec<_> = own_files.iter().map(|path| path.to_string_lossy()).collect();

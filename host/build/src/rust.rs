@@ -7,7 +7,9 @@ use std::process::Command;
 use anyhow::{Context, Result, anyhow, ensure};
 use serde::Deserialize;
 
-use super::{Built, Project, tool};
+use crate::bundle::Built;
+use crate::project::Project;
+use crate::tool;
 
 const TARGET: &str = "wasm32-wasip2";
 
@@ -35,7 +37,7 @@ struct Target {
     crate_types: Vec<String>,
 }
 
-pub(super) fn build(project: &Project) -> Result<Built> {
+pub(crate) fn build(project: &Project) -> Result<Built> {
     check_target(project)?;
 
     let mut cargo = cargo(project, "build");

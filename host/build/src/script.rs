@@ -9,12 +9,14 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
 
-use super::{Built, Bundle, Project, tool};
+use crate::bundle::{Built, Bundle};
+use crate::project::Project;
+use crate::tool;
 
 /// Paths and texts of the files that a script consists of, and that it builds into the component.
-pub(super) type Sdk = [(&'static str, &'static str)];
+pub(crate) type Sdk = [(&'static str, &'static str)];
 
-pub(super) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -> Result<Built> {
+pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -> Result<Built> {
     let work = project.work_folder()?;
     for (path, text) in sdk {
         let path = work.join("sdk").join(path);

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use anyhow::Result;
 use ignore::DirEntry;
 
-use super::project::{Project, should_bundle};
+use crate::project::{Project, should_bundle};
 
 /// Endings of editors' temporary files, and of logs. Most temporary files are hidden anyway.
 const TEMPORARY_ENDINGS: [&str; 9] =
@@ -20,27 +20,28 @@ const VIM_PROBE: &str = "4913";
 const BUILD_ENDINGS: [&str; 3] = ["Cargo.lock", "package-lock.json", ".egg-info"];
 
 /// The source files of a project, and its `pumphouse.toml`.
-pub(crate) struct Sources(Project);
+pub struct Sources(Project);
 
 /// All sources at one time.
-pub(crate) type Snapshot = BTreeSet<SourceFile>;
+pub type Snapshot = BTreeSet<SourceFile>;
 
+/// A file, with the metadata that changes when it is saved.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SourceFile {
+pub struct SourceFile {
     /// Relative to the project's folder.
-    pub(crate) path: PathBuf,
+    pub path: PathBuf,
     modified: SystemTime,
     size: u64,
 }
 
 impl Sources {
     /// Fails if the folder has no project.
-    pub(crate) fn open(folder: &Path) -> Result<Self> {
+    pub fn open(folder: &Path) -> Result<Self> {
         Project::open(folder, None).map(Self)
     }
 
     /// Skips what can't be read, because files come and go while an editor saves.
-    pub(crate) fn scan(&self) -> Snapshot {
+    pub fn scan(&self) -> Snapshot {
         let entries = self.0.walk().filter_entry(is_source).build().flatten();
         // Git may ignore the configuration.
         let paths = entries.map(DirEntry::into_path).chain([self.0.folder.join("pumphouse.toml")]);

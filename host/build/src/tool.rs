@@ -4,10 +4,13 @@ use std::process::{Command, ExitStatus, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::exit::AlreadyReported;
+/// A tool has failed, and has already printed why.
+#[derive(Debug, thiserror::Error)]
+#[error("the build failed")]
+pub struct AlreadyReported;
 
 /// Returns the tool's standard output, unless the command sends it elsewhere.
-pub(super) fn run(command: &mut Command) -> Result<String> {
+pub(crate) fn run(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
     let output = command.stderr(Stdio::inherit()).output();
     let output = output.with_context(|| format!("can't start {program}; install it"))?;
@@ -16,7 +19,7 @@ pub(super) fn run(command: &mut Command) -> Result<String> {
 }
 
 /// A tool explains its own failure, unless a signal has ended it.
-pub(crate) fn check_exit(program: &str, status: ExitStatus) -> Result<()> {
+pub fn check_exit(program: &str, status: ExitStatus) -> Result<()> {
     match status.code() {
         Some(0) => Ok(()),
         Some(_) => bail!(AlreadyReported),
@@ -26,7 +29,7 @@ pub(crate) fn check_exit(program: &str, status: ExitStatus) -> Result<()> {
 
 /// Returns what the tool prints, if anything. For finding the cause of an error that it has already
 /// reported.
-pub(super) fn ask(command: &mut Command) -> String {
+pub(crate) fn ask(command: &mut Command) -> String {
     let printed = command.output().map(|output| output.stdout).unwrap_or_default();
     String::from_utf8_lossy(&printed).into_owned()
 }

@@ -1,4 +1,4 @@
-//! `pumphouse wrap`: turns a module from a C or Go compiler into a component.
+//! Turns a module from a C or Go compiler into a component.
 
 use std::path::Path;
 
@@ -11,18 +11,14 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
-use crate::args::Wrap;
-use crate::commands::read;
-use crate::exit::{Exit, print};
-
 /// The interfaces that a module may use. The component imports only those that the module imports.
 const PACKAGES: [(&str, &str); 7] = [
-    ("io.wit", include_str!("../../../../wit/wasi/io.wit")),
-    ("clocks.wit", include_str!("../../../../wit/wasi/clocks.wit")),
-    ("http.wit", include_str!("../../../../wit/wasi/http.wit")),
-    ("config.wit", include_str!("../../../../wit/deps/config/config.wit")),
-    ("logging.wit", include_str!("../../../../wit/deps/logging/logging.wit")),
-    ("handler.wit", include_str!("../../../../wit/handler.wit")),
+    ("io.wit", include_str!("../../../wit/wasi/io.wit")),
+    ("clocks.wit", include_str!("../../../wit/wasi/clocks.wit")),
+    ("http.wit", include_str!("../../../wit/wasi/http.wit")),
+    ("config.wit", include_str!("../../../wit/deps/config/config.wit")),
+    ("logging.wit", include_str!("../../../wit/deps/logging/logging.wit")),
+    ("handler.wit", include_str!("../../../wit/handler.wit")),
     ("world.wit", WORLD),
 ];
 
@@ -37,21 +33,8 @@ const WORLD: &str = "
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
 
-pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
-    let module = read(&arguments.module)?;
-    let path = arguments.module.display();
-    let component =
-        component(&module).with_context(|| format!("can't turn {path} into a component"))?;
-
-    let output = &arguments.output;
-    std::fs::write(output, &component)
-        .with_context(|| format!("can't write {}", output.display()))?;
-    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
-    Ok(Exit::Done)
-}
-
 /// Creates a component from a module that uses the canonical ABI's export names.
-pub(super) fn component(module: &[u8]) -> Result<Vec<u8>> {
+pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
     match (module.get(..4), module.get(4..8)) {
         (Some(MAGIC), Some(CORE_MODULE)) => {}
         (Some(MAGIC), Some(_)) => bail!("it is already a component"),
@@ -122,7 +105,7 @@ mod tests {
 
     #[test]
     fn other_files_than_modules_are_refused() {
-        let error = |bytes: &[u8]| component(bytes).unwrap_err().to_string();
+        let error = |bytes: &[u8]| wrap_module(bytes).unwrap_err().to_string();
         assert_eq!(error(b""), "it isn't a WebAssembly module");
         assert_eq!(error(b"#!/bin/sh"), "it isn't a WebAssembly module");
         assert_eq!(error(b"\0asm\x0d\0\x01\0"), "it is already a component");
@@ -138,7 +121,7 @@ mod tests {
 
     #[test]
     fn the_error_names_a_missing_export() {
-        let error = component(b"\0asm\x01\0\0\0").unwrap_err();
+        let error = wrap_module(b"\0asm\x01\0\0\0").unwrap_err();
         assert!(format!("{error:#}").contains("incoming-handler"), "{error:#}");
     }
 }

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use pumphouse_build::AlreadyReported;
 use pumphouse_contract::copy::shorten;
 use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 
@@ -75,11 +76,6 @@ pub(crate) fn has_print_failed() -> bool {
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct InvalidConfig(pub(crate) String);
-
-/// A tool has failed, and has already printed why.
-#[derive(Debug, thiserror::Error)]
-#[error("the build failed")]
-pub(crate) struct AlreadyReported;
 
 /// Prints an error and its causes, and returns its exit code.
 pub(crate) fn report(error: &anyhow::Error) -> Exit {

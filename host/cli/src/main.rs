@@ -1,7 +1,12 @@
 //! The `pumphouse` program: arguments, signals, output and exit codes.
 //!
-//! `args` defines the command line, and `commands` has a module for each command. The host itself
-//! is the library `pumphouse_runtime`.
+//! The host itself is the library `pumphouse_runtime`, and `pumphouse_build` builds projects. Each
+//! layer here imports only from those below it:
+//!
+//! 1. `commands` has a module for each command.
+//! 2. `local` calls a handler on the user's machine, and `remote` talks to a running host.
+//! 3. `args` defines the command line. `input` and `messages` read, and `output` formats.
+//! 4. `host`, `brokers`, `store` and `traces` set up what this build includes. `exit` prints.
 // The types of the broker clients' futures are deeply nested.
 #![recursion_limit = "256"]
 
@@ -10,6 +15,11 @@ mod brokers;
 mod commands;
 mod exit;
 mod host;
+mod input;
+mod local;
+mod messages;
+mod output;
+mod remote;
 mod store;
 mod traces;
 

@@ -7,7 +7,8 @@ use clap::{Args, Subcommand, ValueEnum};
 use pumphouse_contract::{Reason, Timestamp};
 use pumphouse_store::dead_letters::Filter;
 
-use super::{HostOptions, time};
+use super::HostOptions;
+use super::time::time;
 
 #[derive(Debug, Args)]
 pub(crate) struct DeadLetters {

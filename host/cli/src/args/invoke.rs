@@ -8,7 +8,7 @@ use clap::Args;
 use pumphouse_config::{Secret, parse_size};
 use pumphouse_contract::ports::ReadUrl;
 
-use super::duration;
+use super::time::duration;
 
 #[derive(Debug, Args)]
 pub(crate) struct Invoke {

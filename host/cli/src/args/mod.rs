@@ -7,17 +7,15 @@ mod invoke;
 mod project;
 #[cfg(test)]
 mod tests;
+mod time;
 pub(crate) mod tokens;
 pub(crate) mod values;
 pub(crate) mod versions;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use pumphouse_config::parse_duration;
-use pumphouse_contract::{Clock, Timestamp};
-use pumphouse_pump::SystemClock;
+use pumphouse_contract::Timestamp;
 
 pub(crate) use self::help::parse;
 pub(crate) use self::host::{
@@ -25,6 +23,7 @@ pub(crate) use self::host::{
 };
 pub(crate) use self::invoke::{DatabaseOption, Invoke, parse_secret};
 pub(crate) use self::project::{Build, Dev, Language, New, Test, Wrap};
+use self::time::time;
 
 /// Runs message handlers as sandboxed WebAssembly components
 #[derive(Debug, Parser)]
@@ -278,17 +277,4 @@ pub(crate) struct Worker {
 pub(crate) struct Completions {
     /// The shell
     pub(crate) shell: clap_complete::Shell,
-}
-
-fn duration(text: &str) -> Result<Duration, &'static str> {
-    let duration =
-        parse_duration(text).filter(|time| !time.is_zero() && *time <= Duration::from_hours(12));
-    duration.ok_or("expected a duration from 1ms to 12h with a unit, for example 30s")
-}
-
-fn time(text: &str) -> Result<Timestamp, &'static str> {
-    let ago = parse_duration(text).map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX));
-    let at = ago.map(|ago| Timestamp(SystemClock::new().wall().0.saturating_sub(ago)));
-    at.or_else(|| Timestamp::parse(text))
-        .ok_or("expected a duration such as 2h, or a time such as 2026-12-24T14:02:00Z")
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::{HandlerOptions, duration};
+use super::HandlerOptions;
+use super::time::duration;
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {

@@ -6,9 +6,9 @@ use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Li
 use serde_json::{Value, json};
 
 use crate::args::Check;
-use crate::commands::hosts::LIMITS_NOTE;
-use crate::commands::render::count;
 use crate::exit::{Exit, print};
+use crate::output::render::count;
+use crate::remote::hosts::LIMITS_NOTE;
 use crate::{brokers, host, store};
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {

@@ -9,9 +9,9 @@ use pumphouse_store::logs::MAX_LINES;
 use pumphouse_telemetry::Escaped;
 
 use crate::args::Logs;
-use crate::commands::handler_name;
-use crate::commands::render::count;
 use crate::exit::{Exit, note, try_print};
+use crate::output::render::count;
+use crate::remote::handler_name;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -6,11 +6,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::args::{New, quote};
-use crate::commands::target::{URL_VARIABLE, variable};
-use crate::exit::{Exit, note, print};
-
 use self::projects::Project;
+use crate::args::{New, quote};
+use crate::exit::{Exit, note, print};
+use crate::remote::target::{URL_VARIABLE, variable};
 
 /// Names that cargo rejects or that have another meaning in the project.
 const RESERVED: [&str; 16] = [

@@ -5,10 +5,10 @@ use pumphouse_admin::UnconfirmedPause;
 use ureq::http::Method;
 
 use crate::args::Pause;
-use crate::commands::check_name;
-use crate::commands::client::Client;
-use crate::commands::hosts::{describe_unconfirmed, is_shared};
 use crate::exit::{Exit, note, print};
+use crate::input::check_name;
+use crate::remote::client::Client;
+use crate::remote::hosts::{describe_unconfirmed, is_shared};
 
 pub(crate) fn pause(Pause { subscription: name, host }: &Pause) -> Result<Exit> {
     check_name("subscription", name)?;

@@ -6,10 +6,10 @@ use pumphouse_contract::copy::names::ORIGINAL_MESSAGE_ID;
 use pumphouse_telemetry::Escaped;
 
 use crate::args::Peek;
-use crate::commands::check_name;
-use crate::commands::client::Client;
-use crate::commands::render::count;
 use crate::exit::{Exit, print};
+use crate::input::check_name;
+use crate::output::render::count;
+use crate::remote::client::Client;
 
 pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
     check_name("queue", &arguments.queue)?;

@@ -3,23 +3,22 @@
 use std::io::{self, BufRead};
 
 use anyhow::{Context, Result, bail};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use pumphouse_admin::{JsonMessage, Published};
-use pumphouse_config::{Config, Endpoint, SourceConfig, format_size};
+use pumphouse_config::{Config, Endpoint, SourceConfig};
 use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Message, is_content_type};
-use pumphouse_embedded::{Limits, message_size};
 use pumphouse_runtime::Connections;
 use serde_json::Value;
 
 use crate::args::{HostOptions, Publish};
-use crate::commands::client::Client;
-use crate::commands::render::count;
-use crate::commands::{messages, read, split_pair, target};
 use crate::exit::{Exit, note, print};
-use crate::host;
+use crate::input::{read, split_pair};
+use crate::messages::to_request;
+use crate::output::render::count;
+use crate::remote::client::Client;
+use crate::remote::target;
+use crate::{host, messages};
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     let publisher = Publisher::new(&arguments.subscription, &arguments.host)?;
@@ -200,23 +199,6 @@ impl Drop for Publisher {
             runtime.block_on(connections.close());
         }
     }
-}
-
-/// Checks the size first, because the host closes the connection during a request that is too
-/// large.
-pub(super) fn to_request(message: &Message) -> Result<JsonMessage> {
-    let size = message_size(message);
-    let max = Limits::DURABLE.message_bytes;
-    if size > max {
-        bail!(
-            "the message has {size} bytes; the limit is {} ({max} bytes)",
-            format_size(max as u64)
-        );
-    }
-
-    // As text, a body can be six times as large in JSON.
-    let body_base64 = Some(STANDARD.encode(&message.body));
-    Ok(JsonMessage { body: None, body_base64, ..JsonMessage::new(message, "") })
 }
 
 #[cfg(test)]

@@ -8,13 +8,13 @@ use pumphouse_telemetry::Escaped;
 use serde_json::{Map, Value, json};
 
 use crate::args::Status;
-use crate::commands::client::Client;
-use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
-use crate::commands::render::{count, list, text};
-use crate::commands::table::Column::{Left, Right};
-use crate::commands::table::{Column, table};
 use crate::commands::timeline;
 use crate::exit::{Exit, print};
+use crate::output::render::{count, list, text};
+use crate::output::table::Column::{Left, Right};
+use crate::output::table::{Column, table};
+use crate::remote::client::Client;
+use crate::remote::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
 
 // The tables: each column with the path of its value.
 const SUBSCRIPTIONS: &[(Column, &str)] = &[

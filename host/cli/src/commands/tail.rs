@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::args::Tail;
-use crate::commands::check_name;
-use crate::commands::client::Client;
-use crate::commands::render::{count, first_messages, indented, list, result, text};
 use crate::exit::{Exit, note, try_print};
+use crate::input::check_name;
+use crate::output::render::{count, first_messages, indented, list, result, text};
+use crate::remote::client::Client;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 

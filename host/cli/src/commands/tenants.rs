@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use ureq::http::Method;
 
 use crate::args::{TenantCommand, Tenants};
-use crate::commands::client::{Client, encode};
-use crate::commands::hosts::{LIMITS_NOTE, is_shared};
-use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
+use crate::output::table::{Column, table};
+use crate::remote::client::{Client, encode};
+use crate::remote::hosts::{LIMITS_NOTE, is_shared};
 
 /// Number of entries per request.
 const PAGE: usize = 1_000;

@@ -7,10 +7,10 @@ use pumphouse_admin::{MAX_SERIES, TimelineChart, TimelineSeries};
 use pumphouse_store::timeline::{minute_of, start_of};
 use pumphouse_telemetry::Escaped;
 
-use crate::commands::client::{Client, encode};
-use crate::commands::table::Column::{Left, Right};
-use crate::commands::table::table;
 use crate::exit::{Exit, print};
+use crate::output::table::Column::{Left, Right};
+use crate::output::table::table;
+use crate::remote::client::{Client, encode};
 
 /// If a new minute begins between two batches, the command starts again, up to this many attempts.
 const MAX_ATTEMPTS: usize = 3;

@@ -6,10 +6,10 @@ use pumphouse_contract::Timestamp;
 use ureq::http::Method;
 
 use crate::args::tokens::{Action, Tokens};
-use crate::commands::client::Client;
-use crate::commands::table::Column::Left;
-use crate::commands::table::table;
 use crate::exit::{Exit, print};
+use crate::output::table::Column::Left;
+use crate::output::table::table;
+use crate::remote::client::Client;
 
 pub(crate) fn tokens(Tokens { action, host }: &Tokens) -> Result<Exit> {
     let client = Client::find(host)?;

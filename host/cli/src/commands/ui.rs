@@ -1,22 +1,21 @@
 //! `pumphouse ui`: opens the web UI, signed in with the command's token.
 
-use std::env;
 use std::ffi::OsString;
-use std::fs;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::{env, fs};
 
 use anyhow::{Result, ensure};
 use pumphouse_admin::NewSignInCode;
 use pumphouse_store::tokens::SignInCode;
 
 use crate::args::Ui;
-use crate::commands::client::Client;
-use crate::commands::render::count;
 use crate::exit::{Exit, note, print};
 use crate::host::is_terminal;
+use crate::output::render::count;
+use crate::remote::client::Client;
 
 /// Begins the name of each temporary file that redirects to a link.
 const FILE_PREFIX: &str = "pumphouse-ui-";

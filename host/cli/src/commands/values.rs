@@ -10,11 +10,12 @@ use ureq::http::Method;
 
 use crate::args::HandlerOptions;
 use crate::args::values::{SecretAction, Secrets, SettingAction, Settings};
-use crate::commands::client::Client;
-use crate::commands::table::Column::Left;
-use crate::commands::table::table;
-use crate::commands::{check_name, handler_name, read};
 use crate::exit::{Exit, print};
+use crate::input::{check_name, read};
+use crate::output::table::Column::Left;
+use crate::output::table::table;
+use crate::remote::client::Client;
+use crate::remote::handler_name;
 
 pub(crate) fn settings(Settings { action, handler }: &Settings) -> Result<Exit> {
     let settings = Values::connect(handler, ValueKind::Setting)?;

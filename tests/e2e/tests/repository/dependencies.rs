@@ -31,10 +31,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-sqs", BROKER),
     ("pumphouse-pubsub", BROKER),
     ("pumphouse-rocketmq", BROKER),
+    ("pumphouse-build", &["pumphouse-sandbox"]),
     (
         "pumphouse",
         &[
             "pumphouse-admin",
+            "pumphouse-build",
             "pumphouse-embedded",
             "pumphouse-config",
             "pumphouse-contract",
@@ -82,7 +84,7 @@ const RESTRICTED: [(&str, &[&str]); 11] = [
     ("tokio-postgres", &["pumphouse-postgres", "pumphouse-sql"]),
     ("opentelemetry", &["pumphouse-otel"]),
     ("axum", &["pumphouse-admin"]),
-    ("anyhow", &["pumphouse", "pumphouse-features"]),
+    ("anyhow", &["pumphouse", "pumphouse-build", "pumphouse-features"]),
     (
         "tokio",
         &[

@@ -15,8 +15,8 @@ use ureq::http::Method;
 
 use super::interrupt::{self, SignalGuard};
 use super::show;
-use crate::commands::client::{Client, encode};
 use crate::exit::{self, Exit, note, print, try_print};
+use crate::remote::client::{Client, encode};
 
 /// How often the progress is updated.
 const WAIT: &str = "wait_ms=250";

@@ -8,10 +8,10 @@ use serde_json::json;
 
 use super::job;
 use crate::args::dead_letters::DeadLetters;
-use crate::commands::client::Client;
-use crate::commands::table::Column::{Left, Right};
-use crate::commands::table::table;
 use crate::exit::{Exit, note, print};
+use crate::output::table::Column::{Left, Right};
+use crate::output::table::table;
+use crate::remote::client::Client;
 
 pub(super) fn run(arguments: &DeadLetters, cancel: Option<&str>) -> Result<Exit> {
     if arguments.scan || arguments.filter.with_ids(&[]) != Filter::default() {

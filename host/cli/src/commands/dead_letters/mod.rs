@@ -23,8 +23,8 @@ use serde_json::{Value, json};
 use self::job::{Ending, Results};
 use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
 use crate::args::quote;
-use crate::commands::client::{Client, encode};
 use crate::exit::{Exit, note, print, suggest, try_print};
+use crate::remote::client::{Client, encode};
 
 const PAGE_SIZE: usize = 1_000;
 
@@ -222,7 +222,7 @@ impl Selected<'_> {
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
         let RedriveOptions { dry_run, rate, with_body, via, to, to_handlers, .. } = options;
-        let body = with_body.as_deref().map(super::read).transpose()?;
+        let body = with_body.as_deref().map(crate::input::read).transpose()?;
         let request = json!({
             "filter": self.filter, "all": self.all, "dry_run": dry_run, "rate": rate, "via": via,
             "to": to, "to_handlers": to_handlers,

@@ -6,10 +6,10 @@ use pumphouse_contract::routing::all_handlers;
 use pumphouse_store::dead_letters::{Filter, Page};
 
 use super::Selected;
-use crate::commands::handler_name::find_handler;
-use crate::commands::hosts::LOCAL_STATUS;
-use crate::commands::render::{list, text};
 use crate::commands::status::find_subscription;
+use crate::output::render::{list, text};
+use crate::remote::handler_name::find_handler;
+use crate::remote::hosts::LOCAL_STATUS;
 
 impl Selected<'_> {
     /// Completes a handler's short name. Fails if neither the configuration nor the index has one of

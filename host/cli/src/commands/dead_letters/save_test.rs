@@ -8,16 +8,16 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_admin::JsonMessage;
+use pumphouse_build::CASES_FOLDER;
 use pumphouse_store::dead_letters::Page;
 use pumphouse_telemetry::escape_invisible;
 use toml_writer::{ToTomlKey as _, ToTomlValue as _, TomlStringBuilder};
 
 use super::{Selected, check_withheld, show};
 use crate::args::dead_letters::SaveTestOptions;
-use crate::commands::check_name;
-use crate::commands::messages::SavedMessage;
-use crate::commands::test::CASES_FOLDER;
 use crate::exit::{note, print};
+use crate::input::check_name;
+use crate::messages::SavedMessage;
 
 const END: &str = "
 

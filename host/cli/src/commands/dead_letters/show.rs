@@ -10,8 +10,8 @@ use pumphouse_telemetry::Escaped;
 use serde::de::IgnoredAny;
 
 use crate::args::dead_letters::BodyFormat;
-use crate::commands::table::Column::{Left, Right};
-use crate::commands::table::table;
+use crate::output::table::Column::{Left, Right};
+use crate::output::table::table;
 
 pub(super) const NONE: &str = "no dead letters found";
 pub(super) const NONE_KNOWN: &str = "this host knows no dead letters, but there may be some";
@@ -181,7 +181,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 pub(super) fn count(number: u64) -> String {
-    crate::commands::render::count(number, "dead letter")
+    crate::output::render::count(number, "dead letter")
 }
 
 fn handler(name: Option<&str>, destination: &str) -> String {

@@ -9,9 +9,9 @@ use pumphouse_config::{Host, Secret};
 use tempfile::NamedTempFile;
 use tokio::task::spawn_blocking;
 
-use crate::commands::client::Client;
-use crate::commands::target::Target;
 use crate::commands::ui::Link;
+use crate::remote::client::Client;
+use crate::remote::target::Target;
 
 pub(super) struct Admin {
     /// Stays open between two hosts, so that no other program can take the port and get the token.

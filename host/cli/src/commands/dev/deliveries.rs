@@ -16,10 +16,12 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection};
 use serde_json::Value;
 
-use super::local_host::QUEUE;
-use super::{Reply, screen};
-use crate::commands::effects::LocalEffects;
-use crate::commands::render;
+use super::input::Reply;
+use super::screen;
+use crate::local::LocalEffects;
+use crate::output::render;
+
+pub(super) const QUEUE: &str = "dev";
 
 /// Shows the deliveries of one version. It's the handler and the observer of the binding.
 #[derive(Clone)]
@@ -28,14 +30,14 @@ pub(super) struct Deliveries {
     effects: LocalEffects,
     /// The names in `grants.publish`, if the project has a configuration. Others only cause a hint.
     granted: Option<Vec<String>>,
-    state: Arc<Mutex<State>>,
-    /// Makes a call wait until its message is in `State::open`. It can start before the
+    progress: Arc<Mutex<Progress>>,
+    /// Makes a call wait until its message is in `Progress::open`. It can start before the
     /// publication returns the id.
     publishing: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
-struct State {
+struct Progress {
     /// The messages that are still in the queue, by id.
     open: HashMap<String, OpenMessage>,
     /// The call that waits for the host's decision, with its message's id.
@@ -55,7 +57,7 @@ impl Deliveries {
         effects: LocalEffects,
         granted: Option<Vec<String>>,
     ) -> Self {
-        Self { version, effects, granted, state: Arc::default(), publishing: Arc::default() }
+        Self { version, effects, granted, progress: Arc::default(), publishing: Arc::default() }
     }
 
     pub(super) async fn publish(
@@ -67,14 +69,14 @@ impl Deliveries {
     ) -> Result<()> {
         let _publishing = self.publishing.lock().await;
         let id = queues.publish(QUEUE, message).await?;
-        self.state.lock().open.insert(id, OpenMessage { number, reply, backtrace: Vec::new() });
+        self.progress.lock().open.insert(id, OpenMessage { number, reply, backtrace: Vec::new() });
         Ok(())
     }
 
     async fn show_call(self, invocation: Invocation) -> CallReport {
         drop(self.publishing.lock().await);
         let id = invocation.message.id.clone();
-        let number = self.state.lock().open.get(&id).map_or(0, |message| message.number);
+        let number = self.progress.lock().open.get(&id).map_or(0, |message| message.number);
         screen::message(number, invocation.count, &invocation.message.body);
 
         let report = match self.effects.call(self.version.as_ref(), invocation).await {
@@ -85,14 +87,14 @@ impl Deliveries {
             }
             Err(error) => CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))),
         };
-        self.state.lock().finished = Some((id, report.clone()));
+        self.progress.lock().finished = Some((id, report.clone()));
         report
     }
 
     fn show_decision(&self, decision: &Decision, took: Duration) {
-        let mut state = self.state.lock();
-        let Some((id, report)) = state.finished.take() else { return };
-        let Some(mut message) = state.open.remove(&id) else { return };
+        let mut progress = self.progress.lock();
+        let Some((id, report)) = progress.finished.take() else { return };
+        let Some(mut message) = progress.open.remove(&id) else { return };
 
         let text = describe(decision, &report);
         screen::outcome(decision, report.result.is_err(), &text, took);
@@ -108,7 +110,7 @@ impl Deliveries {
             let _ = reply.try_send(Ok(format!("#{} {text}", message.number)));
         }
         if matches!(decision, Decision::Release { .. }) {
-            state.open.insert(id, message);
+            progress.open.insert(id, message);
         }
     }
 }

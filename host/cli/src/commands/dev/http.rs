@@ -19,7 +19,7 @@ use pumphouse_embedded::Limits;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Sender};
 
-use super::Input;
+use super::input::Input;
 
 const DEFAULT_PORT: u16 = 9190;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);

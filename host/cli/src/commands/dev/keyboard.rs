@@ -6,8 +6,10 @@ use anyhow::{Context, Result, anyhow};
 use pumphouse_contract::Outgoing;
 use tokio::sync::mpsc;
 
-use super::{Input, Reply, screen};
-use crate::commands::{messages, publish};
+use super::input::{Input, Reply};
+use super::screen;
+use crate::commands::publish;
+use crate::messages;
 
 /// Uses a thread, because a read from a terminal can't be cancelled.
 pub(super) fn start(inputs: mpsc::Sender<Input>) -> Result<()> {

@@ -8,6 +8,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use pumphouse_build::check_exit;
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::Handler;
@@ -17,16 +18,15 @@ use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::admin::Admin;
-use super::deliveries::Deliveries;
-use super::{Reply, screen};
+use super::deliveries::{Deliveries, QUEUE};
+use super::input::Reply;
+use super::screen;
 use crate::args::Dev;
-use crate::commands::build::check_exit;
-use crate::commands::effects::{LocalEffects, open_database};
-use crate::commands::handler_name::{find_configured, folder_name, read_project_config};
-use crate::commands::invoke::{self, HANDLER};
+use crate::commands::invoke;
 use crate::host;
-
-pub(super) const QUEUE: &str = "dev";
+use crate::local::sandbox::{HANDLER, explain_if_slow, load_component};
+use crate::local::{LocalEffects, open_database};
+use crate::remote::handler_name::{find_configured, folder_name, read_project_config};
 
 /// One version of the handler, with its queue. Dropping it discards the messages.
 pub(super) struct LocalHost {
@@ -63,8 +63,8 @@ impl LocalHost {
 
         build_component(&component).await?;
         let settings = project.as_ref().map(|config| &config.host);
-        let loading = invoke::load_component(&component, spec, settings);
-        let (sandbox, loaded) = invoke::explain_if_slow(loading, screen::status).await?;
+        let loading = load_component(&component, spec, settings);
+        let (sandbox, loaded) = explain_if_slow(loading, screen::status).await?;
 
         let deliveries = Deliveries::new(loaded.version(), effects, granted);
         let shown = Arc::new(deliveries.clone());

@@ -7,6 +7,7 @@
 mod admin;
 mod deliveries;
 mod http;
+mod input;
 mod keyboard;
 mod local_host;
 mod logs;
@@ -17,31 +18,21 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use pumphouse_build::Sources;
 use pumphouse_contract::Outgoing;
 use tokio::sync::mpsc;
 
 use self::admin::Admin;
+use self::input::{Input, Reply};
 use self::local_host::LocalHost;
 use self::watch::Watcher;
 use crate::args::Dev;
-use crate::commands::build::Sources;
 use crate::commands::run::StopSignals;
 use crate::commands::ui::Link;
 use crate::exit::Exit;
 
 /// How many messages can be sent again.
 const MAX_HISTORY: usize = 100;
-
-/// Gets the outcome of a message's first delivery, or why it wasn't sent.
-type Reply = mpsc::Sender<Result<String, String>>;
-
-enum Input {
-    Message(Box<Outgoing>, Reply),
-    /// The message with this number, or the last one.
-    Again(Option<u64>, Reply),
-    OpenUi,
-    End,
-}
 
 pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
     let sources = Sources::open(".".as_ref())?;

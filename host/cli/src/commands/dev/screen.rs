@@ -5,18 +5,19 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use pumphouse_build::AlreadyReported;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{Count, Decision};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use tracing::Level;
 
-use crate::commands::effects::show::address;
-use crate::commands::effects::{DATABASE_HINT, LocalCall};
-use crate::commands::render::{before_value_advice, count, first_messages};
 use crate::commands::ui::Link;
-use crate::exit::{AlreadyReported, print};
+use crate::exit::print;
 use crate::host::is_terminal;
+use crate::local::show::address;
+use crate::local::{DATABASE_HINT, LocalCall};
+use crate::output::render::{before_value_advice, count, first_messages};
 
 const MAX_BODY_BYTES: usize = 100;
 

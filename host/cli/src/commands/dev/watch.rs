@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use pumphouse_build::{Snapshot, Sources};
 use tokio::time::{Instant, sleep_until};
-
-use crate::commands::build::{Snapshot, Sources};
 
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_millis(250);

@@ -4,35 +4,26 @@ mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use pumphouse_config::{Config, HandlerConfig, Host};
+use anyhow::{Context, Result, ensure};
+use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
-use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_runtime::{Connections, url_reader};
-use pumphouse_sandbox::{
-    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler,
-    Sandbox, SandboxError, SandboxSettings, SecretText,
-};
+use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, Limits, SecretText};
 use pumphouse_telemetry::Escaped;
 
 pub(super) use self::output::describe;
 use crate::args::{Invoke, parse_secret};
-use crate::commands::effects::{self, LocalEffects};
-use crate::commands::handler_name::{find_configured, folder_name};
-use crate::commands::messages::{self, SavedMessage};
-use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
-use crate::{brokers, host};
-
-/// The cache keeps tenants apart, so all local commands use this name.
-pub(super) const HANDLER: &str = "invoke/handler";
-
-/// A longer wait needs an explanation.
-const SLOW_LOAD: Duration = Duration::from_secs(3);
+use crate::host;
+use crate::input::split_pair;
+use crate::local::sandbox::{HANDLER, load_component};
+use crate::local::{self, LocalEffects};
+use crate::messages::{self, SavedMessage};
+use crate::remote::handler_name::{find_configured, folder_name};
 
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
@@ -86,7 +77,7 @@ async fn call_each(
 
         let call = effects.call(version.as_ref(), invocation).await?;
         let sent = match sinks {
-            Some(sinks) => Some(effects::publish(sinks, &call.published).await),
+            Some(sinks) => Some(local::publish(sinks, &call.published).await),
             None => None,
         };
         output::show(arguments, &call, version.digest(), sent.as_ref().map(Result::is_ok));
@@ -113,14 +104,14 @@ async fn open_effects(
     );
 
     let database = match url {
-        Some(url) => Some(effects::open_database(url, deadline).await?),
+        Some(url) => Some(local::open_database(url, deadline).await?),
         None => None,
     };
     let destinations = match (handler, connections, &arguments.config) {
         (Some(handler), Some(connections), Some(config)) => {
-            Some(effects::connect(handler, connections, config).await?)
+            Some(local::connect(handler, connections, config).await?)
         }
-        _ => handler.map(effects::unconnected),
+        _ => handler.map(local::unconnected),
     };
     Ok(LocalEffects { destinations, database, commits: arguments.commit })
 }
@@ -153,44 +144,6 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         queue_arn: None,
         effects: Effects::default(),
     }
-}
-
-/// Loads a component into a new sandbox, with the user's cache of compiled components.
-pub(super) async fn load_component(
-    component: &Path,
-    spec: HandlerSpec,
-    host: Option<&Host>,
-) -> Result<(Sandbox, Arc<LoadedHandler>)> {
-    let sandbox = create_sandbox(sandbox_settings(spec.limits.memory, host))?;
-    let handler = load_into(&sandbox, component, spec).await?;
-    Ok((sandbox, handler))
-}
-
-/// Says why loading takes long, but only once in a process.
-pub(super) async fn explain_if_slow<T>(loading: impl Future<Output = T>, show: fn(&str)) -> T {
-    static EXPLAINED: Once = Once::new();
-
-    let mut loading = std::pin::pin!(loading);
-    if let Ok(result) = tokio::time::timeout(SLOW_LOAD, &mut loading).await {
-        return result;
-    }
-    EXPLAINED.call_once(|| show("compiling; the first time can take a minute"));
-    loading.await
-}
-
-/// Loads a component with the limits and grants of `spec`.
-pub(super) async fn load_into(
-    sandbox: &Sandbox,
-    component: &Path,
-    spec: HandlerSpec,
-) -> Result<Arc<LoadedHandler>> {
-    let spec =
-        HandlerSpec { name: HANDLER.to_owned(), component: Some(component.to_owned()), ..spec };
-    let handler = sandbox.load(spec).await?;
-    if let Some(problem) = handler.status().problem {
-        bail!("{problem}");
-    }
-    Ok(handler)
 }
 
 /// The handler that `--handler` names. Without it: the only one in the file, the only one with this
@@ -252,44 +205,6 @@ fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
         },
         ..HandlerSpec::new(HANDLER, &arguments.component)
     })
-}
-
-pub(super) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxSettings {
-    // The compiler's limits protect other tenants. Here there are none, and the user can press
-    // Ctrl-C.
-    let day = Duration::from_secs(86_400);
-    let worker = CompileWorker {
-        max_memory: 1 << 40,
-        max_cpu_time: day,
-        timeout: day,
-        ..host::worker_program().into()
-    };
-    let isolation = host.map(|host| host.isolation).unwrap_or_default();
-
-    SandboxSettings {
-        http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
-        admin_addresses: host.map(Host::listen_addresses).unwrap_or_default(),
-        sts: brokers::sts(),
-        max_instances: 2,
-        max_heavy_instances: 2,
-        // A pool that is too small for the component would hide what the component needs.
-        max_memory: max_memory.max(SandboxSettings::default().max_memory),
-        workers: (isolation == Isolation::Process).then(host::worker_program),
-        compile_mode: CompileMode::Worker(worker),
-        ..SandboxSettings::default()
-    }
-}
-
-/// Creates a sandbox that keeps compiled components in the user's cache.
-pub(super) fn create_sandbox(settings: SandboxSettings) -> Result<Sandbox, SandboxError> {
-    let cache = super::cache_home().map(|folder| folder.join("pumphouse"));
-    match Sandbox::new(SandboxSettings { cache, ..settings.clone() }) {
-        Err(error @ SandboxError::Cache(..)) => {
-            note(format!("warning: the compiled component won't be cached: {error}"));
-            Sandbox::new(settings)
-        }
-        result => result,
-    }
 }
 
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.

@@ -5,10 +5,10 @@ use pumphouse_contract::CallReport;
 use serde_json::{Value, json};
 
 use crate::args::Invoke;
-use crate::commands::effects::show::{as_json, in_full};
-use crate::commands::effects::{DATABASE_HINT, LocalCall, TransactionEnd};
-use crate::commands::render::{count, indented, result};
 use crate::exit::print;
+use crate::local::show::{as_json, in_full};
+use crate::local::{DATABASE_HINT, LocalCall, TransactionEnd};
+use crate::output::render::{count, indented, result};
 
 const GRANTS_HINT: &str =
     "invoke uses the grants of a configuration only with `--config pumphouse.toml`";

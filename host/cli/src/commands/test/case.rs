@@ -15,8 +15,8 @@ use pumphouse_contract::{Count, Message, Reason, Timestamp};
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
-use crate::commands::messages::SavedMessage;
 use crate::exit::InvalidConfig;
+use crate::messages::SavedMessage;
 
 pub(super) struct Case {
     /// The file's path in the folder of cases, without `.toml`.

@@ -10,7 +10,8 @@ use serde_json::Value;
 use similar::TextDiff;
 
 use super::case::{Exchange, Expected, ExpectedMessage};
-use crate::commands::{invoke, render};
+use crate::commands::invoke;
+use crate::output::render;
 
 /// Maximum number of lines that show the difference between two bodies.
 const MAX_DIFF_LINES: usize = 60;

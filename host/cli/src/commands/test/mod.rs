@@ -12,15 +12,12 @@ mod run;
 use std::time::Instant;
 
 use anyhow::Result;
+use pumphouse_build::CASES_FOLDER;
 
 use self::report::CaseResult;
 use self::run::Runner;
 use crate::args::{Build, Test};
 use crate::exit::{Exit, print};
-
-/// The folder of a project that has its test cases. Python can't import a name with a hyphen, so
-/// leaving it out of the component never removes code.
-pub(super) const CASES_FOLDER: &str = "test-cases";
 
 pub(crate) fn test(arguments: &Test) -> Result<Exit> {
     let results = run_cases(arguments);

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use pumphouse_build::CASES_FOLDER;
 use pumphouse_contract::CallReport;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::CASES_FOLDER;
 use super::case::Case;
 
 pub(super) struct CaseResult {

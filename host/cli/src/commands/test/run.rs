@@ -13,11 +13,14 @@ use super::case::Case;
 use super::difference;
 use super::mock::{ExampleKeys, PreparedResponses};
 use crate::args::Test;
-use crate::commands::effects::{self, LocalEffects};
-use crate::commands::handler_name::read_project_config;
 use crate::commands::invoke;
 use crate::exit::note;
 use crate::host;
+use crate::local::sandbox::{
+    HANDLER, create_sandbox, explain_if_slow, load_into, sandbox_settings,
+};
+use crate::local::{self, LocalEffects};
+use crate::remote::handler_name::read_project_config;
 
 pub(super) struct Runner {
     sandbox: Sandbox,
@@ -36,25 +39,25 @@ impl Runner {
         let handler = handler.transpose()?;
         let spec = match handler {
             Some(handler) => host::to_spec(&without_references(handler))?,
-            None => HandlerSpec::new(invoke::HANDLER, &component),
+            None => HandlerSpec::new(HANDLER, &component),
         };
 
         // Never the one in `grants.database`, which may be the real one.
         let database = match arguments.database.url_reader() {
-            Some(url) => Some(effects::open_database(url, spec.limits.deadline).await?),
+            Some(url) => Some(local::open_database(url, spec.limits.deadline).await?),
             None => None,
         };
-        let destinations = handler.map(effects::unconnected);
+        let destinations = handler.map(local::unconnected);
         let effects = LocalEffects { destinations, database, commits: false };
 
         let responses = Arc::new(PreparedResponses::default());
         let host = config.as_ref().map(|config| &config.host);
-        let sandbox = invoke::create_sandbox(SandboxSettings {
+        let sandbox = create_sandbox(SandboxSettings {
             http_mock: Some(responses.clone()),
             sts: Some(Arc::new(ExampleKeys)),
             // The mock is in this process. Building the project has already run its code.
             workers: None,
-            ..invoke::sandbox_settings(spec.limits.memory, host)
+            ..sandbox_settings(spec.limits.memory, host)
         })?;
         Ok(Self { sandbox, component, spec, responses, effects })
     }
@@ -69,8 +72,8 @@ impl Runner {
         spec.grants.secrets =
             secrets.map(|(name, value)| (name.clone(), SecretText::new(&**value))).collect();
 
-        let loading = invoke::load_into(&self.sandbox, &self.component, spec);
-        invoke::explain_if_slow(loading, |text| note(text)).await
+        let loading = load_into(&self.sandbox, &self.component, spec);
+        explain_if_slow(loading, |text| note(text)).await
     }
 
     /// Also returns the differences from what the case expects.
@@ -92,7 +95,7 @@ impl Runner {
         if call.needs_database
             && let Some(last) = problems.last_mut()
         {
-            *last = format!("{last}\nhint: {}", effects::DATABASE_HINT);
+            *last = format!("{last}\nhint: {}", local::DATABASE_HINT);
         }
         Ok((problems, call.report))
     }

@@ -9,12 +9,11 @@ use pumphouse_contract::canary::{CanaryCounts, CanaryPlan};
 use pumphouse_store::versions::{ChangeKind, History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
-use super::rollout::{POLL_INTERVAL, describe, get_patiently, wait_for_hosts};
-use super::spinner;
+use super::rollout::{POLL_INTERVAL, describe, get_patiently, spinner, wait_for_hosts};
 use crate::args::versions::Deploy;
-use crate::commands::client::Client;
-use crate::commands::render::count;
 use crate::exit::{Exit, print};
+use crate::output::render::count;
+use crate::remote::client::Client;
 
 const UNKNOWN: &str = "the canary has started, but its result is unknown; see `pumphouse history`";
 

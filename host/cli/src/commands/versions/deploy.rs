@@ -9,16 +9,15 @@ use pumphouse_admin::RollbackRequest;
 use pumphouse_store::versions::{Digest, History, HistoryEntry};
 
 use super::canary::wait_for_verdict;
-use super::rollout::wait_for_hosts;
-use super::spinner;
+use super::rollout::{spinner, wait_for_hosts};
 use crate::args::versions::{Deploy, Rollback};
 use crate::args::{Build, HostOptions, quote};
 use crate::commands::build::{build_component, refuse_other_entry};
-use crate::commands::client::Client;
-use crate::commands::handler_name::connect;
-use crate::commands::read;
 use crate::exit::{Exit, note, print, suggest};
 use crate::host;
+use crate::input::read;
+use crate::remote::client::Client;
+use crate::remote::handler_name::connect;
 
 /// `pumphouse new` writes this file.
 const EXAMPLE_MESSAGE: &str = "message.json";

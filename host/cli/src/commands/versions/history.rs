@@ -5,10 +5,10 @@ use pumphouse_store::versions::{History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
 use crate::args::versions;
-use crate::commands::handler_name::connect;
-use crate::commands::table::Column::{Left, Right};
-use crate::commands::table::table;
 use crate::exit::{Exit, print};
+use crate::output::table::Column::{Left, Right};
+use crate::output::table::table;
+use crate::remote::handler_name::connect;
 
 pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;

@@ -4,16 +4,16 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use indicatif::ProgressBar;
 use pumphouse_admin::{HostRollout, Rollout, RolloutState};
 use pumphouse_store::versions::{ChangeKind, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 use serde::de::DeserializeOwned;
 
-use super::spinner;
-use crate::commands::client::Client;
-use crate::commands::hosts::describe_unconfirmed;
-use crate::commands::render::count;
 use crate::exit::{Exit, note, print};
+use crate::output::render::count;
+use crate::remote::client::Client;
+use crate::remote::hosts::describe_unconfirmed;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Long enough for a load balancer to drop a dead host.
@@ -91,4 +91,11 @@ pub(super) fn describe(hosts: &[&HostRollout]) -> String {
         format!("  {}: {}", Escaped(&host.name), Escaped(problem))
     };
     hosts.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Shows a message while the command waits, if it runs in a terminal.
+pub(super) fn spinner(message: &'static str) -> ProgressBar {
+    let spinner = ProgressBar::new_spinner().with_message(message);
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    spinner
 }

@@ -6,25 +6,25 @@ use anyhow::Result;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
-use crate::commands::client::Client;
-use crate::commands::render::{list, text};
-use crate::commands::table::Column::Left;
-use crate::commands::table::table;
+use crate::output::render::{list, text};
+use crate::output::table::Column::Left;
+use crate::output::table::table;
+use crate::remote::client::Client;
 
 /// The status of the host that answers. It doesn't ask the store.
-pub(super) const LOCAL_STATUS: &str = "/status?local=true";
+pub(crate) const LOCAL_STATUS: &str = "/status?local=true";
 
-pub(super) const LIMITS_NOTE: &str = "\
+pub(crate) const LIMITS_NOTE: &str = "\
 messages_rate is for all hosts together. Concurrency, instances, memory, cpu and the other limits
 apply to each host.";
 
 /// Whether the host shares its store.
-pub(super) fn is_shared(client: &Client) -> Result<bool> {
+pub(crate) fn is_shared(client: &Client) -> Result<bool> {
     Ok(!list(&client.get(LOCAL_STATUS)?, "hosts").is_empty())
 }
 
 /// Names the hosts that haven't confirmed a change.
-pub(super) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
+pub(crate) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
     let names: Vec<_> = hosts.iter().map(|name| Escaped(name).to_string()).collect();
     let names = if names.is_empty() { "the other hosts".to_owned() } else { names.join(", ") };
     format!(
@@ -34,7 +34,7 @@ pub(super) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
 }
 
 /// A table of the hosts in a status, and one of their problems if they have any.
-pub(super) fn describe(hosts: &[Value]) -> String {
+pub(crate) fn describe(hosts: &[Value]) -> String {
     let columns = [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Left("NOTE")];
     let described = table(&columns, &hosts.iter().map(row).collect::<Vec<_>>());
 

@@ -5,7 +5,8 @@
 
 mod database;
 mod destinations;
-pub(super) mod show;
+pub(crate) mod sandbox;
+pub(crate) mod show;
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -15,43 +16,43 @@ use pumphouse_contract::ports::{CommitError, Effects, Interruption, Invocation, 
 use pumphouse_contract::{CallReport, Fault, FaultKind, Message, Outcome};
 use pumphouse_pump::{AddressedMessage, CallOutbox, NamedSinks, commit_within};
 
-pub(super) use self::database::{DATABASE_HINT, open_database};
+pub(crate) use self::database::{DATABASE_HINT, open_database};
 use self::database::{LocalDatabase, MissingDatabase, OpenTransaction};
-pub(super) use self::destinations::{connect, publish, unconnected};
+pub(crate) use self::destinations::{connect, publish, unconnected};
 
 /// What the calls of a local command may change.
 #[derive(Clone)]
-pub(super) struct LocalEffects {
+pub(crate) struct LocalEffects {
     /// `None` accepts any name.
-    pub(super) destinations: Option<Arc<NamedSinks>>,
-    pub(super) database: Option<LocalDatabase>,
+    pub(crate) destinations: Option<Arc<NamedSinks>>,
+    pub(crate) database: Option<LocalDatabase>,
     /// Whether an acknowledgement commits the transaction.
-    pub(super) commits: bool,
+    pub(crate) commits: bool,
 }
 
 /// The result of [`LocalEffects::call`].
-pub(super) struct LocalCall {
+pub(crate) struct LocalCall {
     /// Has a fault instead of an acknowledgement if the transaction can't be committed.
-    pub(super) report: CallReport,
+    pub(crate) report: CallReport,
     /// The messages that a host would publish.
-    pub(super) published: Vec<AddressedMessage>,
+    pub(crate) published: Vec<AddressedMessage>,
     /// The messages that a host would drop, because the answer isn't `ack`.
-    pub(super) dropped: Vec<AddressedMessage>,
+    pub(crate) dropped: Vec<AddressedMessage>,
     /// `None` without a database.
-    pub(super) transaction: Option<TransactionEnd>,
+    pub(crate) transaction: Option<TransactionEnd>,
     /// The handler tried to run a statement, but has no database.
-    pub(super) needs_database: bool,
+    pub(crate) needs_database: bool,
 }
 
 impl LocalCall {
-    pub(super) fn is_ack(&self) -> bool {
+    pub(crate) fn is_ack(&self) -> bool {
         is_ack(&self.report)
     }
 }
 
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum TransactionEnd {
+pub(crate) enum TransactionEnd {
     Committed,
     RolledBack,
     /// The connection failed during the commit, or the commit was late.
@@ -61,7 +62,7 @@ pub(super) enum TransactionEnd {
 impl LocalEffects {
     /// Calls the handler and ends its transaction, but publishes nothing. Fails if no transaction
     /// can begin.
-    pub(super) async fn call(
+    pub(crate) async fn call(
         &self,
         version: &dyn Version,
         invocation: Invocation,

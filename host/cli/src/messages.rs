@@ -1,23 +1,27 @@
-//! Reads files with messages, for `invoke` and `publish`.
+//! Reads messages from files, and encodes them for the admin API.
 
 use std::path::Path;
 
-use anyhow::{Context, Error, Result, ensure};
+use anyhow::{Context, Error, Result, bail, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use pumphouse_admin::{JsonMessage, MessageList};
+use pumphouse_config::format_size;
 use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names};
 use pumphouse_contract::{Count, Message, Timestamp};
+use pumphouse_embedded::{Limits, message_size};
 use serde_json::{Deserializer, Value, from_slice};
 
 /// A message from a file.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct SavedMessage {
-    pub(super) message: Message,
-    pub(super) source: String,
-    pub(super) count: Count,
+pub(crate) struct SavedMessage {
+    pub(crate) message: Message,
+    pub(crate) source: String,
+    pub(crate) count: Count,
 }
 
 impl SavedMessage {
-    pub(super) fn from_json(json: JsonMessage) -> Result<Self> {
+    pub(crate) fn from_json(json: JsonMessage) -> Result<Self> {
         let source = json.source.clone();
         let count = Count(json.delivery_count);
         Ok(Self { message: json.into_message().map_err(Error::msg)?, source, count })
@@ -34,18 +38,18 @@ impl SavedMessage {
 
     #[cfg(not(feature = "sqs"))]
     fn from_sqs(_: &Value) -> Result<Self> {
-        anyhow::bail!("it comes from SQS, and this program was built without the feature `sqs`")
+        bail!("it comes from SQS, and this program was built without the feature `sqs`")
     }
 
     /// The handler in a dead letter's `rejectedBy`: `tenant/name`.
-    pub(super) fn rejecting_handler(&self) -> Option<&str> {
+    pub(crate) fn rejecting_handler(&self) -> Option<&str> {
         let (_subscription, rest) =
             self.message.headers.text(names::REJECTED_BY)?.split_once('/')?;
         rest.split('@').next()
     }
 
     /// Turns a dead letter into its original, as the handler saw it in the last delivery.
-    pub(super) fn into_original(mut self) -> Self {
+    pub(crate) fn into_original(mut self) -> Self {
         let Message { id, headers, published_at, .. } = &mut self.message;
         if is_dead_letter(headers) {
             *id = headers.text(names::ORIGINAL_MESSAGE_ID).unwrap_or(id).to_owned();
@@ -62,10 +66,10 @@ impl SavedMessage {
 }
 
 /// Reads at least one message from a file, or from standard input for `-`.
-pub(super) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
+pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
     let name =
         if path.as_os_str() == "-" { "standard input".into() } else { path.to_string_lossy() };
-    let messages = parse(&super::read(path)?).with_context(|| {
+    let messages = parse(&crate::input::read(path)?).with_context(|| {
         format!(
             r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
         )
@@ -100,6 +104,23 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
             messages.push(SavedMessage::from_json(from_slice(text)?));
         }
     }
+}
+
+/// Checks the size first, because the host closes the connection during a request that is too
+/// large.
+pub(crate) fn to_request(message: &Message) -> Result<JsonMessage> {
+    let size = message_size(message);
+    let max = Limits::DURABLE.message_bytes;
+    if size > max {
+        bail!(
+            "the message has {size} bytes; the limit is {} ({max} bytes)",
+            format_size(max as u64)
+        );
+    }
+
+    // As text, a body can be six times as large in JSON.
+    let body_base64 = Some(STANDARD.encode(&message.body));
+    Ok(JsonMessage { body: None, body_base64, ..JsonMessage::new(message, "") })
 }
 
 #[cfg(test)]

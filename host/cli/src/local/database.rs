@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{
     Queryable, ReadUrl, SqlError, Statement, Transaction,
 };
 
-use crate::commands::invoke::HANDLER;
+use crate::local::sandbox::HANDLER;
 use crate::store;
 
 const IN_FAILED_TRANSACTION: &str = "25P02";

@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use super::show::to_message;
 use crate::args::HostOptions;
-use crate::commands::client::Client;
-use crate::commands::publish::to_request;
+use crate::messages::to_request;
+use crate::remote::client::Client;
 
 /// The handler's destinations, without their brokers. They know none of a broker's limits.
 pub(crate) fn unconnected(handler: &HandlerConfig) -> Arc<NamedSinks> {

@@ -6,23 +6,23 @@ use anyhow::{Context, Result, bail, ensure};
 use pumphouse_config::{Config, HandlerConfig};
 
 use crate::args::{CONFIG_FILE, HandlerOptions};
-use crate::commands::client::Client;
-use crate::commands::hosts::LOCAL_STATUS;
-use crate::commands::render::{list, text};
 use crate::host;
+use crate::output::render::{list, text};
+use crate::remote::client::Client;
+use crate::remote::hosts::LOCAL_STATUS;
 
 /// The most handlers that an error lists.
 const MAX_LISTED: usize = 10;
 
 /// Returns a client for the host, and the handler's name as `tenant/name`.
-pub(super) fn connect(options: &HandlerOptions) -> Result<(Client, String)> {
+pub(crate) fn connect(options: &HandlerOptions) -> Result<(Client, String)> {
     let client = Client::find(&options.host)?;
     let handler = find_handler(&client, options.handler.as_deref())?;
     Ok((client, handler))
 }
 
 /// Without a name, the current folder's counts. `pumphouse build` gives it to the component too.
-pub(super) fn find_handler(client: &Client, given: Option<&str>) -> Result<String> {
+pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<String> {
     let wanted = match given {
         Some(name) => name.to_owned(),
         None => folder_name()?,
@@ -35,7 +35,7 @@ pub(super) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
 }
 
 /// Finds `NAME` or `TENANT/NAME` in a configuration.
-pub(super) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'a HandlerConfig> {
+pub(crate) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'a HandlerConfig> {
     let all = Vec::from_iter(config.handlers.keys().cloned());
     ensure!(!all.is_empty(), "the configuration has no handlers");
     let name = complete(wanted, &all, "the configuration")?;
@@ -43,7 +43,7 @@ pub(super) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'
 }
 
 /// Returns nothing if the project configures no handler, as with a Lambda function.
-pub(super) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
+pub(crate) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
     let path = Path::new(CONFIG_FILE);
     let loaded = path.exists().then(|| host::load(path)).transpose()?;
     let config = loaded.map(|it| it.config).filter(|config| !config.handlers.is_empty());
@@ -66,7 +66,7 @@ fn complete(wanted: &str, all: &[String], owner: &str) -> Result<String> {
     }
 }
 
-pub(super) fn folder_name() -> Result<String> {
+pub(crate) fn folder_name() -> Result<String> {
     let folder = std::env::current_dir().context("can't read the current folder")?;
     Ok(folder.file_name().unwrap_or_default().to_string_lossy().into_owned())
 }

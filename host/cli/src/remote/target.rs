@@ -11,33 +11,33 @@ use crate::args::{HostOptions, parse_url};
 use crate::exit::InvalidConfig;
 use crate::host;
 
-pub(super) const URL_VARIABLE: &str = "PUMPHOUSE_URL";
-pub(super) const TOKEN_VARIABLE: &str = "PUMPHOUSE_TOKEN";
+pub(crate) const URL_VARIABLE: &str = "PUMPHOUSE_URL";
+pub(crate) const TOKEN_VARIABLE: &str = "PUMPHOUSE_TOKEN";
 const USE_URL: &str = "a running host keeps its earlier configuration; reach it with --url ADDRESS, by default \
      --url 127.0.0.1:9180";
 
 #[derive(Debug, PartialEq)]
-pub(super) struct Target {
+pub(crate) struct Target {
     /// `SCHEME://HOST:PORT`.
-    pub(super) url: String,
-    pub(super) token: Option<String>,
+    pub(crate) url: String,
+    pub(crate) token: Option<String>,
     /// Whether the address is that of a configuration file.
-    pub(super) is_configured: bool,
+    pub(crate) is_configured: bool,
 }
 
 /// Whether [`Target::find`] takes the host's address from the command line or the environment.
-pub(super) fn has_url(options: &HostOptions) -> bool {
+pub(crate) fn has_url(options: &HostOptions) -> bool {
     options.url.is_some() || (variable(URL_VARIABLE).is_some() && !options.config.is_given())
 }
 
 /// Whether the environment has a token.
-pub(super) fn has_token() -> bool {
+pub(crate) fn has_token() -> bool {
     variable(TOKEN_VARIABLE).is_some()
 }
 
 impl Target {
     /// The command line comes first, then the environment, then `pumphouse.toml`.
-    pub(super) fn find(options: &HostOptions) -> Result<Self> {
+    pub(crate) fn find(options: &HostOptions) -> Result<Self> {
         let configured = || Self::from_config(&load_config(options.config.path())?);
         let mut target = match (&options.url, variable(URL_VARIABLE)) {
             // The token in the environment belongs to the host in the environment.
@@ -117,12 +117,12 @@ impl Target {
         Self::plain(name, None)
     }
 
-    pub(super) fn plain(address: &str, token: Option<String>) -> Self {
+    pub(crate) fn plain(address: &str, token: Option<String>) -> Self {
         Self { url: format!("http://{address}"), token, is_configured: false }
     }
 }
 
-pub(super) fn variable(name: &str) -> Option<String> {
+pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 

@@ -8,7 +8,7 @@ use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
 /// The value at a path such as `last_error/times`. Empty if there is none.
-pub(super) fn text(entry: &Value, path: &str) -> String {
+pub(crate) fn text(entry: &Value, path: &str) -> String {
     match entry.pointer(&format!("/{path}")) {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => Escaped(text).to_string(),
@@ -16,23 +16,23 @@ pub(super) fn text(entry: &Value, path: &str) -> String {
     }
 }
 
-pub(super) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
+pub(crate) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
     entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }
 
 /// A number with its noun: `1 error`, `2 errors`.
-pub(super) fn count(number: u64, noun: &str) -> String {
+pub(crate) fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Puts each text of a list on a new, indented line.
-pub(super) fn indented(entry: &Value, field: &str) -> String {
+pub(crate) fn indented(entry: &Value, field: &str) -> String {
     let lines = list(entry, field).iter().filter_map(Value::as_str);
     lines.flat_map(|line| ["\n    ".to_owned(), Escaped(line).to_string()]).collect()
 }
 
 /// One line for each of a call's first messages, and one for the number of the others.
-pub(super) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> Vec<String> {
+pub(crate) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> Vec<String> {
     const MAX_SHOWN: usize = 10;
 
     let mut lines: Vec<_> = messages.iter().take(MAX_SHOWN).map(line).collect();
@@ -43,7 +43,7 @@ pub(super) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> 
 }
 
 /// The result of a call or a delivery, in one line.
-pub(super) fn result(entry: &Value) -> String {
+pub(crate) fn result(entry: &Value) -> String {
     let field = |name| text(entry, name);
     let time = |label, name| match entry.get(name).and_then(Value::as_u64) {
         Some(millis) => format!(", {label} {}", format_duration(Duration::from_millis(millis))),
@@ -60,7 +60,7 @@ pub(super) fn result(entry: &Value) -> String {
 }
 
 /// If an error advises granting a setting or a secret, returns the text before that advice.
-pub(super) fn before_value_advice(error: &str) -> Option<&str> {
+pub(crate) fn before_value_advice(error: &str) -> Option<&str> {
     let advice = ["add `grants.secrets.", "add `grants.settings."];
     let (problem, _) = advice.iter().find_map(|start| error.split_once(start))?;
     Some(problem.trim_end_matches([';', ' ']))

@@ -16,7 +16,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, AsSendBody, Body, Proxy, SendBody};
 
 use crate::args::HostOptions;
-use crate::commands::target::{TOKEN_VARIABLE, Target, URL_VARIABLE};
+use crate::remote::target::{TOKEN_VARIABLE, Target, URL_VARIABLE};
 
 /// Maximum duration of a request. Publishing waits for the disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -42,7 +42,7 @@ impl Client {
         Target::find(options).map(Self::new)
     }
 
-    pub(super) fn new(Target { url, token, is_configured }: Target) -> Self {
+    pub(crate) fn new(Target { url, token, is_configured }: Target) -> Self {
         let is_encrypted = url.starts_with("https:");
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))

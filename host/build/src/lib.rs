@@ -1,0 +1,69 @@
+//! Turns a project into one component, with the language's usual tools.
+//!
+//! Each language has a module that builds the code and chooses the files to bundle. The host
+//! compiles only the code, so a change to the files takes effect without compiling.
+//!
+//! Start at [`build`]. Below it are the languages, then the steps that they share (`script`, `wrap`,
+//! `bundle`, `tool`), and then `project`, which knows the user's folder.
+
+mod bundle;
+mod c;
+mod entry;
+mod file;
+mod go;
+mod host_files;
+mod javascript;
+mod project;
+mod python;
+mod rust;
+mod script;
+mod sources;
+mod tool;
+mod wrap;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+
+use crate::bundle::Built;
+pub use crate::entry::{read_entry, save_entry};
+use crate::file::{NEW_FILE_MODE, replace};
+pub use crate::project::{CASES_FOLDER, cache_home};
+use crate::project::{Language, Project};
+pub use crate::sources::{Snapshot, SourceFile, Sources};
+pub use crate::tool::{AlreadyReported, check_exit};
+pub use crate::wrap::wrap_module;
+
+/// The file that a build has written.
+#[derive(Debug)]
+pub struct Output {
+    /// Where the component is.
+    pub path: PathBuf,
+    /// Its size in bytes.
+    pub size: usize,
+}
+
+/// Builds the project in the current folder. `entry` is `MODULE.FUNCTION`, for Python and
+/// JavaScript. Without `output`, the component gets the folder's name.
+///
+/// # Errors
+/// [`AlreadyReported`] if a tool has explained the failure. Any other error is a text for the user.
+pub fn build(entry: Option<String>, output: Option<PathBuf>) -> Result<Output> {
+    let project = Project::open(".".as_ref(), entry)?;
+    let _lock = project.lock()?;
+    project.refuse_links()?;
+
+    let Built { mut component, files } = match project.language {
+        Language::Python => python::build(&project),
+        Language::JavaScript => javascript::build(&project),
+        Language::Rust => rust::build(&project),
+        Language::Go => go::build(&project),
+        Language::C => c::build(&project),
+    }?;
+    files.append_to(&mut component)?;
+
+    let path = output.unwrap_or_else(|| format!("{}.wasm", project.name).into());
+    replace(&path, &component, NEW_FILE_MODE)
+        .with_context(|| format!("can't write {}", path.display()))?;
+    Ok(Output { path, size: component.len() })
+}

@@ -1,0 +1,61 @@
+//! `pumphouse build` and `pumphouse wrap`. The crate `pumphouse_build` does the work.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
+
+use crate::args::{Build, CONFIG_FILE, Wrap};
+use crate::exit::{Exit, note, print};
+use crate::input::read;
+
+pub(crate) fn build(arguments: &Build) -> Result<Exit> {
+    build_component(arguments)?;
+
+    // With --output, the function may be one of several in this folder.
+    if let Build { entry: Some(entry), output: None } = arguments {
+        save_entry(CONFIG_FILE.as_ref(), entry).with_context(|| {
+            format!("can't save the entry point; set `build.entry` in {CONFIG_FILE} yourself")
+        })?;
+        note(format!("saved {entry} in {CONFIG_FILE}; `dev`, `test` and `deploy` use it too"));
+    }
+    Ok(Exit::Done)
+}
+
+/// Fails if the file of `--config` names another function than the one that the project builds.
+pub(super) fn refuse_other_entry(config: &Path) -> Result<()> {
+    let Some(entry) = read_entry(config)? else { return Ok(()) };
+    ensure!(
+        read_entry(CONFIG_FILE.as_ref())?.as_ref() == Some(&entry),
+        "`build.entry` counts only in the project's {CONFIG_FILE}, not in {}; run \
+         `pumphouse build --entry {entry} --output FILE`, and deploy that file",
+        config.display()
+    );
+    Ok(())
+}
+
+/// Returns the path of the component.
+pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
+    let entry = match &arguments.entry {
+        Some(entry) => Some(entry.clone()),
+        None => read_entry(CONFIG_FILE.as_ref())?,
+    };
+    let from = entry.as_ref().map(|entry| format!(" from {entry}")).unwrap_or_default();
+
+    let Output { path, size } = pumphouse_build::build(entry, arguments.output.clone())?;
+    print(format!("created {} ({} KiB){from}", path.display(), size.div_ceil(1024)));
+    Ok(path)
+}
+
+pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
+    let module = read(&arguments.module)?;
+    let path = arguments.module.display();
+    let component =
+        wrap_module(&module).with_context(|| format!("can't turn {path} into a component"))?;
+
+    let output = &arguments.output;
+    std::fs::write(output, &component)
+        .with_context(|| format!("can't write {}", output.display()))?;
+    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
+    Ok(Exit::Done)
+}

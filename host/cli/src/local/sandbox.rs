@@ -1,0 +1,97 @@
+//! Loads a component on the user's machine, without a host.
+
+use std::path::Path;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use pumphouse_config::Host;
+use pumphouse_contract::isolation::Isolation;
+use pumphouse_sandbox::{
+    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxError, SandboxSettings,
+};
+
+use crate::exit::note;
+use crate::{brokers, host};
+
+/// The cache keeps tenants apart, so all local commands use this name.
+pub(crate) const HANDLER: &str = "invoke/handler";
+
+/// A longer wait needs an explanation.
+const SLOW_LOAD: Duration = Duration::from_secs(3);
+
+/// Loads a component into a new sandbox, with the user's cache of compiled components.
+pub(crate) async fn load_component(
+    component: &Path,
+    spec: HandlerSpec,
+    host: Option<&Host>,
+) -> Result<(Sandbox, Arc<LoadedHandler>)> {
+    let sandbox = create_sandbox(sandbox_settings(spec.limits.memory, host))?;
+    let handler = load_into(&sandbox, component, spec).await?;
+    Ok((sandbox, handler))
+}
+
+/// Says why loading takes long, but only once in a process.
+pub(crate) async fn explain_if_slow<T>(loading: impl Future<Output = T>, show: fn(&str)) -> T {
+    static EXPLAINED: Once = Once::new();
+
+    let mut loading = std::pin::pin!(loading);
+    if let Ok(result) = tokio::time::timeout(SLOW_LOAD, &mut loading).await {
+        return result;
+    }
+    EXPLAINED.call_once(|| show("compiling; the first time can take a minute"));
+    loading.await
+}
+
+/// Loads a component with the limits and grants of `spec`.
+pub(crate) async fn load_into(
+    sandbox: &Sandbox,
+    component: &Path,
+    spec: HandlerSpec,
+) -> Result<Arc<LoadedHandler>> {
+    let spec =
+        HandlerSpec { name: HANDLER.to_owned(), component: Some(component.to_owned()), ..spec };
+    let handler = sandbox.load(spec).await?;
+    if let Some(problem) = handler.status().problem {
+        bail!("{problem}");
+    }
+    Ok(handler)
+}
+
+pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxSettings {
+    // The compiler's limits protect other tenants. Here there are none, and the user can press
+    // Ctrl-C.
+    let day = Duration::from_secs(86_400);
+    let worker = CompileWorker {
+        max_memory: 1 << 40,
+        max_cpu_time: day,
+        timeout: day,
+        ..host::worker_program().into()
+    };
+    let isolation = host.map(|host| host.isolation).unwrap_or_default();
+
+    SandboxSettings {
+        http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
+        admin_addresses: host.map(Host::listen_addresses).unwrap_or_default(),
+        sts: brokers::sts(),
+        max_instances: 2,
+        max_heavy_instances: 2,
+        // A pool that is too small for the component would hide what the component needs.
+        max_memory: max_memory.max(SandboxSettings::default().max_memory),
+        workers: (isolation == Isolation::Process).then(host::worker_program),
+        compile_mode: CompileMode::Worker(worker),
+        ..SandboxSettings::default()
+    }
+}
+
+/// Creates a sandbox that keeps compiled components in the user's cache.
+pub(crate) fn create_sandbox(settings: SandboxSettings) -> Result<Sandbox, SandboxError> {
+    let cache = pumphouse_build::cache_home().map(|folder| folder.join("pumphouse"));
+    match Sandbox::new(SandboxSettings { cache, ..settings.clone() }) {
+        Err(error @ SandboxError::Cache(..)) => {
+            note(format!("warning: the compiled component won't be cached: {error}"));
+            Sandbox::new(settings)
+        }
+        result => result,
+    }
+}

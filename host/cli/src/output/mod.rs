@@ -1,0 +1,4 @@
+//! Formats text for people.
+
+pub(crate) mod render;
+pub(crate) mod table;
