@@ -193,6 +193,16 @@ pub trait Source: Send + Sync {
     /// delivery count. Only called if [`Capabilities::extends_lease`] is true.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;
 
+    /// Waits until the source has lost this delivery before the end of its lease, for example with
+    /// the connection that it came from. The host then stops working on the message. By default,
+    /// that never happens.
+    ///
+    /// The future must be ready immediately if the delivery is already lost. It must be cheap and
+    /// cancel-safe, because the host asks several times for each message.
+    fn wait_until_lost<'a>(&'a self, _receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Decodes one of this source's rejected messages with its current settings, for a redrive.
     /// `None` if no setting affects how this source decodes messages.
     fn decode_again(&self, _message: &Message) -> Option<Result<Message, String>> {

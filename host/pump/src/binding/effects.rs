@@ -25,11 +25,12 @@ use tokio::time::{sleep, timeout};
 
 use super::canary::{MAX_NEW_DESTINATION_RETRIES, add_canary_prefix, strip_canary_prefix};
 use super::database::OpenTransaction;
-use super::publisher::{PendingMessages, PublishFailure};
+use super::publisher::PublishFailure;
 use super::{
     Attempt, Binding, Detour, Input, MustRelease, TimedReport, deduplicate, random_jitter,
     wait_for_others,
 };
+use crate::effects::pending::PendingMessages;
 use crate::health::OUTAGE_RETRY_DELAY;
 use crate::outbox::{self, CallOutbox};
 
@@ -327,7 +328,7 @@ impl Binding {
         loop {
             let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
             let result = wait_with_grace(input, published).await;
-            attempt.published = pending.confirmed();
+            attempt.published = pending.confirmed().into();
             match result? {
                 Ok(()) => return Ok(Ok(())),
                 Err(PublishFailure::Refused(why)) => return Ok(Err(why)),

@@ -3,26 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use pumphouse_contract::activity::PublishedMessage;
-use pumphouse_contract::ports::{
-    ChildSpan, Event, Observer, Operation, ProcessSpan, PublishError, Sink,
-};
-use pumphouse_contract::trace::TRACEPARENT;
-use pumphouse_contract::{Message, Outgoing, TraceContext};
-use tokio::time::{sleep, timeout};
+use pumphouse_contract::Message;
+use pumphouse_contract::ports::{Event, Observer, ProcessSpan, PublishError};
+use tokio::time::sleep;
 
+use crate::effects::pending::{PendingMessages, send};
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::outbox::{AddressedMessage, CallOutbox, NamedSinks};
 use crate::settings::{BindingSettings, Subscription};
-
-/// How many messages of one call are published at the same time. Sinks combine them into batches.
-const MAX_CONCURRENT: usize = 100;
-const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Why some messages aren't confirmed.
 pub(super) enum PublishFailure {
@@ -32,42 +22,6 @@ pub(super) enum PublishFailure {
     NewDestination(String),
     /// A destination refuses a message, although the message has passed its check.
     Refused(String),
-}
-
-/// The messages of one call, in the handler's order.
-pub(super) struct PendingMessages(Vec<Entry>);
-
-struct Entry {
-    addressed: Arc<AddressedMessage>,
-    is_confirmed: AtomicBool,
-}
-
-impl PendingMessages {
-    pub(super) fn new(messages: Vec<AddressedMessage>) -> Self {
-        let entry = |it| Entry { addressed: Arc::new(it), is_confirmed: AtomicBool::new(false) };
-        Self(messages.into_iter().map(entry).collect())
-    }
-
-    pub(super) fn confirmed(&self) -> Box<[PublishedMessage]> {
-        let confirmed = self.0.iter().filter(|entry| entry.is_confirmed.load(Ordering::Relaxed));
-        confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
-    }
-
-    /// The unconfirmed messages. Those with the same destination and key form a sequence (P-4).
-    fn sequences(&self) -> Vec<Vec<&Entry>> {
-        let mut sequences = Vec::new();
-        let mut by_key = BTreeMap::<_, Vec<_>>::new();
-
-        for entry in self.0.iter().filter(|entry| !entry.is_confirmed.load(Ordering::Relaxed)) {
-            let AddressedMessage { destination, message } = &*entry.addressed;
-            match &message.ordering_key {
-                Some(key) => by_key.entry((destination, key)).or_default().push(entry),
-                None => sequences.push(vec![entry]),
-            }
-        }
-        sequences.extend(by_key.into_values());
-        sequences
-    }
 }
 
 /// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
@@ -114,9 +68,7 @@ impl Publisher {
 
     /// Records that the active version needs the destinations of these messages.
     pub(super) fn require_destinations(&self, pending: &PendingMessages) {
-        let is_used =
-            |name: &Arc<str>| pending.0.iter().any(|it| it.addressed.destination == *name);
-        self.new_destinations.lock().retain(|name| !is_used(name));
+        self.new_destinations.lock().retain(|name| !pending.has_destination(name));
     }
 
     /// Tries each unconfirmed message once. If there is both an outage and a refusal, returns the
@@ -126,17 +78,13 @@ impl Publisher {
         pending: &PendingMessages,
         span: Option<&dyn ProcessSpan>,
     ) -> Result<(), PublishFailure> {
-        let sequences = pending.sequences().into_iter();
-        let sequences: Vec<_> = sequences.map(|it| self.publish_in_order(it, span)).collect();
-        let mut results = stream::iter(sequences).buffer_unordered(MAX_CONCURRENT);
+        let publish = |addressed| self.publish(addressed, span);
+        let failures = pending.publish_with(publish).await;
 
-        let mut overall = Ok(());
-        while let Some(result) = results.next().await {
-            if overall.is_ok() || matches!(result, Err(PublishFailure::Outage)) {
-                overall = result;
-            }
+        if failures.iter().any(|failure| matches!(failure, PublishFailure::Outage)) {
+            return Err(PublishFailure::Outage);
         }
-        overall
+        failures.into_iter().next().map_or(Ok(()), Err)
     }
 
     /// Waits until all destinations are available. Cancel-safe.
@@ -160,25 +108,13 @@ impl Publisher {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }
 
-    async fn publish_in_order(
-        &self,
-        sequence: Vec<&Entry>,
-        span: Option<&dyn ProcessSpan>,
-    ) -> Result<(), PublishFailure> {
-        for entry in sequence {
-            self.publish(&entry.addressed, span).await?;
-            entry.is_confirmed.store(true, Ordering::Relaxed);
-        }
-        Ok(())
-    }
-
     async fn publish(
         &self,
         addressed: &Arc<AddressedMessage>,
         span: Option<&dyn ProcessSpan>,
     ) -> Result<(), PublishFailure> {
         let destination = &*addressed.destination;
-        let result = self.send(addressed, span).await;
+        let result = send(&self.destinations, addressed, span).await;
 
         self.observer.record(match result {
             Ok(()) => Event::Published { destination },
@@ -206,28 +142,6 @@ impl Publisher {
         }
     }
 
-    async fn send(
-        &self,
-        addressed: &AddressedMessage,
-        parent: Option<&dyn ProcessSpan>,
-    ) -> Result<(), PublishError> {
-        let AddressedMessage { destination, message } = addressed;
-        let Some(sink) = self.destinations.get(destination) else {
-            return Err(PublishError::Refused(destination.to_string(), "it isn't granted".into()));
-        };
-
-        let mut message = message.clone();
-        let span = parent.and_then(|parent| start_send(parent, &**sink, &mut message));
-
-        let answer = timeout(PUBLISH_TIMEOUT, sink.publish(message)).await.unwrap_or_else(|_| {
-            Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
-        });
-        if let Some(span) = span {
-            span.end((&answer).into());
-        }
-        answer.map(drop)
-    }
-
     fn dependency(&self, destination: &Arc<str>) -> Dependency {
         Dependency::Destination { handler: self.handler.clone(), name: destination.clone() }
     }
@@ -249,22 +163,4 @@ impl Publisher {
             self.health.end_outage(&self.subscription, &dependency);
         }
     }
-}
-
-/// Starts the span of a publish, and makes it the parent of the next stage. A message keeps a
-/// context that its handler has chosen, or that an earlier delivery has stored.
-fn start_send(
-    parent: &dyn ProcessSpan,
-    sink: &dyn Sink,
-    message: &mut Outgoing,
-) -> Option<Box<dyn ChildSpan>> {
-    let context = TraceContext::of(&message.headers);
-    if context != Some(parent.context()) {
-        return parent.start_child(Operation::Send { sink, link: context });
-    }
-
-    let span = parent.start_child(Operation::Send { sink, link: None })?;
-    // The size stays the same, so the destination's check still holds.
-    message.headers.set(TRACEPARENT, span.context().to_string());
-    Some(span)
 }

@@ -1,0 +1,136 @@
+//! Publishes the messages of one call, and remembers which of them are confirmed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::ports::{ChildSpan, Operation, ProcessSpan, PublishError, Sink};
+use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::{Outgoing, TraceContext};
+use tokio::time::timeout;
+
+use crate::outbox::{AddressedMessage, NamedSinks};
+
+/// How many messages of one call are published at the same time. Sinks combine them into batches.
+const MAX_CONCURRENT: usize = 100;
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The messages of one call, in the handler's order.
+pub struct PendingMessages(Vec<Entry>);
+
+struct Entry {
+    addressed: Arc<AddressedMessage>,
+    is_confirmed: AtomicBool,
+}
+
+impl PendingMessages {
+    /// None of the messages is confirmed yet.
+    #[must_use]
+    pub fn new(messages: Vec<AddressedMessage>) -> Self {
+        let entry = |it| Entry { addressed: Arc::new(it), is_confirmed: AtomicBool::new(false) };
+        Self(messages.into_iter().map(entry).collect())
+    }
+
+    /// Tries to publish each unconfirmed message once.
+    ///
+    /// # Errors
+    /// The first failure. Other messages may have been published.
+    pub async fn publish_to(&self, destinations: &NamedSinks) -> Result<(), PublishError> {
+        let errors = self.publish_with(|addressed| send(destinations, addressed, None)).await;
+        errors.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Passes each unconfirmed message to `publish`, and returns the errors. After an error, the
+    /// later messages with the same destination and key stay unsent, so that they don't overtake.
+    pub(crate) async fn publish_with<'a, E, F: Future<Output = Result<(), E>>>(
+        &'a self,
+        publish: impl Fn(&'a Arc<AddressedMessage>) -> F,
+    ) -> Vec<E> {
+        let publish = &publish;
+        let mut sequences = Vec::new();
+        for sequence in self.sequences() {
+            sequences.push(async move {
+                for entry in sequence {
+                    publish(&entry.addressed).await?;
+                    entry.is_confirmed.store(true, Ordering::Relaxed);
+                }
+                Ok(())
+            });
+        }
+
+        let results: Vec<_> =
+            stream::iter(sequences).buffer_unordered(MAX_CONCURRENT).collect().await;
+        results.into_iter().filter_map(Result::err).collect()
+    }
+
+    pub(crate) fn has_destination(&self, name: &str) -> bool {
+        self.0.iter().any(|entry| *entry.addressed.destination == *name)
+    }
+
+    /// The messages that their destinations have confirmed.
+    #[must_use]
+    pub fn confirmed(&self) -> Vec<PublishedMessage> {
+        let confirmed = self.0.iter().filter(|entry| entry.is_confirmed.load(Ordering::Relaxed));
+        confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
+    }
+
+    /// The unconfirmed messages. Those with the same destination and key form a sequence (P-4).
+    fn sequences(&self) -> Vec<Vec<&Entry>> {
+        let mut sequences = Vec::new();
+        let mut by_key = BTreeMap::<_, Vec<_>>::new();
+
+        for entry in self.0.iter().filter(|entry| !entry.is_confirmed.load(Ordering::Relaxed)) {
+            let AddressedMessage { destination, message } = &*entry.addressed;
+            match &message.ordering_key {
+                Some(key) => by_key.entry((destination, key)).or_default().push(entry),
+                None => sequences.push(vec![entry]),
+            }
+        }
+        sequences.extend(by_key.into_values());
+        sequences
+    }
+}
+
+/// Sends one message to its destination, and waits for the confirmation.
+pub(crate) async fn send(
+    destinations: &NamedSinks,
+    addressed: &AddressedMessage,
+    parent: Option<&dyn ProcessSpan>,
+) -> Result<(), PublishError> {
+    let AddressedMessage { destination, message } = addressed;
+    let Some(sink) = destinations.get(destination) else {
+        return Err(PublishError::Refused(destination.to_string(), "it isn't granted".into()));
+    };
+
+    let mut message = message.clone();
+    let span = parent.and_then(|parent| start_send(parent, &**sink, &mut message));
+
+    let answer = timeout(PUBLISH_TIMEOUT, sink.publish(message)).await.unwrap_or_else(|_| {
+        Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
+    });
+    if let Some(span) = span {
+        span.end((&answer).into());
+    }
+    answer.map(drop)
+}
+
+/// Starts the span of a publish, and makes it the parent of the next stage. A message keeps a
+/// context that its handler has chosen, or that an earlier delivery has stored.
+fn start_send(
+    parent: &dyn ProcessSpan,
+    sink: &dyn Sink,
+    message: &mut Outgoing,
+) -> Option<Box<dyn ChildSpan>> {
+    let context = TraceContext::of(&message.headers);
+    if context != Some(parent.context()) {
+        return parent.start_child(Operation::Send { sink, link: context });
+    }
+
+    let span = parent.start_child(Operation::Send { sink, link: None })?;
+    // The size stays the same, so the destination's check still holds.
+    message.headers.set(TRACEPARENT, span.context().to_string());
+    Some(span)
+}

@@ -1,0 +1,193 @@
+//! The table that keeps the lease of every message that the host has received.
+//!
+//! A broker hides a delivered message from other readers until its lease ends. Pumps and
+//! dead-letter jobs insert each delivery here, and get a [`LeasedDelivery`]. As long as that handle
+//! exists, the table extends the lease, whatever the message waits for. The handle also *settles*
+//! the delivery: it tells the broker to remove the message, or to deliver it again.
+//!
+//! Two background tasks talk to the broker: `keeper.rs` extends leases, and `settler.rs` sends
+//! settlements in batches.
+
+mod keeper;
+mod settler;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use pumphouse_contract::ports::{Action, Settlement, Source};
+use pumphouse_contract::{Clock, Delivery, Message};
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+pub use self::keeper::LeaseSettings;
+use self::keeper::{Entry, Keeper, QueueKey};
+use self::settler::SettleQueue;
+pub use self::settler::Unsettled;
+use crate::progress::Progress;
+
+/// The leases of the deliveries from one source.
+pub struct LeaseTable {
+    keeper: Arc<Keeper>,
+    _keeper_task: AbortOnDropHandle<()>,
+    settle_queue: SettleQueue,
+}
+
+impl LeaseTable {
+    /// Starts a table on the current runtime. It works until it and all its handles are dropped.
+    #[must_use]
+    pub fn start(
+        source: Arc<dyn Source>,
+        clock: Arc<dyn Clock>,
+        settings: LeaseSettings,
+    ) -> Arc<Self> {
+        Self::start_with_progress(source, clock, settings, Arc::default())
+    }
+
+    /// Starts a table whose settlements wait briefly for the messages that `progress` counts as
+    /// undecided, so that they can share a request.
+    pub(crate) fn start_with_progress(
+        source: Arc<dyn Source>,
+        clock: Arc<dyn Clock>,
+        settings: LeaseSettings,
+        progress: Arc<Progress>,
+    ) -> Arc<Self> {
+        let settle_queue = SettleQueue::start(source.clone(), clock.clone(), settings, progress);
+        let keeper = Arc::new(Keeper::new(source, clock, settings));
+        let _keeper_task = AbortOnDropHandle::new(tokio::spawn(keeper.clone().run()));
+        Arc::new(Self { keeper, _keeper_task, settle_queue })
+    }
+
+    /// Keeps the lease of a delivery until it is settled, or until the handle is dropped.
+    #[must_use]
+    pub fn insert(self: &Arc<Self>, delivery: Delivery) -> LeasedDelivery {
+        let entry = Arc::new(Entry::new(delivery));
+        let queue_key = self.keeper.add(&entry);
+        LeasedDelivery { table: self.clone(), entry, queue_key }
+    }
+
+    /// Makes all settlements fail that aren't sent yet, so that the source can be closed.
+    pub fn stop_settling(&self) {
+        self.settle_queue.stop();
+    }
+}
+
+/// A delivery in a [`LeaseTable`]. If it is dropped without a settlement, the broker delivers the
+/// message again when the lease ends.
+pub struct LeasedDelivery {
+    table: Arc<LeaseTable>,
+    entry: Arc<Entry>,
+    /// `None` if the source can't extend leases.
+    queue_key: Option<QueueKey>,
+}
+
+impl LeasedDelivery {
+    /// The message.
+    #[must_use]
+    pub fn message(&self) -> &Arc<Message> {
+        &self.entry.delivery.message
+    }
+
+    /// The delivery as it was received. Its `lease` doesn't show extensions.
+    #[must_use]
+    pub fn delivery(&self) -> &Delivery {
+        &self.entry.delivery
+    }
+
+    /// The time until the lease ends, unless it is extended again.
+    #[must_use]
+    pub fn time_left(&self) -> Duration {
+        self.table.keeper.time_left(&self.entry)
+    }
+
+    /// The longest delay that the broker still accepts in a release of this delivery.
+    #[must_use]
+    pub fn max_delay(&self) -> Duration {
+        self.table.keeper.max_delay(&self.entry)
+    }
+
+    /// Whether another reader may already have the message.
+    #[must_use]
+    pub fn has_expired(&self) -> bool {
+        self.time_left().is_zero() || self.lost_by_source().now_or_never().is_some()
+    }
+
+    /// Whether work that takes this long may start. A lease that can be extended covers any work.
+    /// But if it has nearly ended, for example because the host was frozen, this function waits to
+    /// see whether the extension succeeds. Cancel-safe.
+    pub async fn covers(&self, work: Duration) -> bool {
+        if self.lost_by_source().now_or_never().is_some() {
+            return false;
+        }
+        if !self.is_extendable() {
+            return self.usable_time() > work;
+        }
+
+        if self.usable_time().is_zero() {
+            let is_known = || self.entry.is_given_up() || !self.usable_time().is_zero();
+            Box::pin(self.entry.wait_until(is_known)).await;
+        }
+        !self.entry.is_given_up()
+    }
+
+    /// Waits until the lease no longer [covers](Self::covers) work that takes this long: the broker
+    /// won't extend it, or the source has lost the message. Cancel-safe.
+    pub async fn lost(&self, work: Duration) {
+        let runs_out = async {
+            if self.is_extendable() {
+                self.entry.wait_until(|| self.entry.is_given_up()).await;
+            } else {
+                sleep(self.usable_time().saturating_sub(work)).await;
+            }
+        };
+        tokio::select! {
+            () = runs_out => {}
+            () = self.lost_by_source() => {}
+        }
+    }
+
+    /// Removes or releases the message, and waits for the broker's confirmation. Concurrent
+    /// settlements share requests.
+    ///
+    /// # Errors
+    /// The broker refuses, or all tries have failed. The table then still keeps the lease.
+    pub async fn settle(&self, action: Action) -> Result<(), Unsettled> {
+        self.settle_and_notify(action, || ()).await
+    }
+
+    /// Like [`Self::settle`], but calls `on_queued` as soon as the settlement is in the queue for
+    /// the broker. That takes a while only if the broker is far behind.
+    pub(crate) async fn settle_and_notify(
+        &self,
+        action: Action,
+        on_queued: impl FnOnce(),
+    ) -> Result<(), Unsettled> {
+        let _no_extension = self.entry.request_lock.lock().await;
+
+        let settlement = Settlement { receipt: self.delivery().receipt.clone(), action };
+        self.table.settle_queue.settle(settlement, self.entry.lease_end(), on_queued).await?;
+        self.entry.give_up();
+        Ok(())
+    }
+
+    pub(crate) fn is_extendable(&self) -> bool {
+        self.queue_key.is_some()
+    }
+
+    fn usable_time(&self) -> Duration {
+        self.table.keeper.usable_time(&self.entry)
+    }
+
+    fn lost_by_source(&self) -> impl Future<Output = ()> {
+        self.table.keeper.source.wait_until_lost(&self.delivery().receipt)
+    }
+}
+
+impl Drop for LeasedDelivery {
+    fn drop(&mut self) {
+        self.entry.give_up();
+        if let Some(key) = self.queue_key {
+            self.table.keeper.remove(key);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Sends settlements to the broker in batches, and retries those that fail.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{SettleError, SettleFailure, Settlement, Source};
+use pumphouse_contract::{Clock, Mono};
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::{JoinHandle, yield_now};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::keeper::LeaseSettings;
+use crate::progress::Progress;
+
+/// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
+/// pump receives less.
+const MAX_QUEUED: usize = 1024;
+/// Maximum number of concurrent requests to the broker.
+const MAX_REQUESTS: usize = 8;
+/// Delay before the first retry. Three tries then take more than a second: long enough to
+/// reconnect on a busy machine.
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
+/// Each further delay is longer by this factor.
+const RETRY_FACTOR: u32 = 3;
+
+/// Why the broker hasn't confirmed a settlement.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unsettled {
+    /// How the last try failed.
+    pub failure: SettleFailure,
+    /// The broker's message.
+    pub text: String,
+    /// Whether there were earlier tries. One of them may have succeeded, with its answer lost.
+    pub was_retried: bool,
+}
+
+struct Pending {
+    settlement: Settlement,
+    /// A retry after this time is useless.
+    lease_end: Mono,
+    done: oneshot::Sender<Result<(), Unsettled>>,
+}
+
+/// Passes settlements to the task of the [`Settler`].
+pub(super) struct SettleQueue {
+    sender: mpsc::Sender<Pending>,
+    task: JoinHandle<()>,
+}
+
+impl SettleQueue {
+    pub(super) fn start(
+        source: Arc<dyn Source>,
+        clock: Arc<dyn Clock>,
+        settings: LeaseSettings,
+        progress: Arc<Progress>,
+    ) -> Self {
+        let (sender, queue) = mpsc::channel(MAX_QUEUED);
+        let settler = Arc::new(Settler { source, clock, settings, progress });
+        Self { sender, task: tokio::spawn(settler.run(queue)) }
+    }
+
+    pub(super) fn stop(&self) {
+        self.task.abort();
+    }
+
+    /// Waits for room in the queue, calls `on_queued`, and waits for the broker's answer.
+    pub(super) async fn settle(
+        &self,
+        settlement: Settlement,
+        lease_end: Mono,
+        on_queued: impl FnOnce(),
+    ) -> Result<(), Unsettled> {
+        let (done, answer) = oneshot::channel();
+        let pending = Pending { settlement, lease_end, done };
+
+        // If the task has stopped, `pending` is dropped here, which makes `answer` fail.
+        if let Err(TrySendError::Full(pending)) = self.sender.try_send(pending) {
+            let _ = Box::pin(self.sender.send(pending)).await;
+        }
+        on_queued();
+
+        answer.await.unwrap_or_else(|_| {
+            let text = "the subscription stopped before it was settled".to_owned();
+            Err(Unsettled { failure: SettleFailure::Retry, text, was_retried: false })
+        })
+    }
+}
+
+struct Settler {
+    source: Arc<dyn Source>,
+    clock: Arc<dyn Clock>,
+    settings: LeaseSettings,
+    progress: Arc<Progress>,
+}
+
+impl Settler {
+    /// Runs until the [`SettleQueue`] is stopped or dropped.
+    async fn run(self: Arc<Self>, mut queue: mpsc::Receiver<Pending>) {
+        let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
+
+        while let Some(first) = queue.recv().await {
+            let batch = self.collect(first, &mut queue).await;
+            let Ok(permit) = requests.clone().acquire_owned().await else { return };
+
+            let settler = self.clone();
+            tokio::spawn(async move {
+                settler.settle(batch).await;
+                drop(permit);
+            });
+        }
+    }
+
+    /// Collects a batch. Waits briefly for more settlements while messages are still undecided.
+    async fn collect(&self, first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
+        let capabilities = *self.source.capabilities();
+        let until = Instant::now() + capabilities.settle_linger;
+        let mut batch = Vec::with_capacity(capabilities.settle_batch.min(64));
+        batch.push(first);
+
+        // Yield, so that finished calls are collected together. With a linger, the wait below does
+        // that, and yielding here too would cost about a tenth of the rate on SQS.
+        if capabilities.settle_linger.is_zero() {
+            yield_now().await;
+        }
+
+        while batch.len() < capabilities.settle_batch {
+            if let Ok(next) = queue.try_recv() {
+                batch.push(next);
+            } else if capabilities.settle_linger.is_zero() || self.progress.undecided() == 0 {
+                break;
+            } else {
+                match timeout_at(until, queue.recv()).await {
+                    Ok(Some(next)) => batch.push(next),
+                    Ok(None) | Err(_) => break,
+                }
+                yield_now().await;
+            }
+        }
+        batch
+    }
+
+    /// Settles a batch. Retries what may still succeed.
+    async fn settle(&self, mut batch: Vec<Pending>) {
+        let mut delay = FIRST_RETRY_DELAY;
+        for try_number in 1..=self.settings.settle_tries.max(1) {
+            batch = self.send(batch, try_number).await;
+            if batch.is_empty() {
+                return;
+            }
+            sleep(delay).await;
+            delay = delay.saturating_mul(RETRY_FACTOR);
+        }
+    }
+
+    /// Sends a batch to the broker. Returns the settlements to retry.
+    async fn send(&self, batch: Vec<Pending>, try_number: u32) -> Vec<Pending> {
+        let settlements: Vec<_> = batch.iter().map(|one| one.settlement.clone()).collect();
+        let request = timeout(self.settings.request_timeout, self.source.settle(settlements));
+        let mut results = VecDeque::from(request.await.unwrap_or_default());
+
+        let mut retry = Vec::new();
+        for pending in batch {
+            match results.pop_front().unwrap_or_else(|| Err(no_answer(&pending))) {
+                Err(error) if self.can_retry(&error, &pending, try_number) => {
+                    retry.push(Pending { settlement: error.settlement, ..pending });
+                }
+                Err(SettleError { failure, text, .. }) => {
+                    let _ = pending.done.send(Err(Unsettled {
+                        failure,
+                        text,
+                        was_retried: try_number > 1,
+                    }));
+                }
+                Ok(()) => _ = pending.done.send(Ok(())),
+            }
+        }
+        retry
+    }
+
+    fn can_retry(&self, error: &SettleError, pending: &Pending, try_number: u32) -> bool {
+        error.failure == SettleFailure::Retry
+            && try_number < self.settings.settle_tries
+            && self.clock.mono() < pending.lease_end
+    }
+}
+
+fn no_answer(pending: &Pending) -> SettleError {
+    SettleError {
+        settlement: pending.settlement.clone(),
+        failure: SettleFailure::Retry,
+        text: "no answer in time".to_owned(),
+    }
+}
