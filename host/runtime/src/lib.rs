@@ -27,7 +27,7 @@
 //!
 //! | layer | modules |
 //! |---|---|
-//! | starts and stops everything | `builder`, `host` |
+//! | starts and stops everything | `builder`, `host`, `config_watcher` |
 //! | acts on a running host | `api`, `tasks`, `reload`, `starter` (creates the pumps), `report` |
 //! | collects what they share | `services` |
 //! | follows the subscriptions and their handlers | `versions`, `rotation`, `timeline` |
@@ -37,6 +37,7 @@
 
 mod api;
 mod builder;
+mod config_watcher;
 mod connections;
 mod error;
 mod handlers;
@@ -54,9 +55,10 @@ mod tasks;
 mod timeline;
 mod values;
 mod versions;
-mod watch;
+pub mod watch;
 
 pub use builder::Builder;
+pub use config_watcher::ConfigWatcher;
 pub use connections::Connections;
 pub use connections::databases::url_reader;
 pub use error::{Error, Result};
@@ -71,4 +73,3 @@ pub use pumphouse_store::Store;
 pub use reload::log_warnings;
 pub use state_folder::private::make_private;
 pub use state_folder::token;
-pub use watch::FileWatcher;

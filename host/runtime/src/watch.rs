@@ -1,113 +1,135 @@
-//! Notices changes to the configuration file.
+//! Notices when files have changed and are no longer being written. The configuration, the handlers'
+//! components and the sources in `pumphouse dev` are all watched this way.
+//!
+//! It polls, because notifications miss changes on network file systems and behind links. Programs
+//! write a file in several steps, so a change counts only when two scans in a row agree.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
-use pumphouse_sandbox::Fingerprint;
+use rustix::time::{ClockId, clock_gettime};
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
 
-/// How often to check a file.
+use crate::error::run_blocking;
+
+/// How often a host checks its files.
 pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Larger files can't be configurations, so they aren't read for a comparison.
-const MAX_FILE_BYTES: u64 = 16 << 20;
+/// Scans for one [`Watch`]. Returns false when that has ended.
+type Check = Box<dyn Fn() -> bool + Send>;
 
-/// Detects when a file has changed and is no longer being written.
-pub struct FileWatcher {
-    path: PathBuf,
-    loaded: Fingerprint,
-    last_seen: Fingerprint,
-    /// The content after the last change of metadata.
-    content: RepeatCounter<Vec<u8>>,
-}
+/// One task that scans for many watches. It ends when the last clone is dropped.
+#[derive(Debug, Clone)]
+pub struct Scanner(mpsc::UnboundedSender<Check>);
 
-impl FileWatcher {
-    /// Create it before reading the file, so that no change is missed.
-    pub fn new(path: PathBuf) -> Self {
-        let loaded = Fingerprint::read(&path);
-        Self { path, loaded, last_seen: loaded, content: RepeatCounter::default() }
+impl Scanner {
+    /// `delay` gets the processor time of a scan, and says how long to wait before the next one.
+    /// Needs a Tokio runtime.
+    pub fn start(delay: impl Fn(Duration) -> Duration + Send + 'static) -> Self {
+        let (sender, added) = mpsc::unbounded_channel();
+        tokio::spawn(scan_repeatedly(added, delay));
+        Self(sender)
     }
 
-    /// Waits for the next change.
-    pub async fn changed(&mut self) {
+    /// Watches the metadata that `read` returns, until that is `None`. The first scan compares it
+    /// with `known`.
+    pub fn watch<T>(&self, known: T, read: impl Fn() -> Option<T> + Send + 'static) -> Watch<T>
+    where
+        T: Clone + PartialEq + Send + Sync + 'static,
+    {
+        let (sender, scans) = watch::channel(Scan { before: known.clone(), now: known });
+        drop(self.0.send(Box::new(move || {
+            let Some(now) = read() else { return false };
+            sender.send_if_modified(|scan| scan.advance(now));
+            true
+        })));
+        Watch { scans, content: None, repeats: 0 }
+    }
+}
+
+/// The metadata that the last two scans have found.
+#[derive(Clone)]
+pub struct Scan<T> {
+    pub(crate) before: T,
+    pub(crate) now: T,
+}
+
+impl<T: PartialEq> Scan<T> {
+    /// Returns whether to wake the watch: for each change, and once more when the changes end.
+    fn advance(&mut self, now: T) -> bool {
+        let was_changing = self.is_changing();
+        self.before = std::mem::replace(&mut self.now, now);
+        was_changing || self.is_changing()
+    }
+
+    fn is_changing(&self) -> bool {
+        self.before != self.now
+    }
+}
+
+/// The changes of a file or a folder. A clone sees the same ones, and hides none from the original.
+#[derive(Clone)]
+pub struct Watch<T> {
+    scans: watch::Receiver<Scan<T>>,
+    /// The content after the last change of metadata, and how often it was found again since.
+    content: Option<Vec<u8>>,
+    repeats: u64,
+}
+
+impl<T: Clone + PartialEq> Watch<T> {
+    /// Waits until a change is complete, and returns the new metadata. `None` if the watch has
+    /// ended. Cancel-safe.
+    ///
+    /// On some network file systems, the metadata never stops changing. So a change is also complete
+    /// if `read_content` finds the same bytes twice in a row. It returns `None` if it can't tell.
+    pub async fn written<F>(&mut self, read_content: impl Fn(&Scan<T>) -> F) -> Option<T>
+    where
+        F: Future<Output = Option<Vec<u8>>>,
+    {
         loop {
-            tokio::time::sleep(SCAN_INTERVAL).await;
-            if self.has_changed() {
-                return;
+            self.scans.changed().await.ok()?;
+            let scan = self.scans.borrow_and_update().clone();
+            if !scan.is_changing() {
+                return Some(scan.now);
+            }
+
+            let content = read_content(&scan).await;
+            let is_repeat = content.is_some() && content == self.content;
+            self.repeats = if is_repeat { self.repeats + 1 } else { 0 };
+            self.content = content;
+            if self.repeats == 1 {
+                return Some(scan.now);
             }
         }
     }
 
-    /// Whether the file has changed since it was last loaded, but not since the last check.
-    fn has_changed(&mut self) -> bool {
-        let now = Fingerprint::read(&self.path);
-        let is_stable = std::mem::replace(&mut self.last_seen, now) == now;
-        let is_new = now != self.loaded && now != Fingerprint::default();
-        let has_changed = is_new
-            && (is_stable || self.read().is_some_and(|bytes| self.content.record(bytes) == 2));
-        if has_changed {
-            self.loaded = now;
-        }
-        has_changed
-    }
-
-    fn read(&self) -> Option<Vec<u8>> {
-        let is_readable = (1..=MAX_FILE_BYTES).contains(&self.last_seen.size);
-        is_readable.then(|| std::fs::read(&self.path))?.ok()
+    pub(crate) fn last_scan(&self) -> Scan<T> {
+        self.scans.borrow().clone()
     }
 }
 
-/// Detects that a file is no longer being written although its [`Fingerprint`] keeps changing, as
-/// it does on some network file systems.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct RepeatCounter<T> {
-    content: T,
-    scans: u32,
-}
+async fn scan_repeatedly(
+    mut added: mpsc::UnboundedReceiver<Check>,
+    delay: impl Fn(Duration) -> Duration,
+) {
+    let mut checks = Vec::new();
+    let mut cpu_time = Duration::ZERO;
+    while !added.is_closed() {
+        sleep(delay(cpu_time)).await;
+        checks.extend(std::iter::from_fn(|| added.try_recv().ok()));
 
-impl<T: PartialEq> RepeatCounter<T> {
-    /// Returns how many scans in a row have found this content, including this one.
-    pub(crate) fn record(&mut self, content: T) -> u32 {
-        self.scans = if content == self.content { self.scans.saturating_add(1) } else { 1 };
-        self.content = content;
-        self.scans
+        let Ok(result) = run_blocking(move || scan(checks)).await else { return };
+        (checks, cpu_time) = result;
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Returns the checks that go on, and the processor time of the scan.
+fn scan(mut checks: Vec<Check>) -> (Vec<Check>, Duration) {
+    let start = thread_cpu_time();
+    checks.retain(|check| check());
+    (checks, thread_cpu_time().saturating_sub(start))
+}
 
-    #[test]
-    fn a_change_is_reported_once_although_the_metadata_keeps_changing() {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        let mut watch = FileWatcher::new(file.path().into());
-        std::fs::write(&file, "new").expect("written");
-        let reports = [1, 2, 3, 4].map(|seconds| {
-            let time = std::time::UNIX_EPOCH + Duration::from_secs(seconds);
-            file.as_file().set_modified(time).expect("a new time");
-            watch.has_changed()
-        });
-        assert_eq!(reports, [false, true, false, false]);
-    }
-
-    #[test]
-    fn a_change_is_reported_once_the_file_is_no_longer_written() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("c.toml");
-        std::fs::write(&path, "a").expect("written");
-        let mut watch = FileWatcher::new(path.clone());
-        assert!(!watch.has_changed());
-        std::fs::write(&path, "ab").expect("written");
-        assert!(!watch.has_changed(), "it may still be written");
-        assert!(watch.has_changed());
-        assert!(!watch.has_changed(), "reported only once");
-        std::fs::remove_file(&path).expect("removed");
-        assert!(
-            !watch.has_changed() && !watch.has_changed(),
-            "a file that is gone changes nothing"
-        );
-        std::fs::write(&path, "abc").expect("written");
-        assert!(!watch.has_changed());
-        assert!(watch.has_changed());
-    }
+fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

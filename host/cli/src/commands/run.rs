@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_config::{Config, Loaded};
-use pumphouse_runtime::{FileWatcher, Host, log_warnings};
+use pumphouse_runtime::{ConfigWatcher, Host, log_warnings};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
@@ -15,19 +15,20 @@ use crate::traces::Traces;
 use crate::{brokers, host, store};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
+    // Handlers run on a separate runtime, so they can't delay the tasks on this one.
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_name("pumphouse-io")
+        .enable_all()
+        .build()?;
+
     let path = arguments.config.path();
-    let watcher = FileWatcher::new(path.to_owned());
+    let watcher = runtime.block_on(async { ConfigWatcher::start(path) });
     let loaded = host::load(path)?;
 
     host::log(&loaded.config)?;
     pumphouse_runtime::make_private(&loaded.config.host.state);
     pumphouse_sandbox::raise_open_files();
 
-    // Handlers run on a separate runtime, so they can't delay the tasks on this one.
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .thread_name("pumphouse-io")
-        .enable_all()
-        .build()?;
     let traces = Traces::from_env();
     let exit = runtime.block_on(run_until_stopped(arguments, loaded, watcher, &traces))?;
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -38,7 +39,7 @@ pub(crate) fn run(arguments: &Run) -> Result<Exit> {
 async fn run_until_stopped(
     arguments: &Run,
     loaded: Loaded,
-    watcher: FileWatcher,
+    watcher: ConfigWatcher,
     traces: &Traces,
 ) -> Result<Exit> {
     // Listen for signals first, so that one during a slow start doesn't kill the process.
@@ -84,7 +85,12 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
 }
 
 /// Reloads the configuration when its file changes, and on SIGHUP. Never returns.
-async fn reload_on_change(host: &Host, path: &Path, mut watcher: FileWatcher, mut hang_up: Signal) {
+async fn reload_on_change(
+    host: &Host,
+    path: &Path,
+    mut watcher: ConfigWatcher,
+    mut hang_up: Signal,
+) {
     loop {
         tokio::select! {
             () = watcher.changed() => {}

@@ -5,16 +5,19 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use pumphouse_contract::ports::Version;
-use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion};
-use tokio::sync::{oneshot, watch};
+use pumphouse_sandbox::{ComponentError, Fingerprint, LoadedHandler, LoadedVersion};
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use super::grants::wait_for_grants;
-use super::scan::{FileState, Scanner};
-use crate::watch::RepeatCounter;
+use crate::watch::{Scan, Scanner, Watch};
 
 /// How much longer a reload waits for the earlier version to start, if the file loads slowly.
 const FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The delay after a scan is at least this many times its processor time. So scanning uses less
+/// than 1% of a core, however many files there are.
+const DELAY_FACTOR: u32 = 192;
 
 /// Keeps handlers up to date with their `component` files. A file that can't be used changes
 /// nothing, and the handler's status says why.
@@ -35,18 +38,19 @@ impl ComponentWatcher {
     /// runtime. Watching ends when the last clone is dropped.
     #[must_use]
     pub fn start(interval: Duration) -> Self {
-        Self(Scanner::start(interval))
+        Self(Scanner::start(move |cpu_time| interval.max(cpu_time.saturating_mul(DELAY_FACTOR))))
     }
 
     /// Loads the handler's file, and watches it until the handler is unloaded or dropped. Does
     /// nothing if the handler takes uploads.
     pub async fn watch(&self, handler: &Arc<LoadedHandler>, fallback: Fallback) {
         let Some(path) = handler.component_file() else { return };
+        let (scanned, owner) = (path.to_owned(), Arc::downgrade(handler));
+        let read = move || (owner.strong_count() > 0).then(|| Fingerprint::read(&scanned));
         let file = WatchedFile {
             path: path.to_owned(),
             handler: Arc::downgrade(handler),
-            states: self.0.add(path, handler),
-            content: RepeatCounter::default(),
+            watch: self.0.watch(Fingerprint::read(path), read),
         };
 
         let (tried, first_attempt) = oneshot::channel();
@@ -60,14 +64,11 @@ impl ComponentWatcher {
     }
 }
 
-/// A clone notices the same changes, and doesn't hide them from the original.
 #[derive(Clone)]
 struct WatchedFile {
     path: PathBuf,
     handler: Weak<LoadedHandler>,
-    states: watch::Receiver<FileState>,
-    /// The digest of a file whose metadata keeps changing.
-    content: RepeatCounter<Option<String>>,
+    watch: Watch<Fingerprint>,
 }
 
 impl WatchedFile {
@@ -154,11 +155,11 @@ impl WatchedFile {
 
     /// Returns `None` if the file is no longer watched.
     async fn wait_for_next_attempt(&mut self, retry_after: Option<Duration>) -> Option<()> {
-        let (states, handler) = (self.states.clone(), self.handler.clone());
+        let (watch, handler) = (self.watch.clone(), self.handler.clone());
         let retry = async {
             sleep(retry_after?).await;
             wait_for_grants(&handler).await;
-            (*states.borrow() != FileState::Resized).then_some(())
+            (!is_resized(&watch.last_scan())).then_some(())
         };
 
         tokio::select! {
@@ -169,21 +170,19 @@ impl WatchedFile {
 
     /// Waits until the file has changed and is no longer being written.
     async fn wait_until_written(&mut self) -> Option<()> {
-        loop {
-            self.states.changed().await.ok()?;
-            let state = *self.states.borrow_and_update();
-            match state {
-                FileState::Resized => self.content = RepeatCounter::default(),
-                FileState::Touched => {
-                    let digest = self.handler.upgrade()?.read_digest(&self.path).await;
-                    if self.content.record(digest) == 2 {
-                        return Some(());
-                    }
-                }
-                FileState::Stable => return Some(()),
-            }
-        }
+        let (handler, path) = (&self.handler, &self.path);
+        let read_digest = |scan: &Scan<Fingerprint>| {
+            let handler = handler.upgrade().filter(|_| !is_resized(scan));
+            // An unreadable file counts as a content too, so that a deployment reports the problem.
+            async move { Some(handler?.read_digest(path).await.unwrap_or_default().into_bytes()) }
+        };
+        self.watch.written(read_digest).await.map(drop)
     }
+}
+
+/// Such a file is probably still being written, so it isn't worth reading.
+fn is_resized(scan: &Scan<Fingerprint>) -> bool {
+    scan.now.size != scan.before.size
 }
 
 async fn fall_back(handler: &LoadedHandler, version: Option<Arc<LoadedVersion>>) {

@@ -2,7 +2,6 @@
 
 pub(crate) mod components;
 pub mod grants;
-mod scan;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

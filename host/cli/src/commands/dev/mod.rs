@@ -68,7 +68,7 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
 
     loop {
         tokio::select! {
-            files = watcher.changed() => {
+            Some(files) = watcher.changed() => {
                 screen::changed(&files);
                 is_current = session.rebuild().await;
             }
