@@ -68,13 +68,16 @@ impl Host {
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
         tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
-        tasks.spawn(services.values.clone().poll(registry.closing.clone()));
-        tasks.spawn(rotation::run(registry.clone(), services.values.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
         let followers = services.followers.clone();
         tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
-        tasks.spawn(judge::judge_canaries(services.clone(), registry.clone(), stopped.clone()));
-        tasks.spawn(TenantRemoval::new(&services, &registry).run());
+        tasks.spawn(until(&stopped, judge::judge_canaries(services.clone(), registry.clone())));
+
+        // The tasks above go on until the last message is settled. These end when the stop begins.
+        let closing = &registry.closing;
+        tasks.spawn(until(closing, services.values.clone().poll()));
+        tasks.spawn(until(closing, rotation::run(registry.clone(), services.values.clone())));
+        tasks.spawn(until(closing, TenantRemoval::new(&services, &registry).run()));
         tasks.close();
 
         tracing::info!(
@@ -220,4 +223,11 @@ impl Drop for Host {
             subscription.drain();
         }
     }
+}
+
+fn until<F: Future>(
+    stop: &CancellationToken,
+    task: F,
+) -> impl Future<Output = Option<F::Output>> + use<F> {
+    stop.clone().run_until_cancelled_owned(task)
 }

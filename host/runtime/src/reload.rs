@@ -8,7 +8,7 @@ use pumphouse_config::{Changes, Code, Config, Delta, Loaded, Subscription};
 use pumphouse_contract::Rule;
 
 use crate::connections::databases;
-use crate::connections::open::{Attempt, open_all};
+use crate::connections::open::{OpenAttempt, open_all};
 use crate::error::{Error, Result, name_handler_if_several, run_blocking};
 use crate::services::Services;
 use crate::subscriptions::active::ActiveConfig;
@@ -75,7 +75,7 @@ async fn prepare(
     changes: &Changes,
     services: &Services,
     registry: &Registry,
-) -> Result<(Arc<ActiveConfig>, Vec<Attempt>)> {
+) -> Result<(Arc<ActiveConfig>, Vec<OpenAttempt>)> {
     let old = &*registry.active();
     let connections = old.connections.reopen(&config).await?;
     let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
@@ -102,7 +102,7 @@ async fn prepare(
 /// Fails if the reload would stop a subscription that works. Any other subscription that can't be
 /// opened waits, as at the start, so that it doesn't block the changes of other tenants.
 fn protect_working_subscriptions(
-    attempts: &[Attempt],
+    attempts: &[OpenAttempt],
     unreadable_urls: &BTreeMap<String, String>,
     registry: &Registry,
 ) -> Result<()> {
@@ -140,7 +140,7 @@ fn apply(
     changes: &Changes,
     services: &Services,
     new: Arc<ActiveConfig>,
-    attempts: Vec<Attempt>,
+    attempts: Vec<OpenAttempt>,
     registry: &Registry,
 ) {
     changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));

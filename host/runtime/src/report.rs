@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use pumphouse_admin::{HostReport, Hosts};
+use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::{Cluster, Heartbeat};
 
@@ -28,6 +28,14 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
     .with_failed_changes(&services.followers.failed_changes())
     .with_finished_changes(&services.followers.finished_changes())
     .with_canaries(services.followers.canaries(), services.followers.canary_errors())
+}
+
+/// The reports of this host, and of the others that share its store.
+pub(crate) async fn of_all_hosts(services: &Services, registry: &Arc<Registry>) -> Reports {
+    match hosts(services, registry) {
+        Some(hosts) => Reports::collect(&*hosts, false).await,
+        None => Reports::of_single_host(own_report(services, registry)),
+    }
 }
 
 /// The machine's name. The admin port distinguishes hosts on one machine.

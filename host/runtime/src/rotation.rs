@@ -17,19 +17,16 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Limits the work for a tenant that changes its values all the time.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs until the host stops. Reads the content instead of watching the metadata, because
+/// Never returns. Reads the content instead of watching the metadata, because
 /// Kubernetes rotates a secret by swapping a symlink.
 pub(crate) async fn run(registry: Arc<Registry>, values: Arc<TenantValues>) {
-    let updates = async {
-        loop {
-            sleep(MIN_INTERVAL).await;
-            let _ = timeout(INTERVAL, values.changed.notified()).await;
+    loop {
+        sleep(MIN_INTERVAL).await;
+        let _ = timeout(INTERVAL, values.changed.notified()).await;
 
-            let (active, values) = (registry.active(), values.clone());
-            let _ = spawn_blocking(move || update(active.handlers.keys(), &active, &values)).await;
-        }
-    };
-    registry.closing.run_until_cancelled(updates).await;
+        let (active, values) = (registry.active(), values.clone());
+        let _ = spawn_blocking(move || update(active.handlers.keys(), &active, &values)).await;
+    }
 }
 
 /// Gives these handlers their tenants' latest values, so that a new version has the secrets that

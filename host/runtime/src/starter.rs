@@ -2,6 +2,7 @@
 //! available.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use pumphouse_pump::{
 use pumphouse_telemetry::Subscription as Labels;
 use tokio::time::timeout;
 
-use crate::connections::open::{Attempt, log_broker_findings, try_open, with_broker_info};
+use crate::connections::open::{OpenAttempt, log_broker_findings, try_open, with_broker_info};
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 use crate::services::Services;
 use crate::subscriptions::active::{ActiveConfig, RateOwner};
@@ -42,7 +43,7 @@ const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Starts these subscriptions in the background. Each replaces the one with its name, and retries
 /// until it succeeds or is stopped.
-pub(crate) fn start_all(attempts: Vec<Attempt>, services: &Services, registry: &Registry) {
+pub(crate) fn start_all(attempts: Vec<OpenAttempt>, services: &Services, registry: &Registry) {
     for attempt in attempts {
         let starter = Starter {
             subscription: attempt.subscription.clone(),
@@ -66,7 +67,7 @@ type Databases = BTreeMap<String, Arc<dyn Database>>;
 
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
-    async fn run(self, first_attempt: Attempt) -> Option<()> {
+    async fn run(self, first_attempt: OpenAttempt) -> Option<()> {
         let databases = self.databases()?;
 
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
@@ -127,7 +128,7 @@ impl Starter {
             let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
             match self.state.stopping.run_until_cancelled(check).await? {
                 Ok(Ok(())) => return Some(()),
-                Ok(Err(error)) => self.report_database(handler, &error.to_string()),
+                Ok(Err(error)) => self.report_database(handler, error),
                 Err(_) => self.report_database(handler, "it did not answer in time"),
             }
             self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
@@ -135,7 +136,7 @@ impl Starter {
         }
     }
 
-    fn report_database(&self, handler: &str, problem: &str) {
+    fn report_database(&self, handler: &str, problem: impl Display) {
         self.report(&format!("the database of {handler} can't be used: {problem}"));
     }
 

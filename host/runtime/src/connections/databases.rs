@@ -11,7 +11,9 @@ use pumphouse_contract::with_causes;
 
 use crate::error::{self, run_blocking};
 
-const NO_DATABASES: &str = "this program was built without the feature `postgres`";
+#[derive(Debug, thiserror::Error)]
+#[error("this program was built without the feature `postgres`")]
+pub(crate) struct NoDatabases;
 
 /// Gives the subscriptions of a handler the same pool, also after a reload. A pool closes when the
 /// last pump that uses it has ended.
@@ -37,9 +39,9 @@ impl DatabasePools {
     pub(crate) fn get(
         &self,
         handler: &HandlerConfig,
-    ) -> Result<Option<Arc<dyn Database>>, &'static str> {
+    ) -> Result<Option<Arc<dyn Database>>, NoDatabases> {
         let Some(config) = handler.grants.database.clone() else { return Ok(None) };
-        let databases = self.databases.as_ref().ok_or(NO_DATABASES)?;
+        let databases = self.databases.as_ref().ok_or(NoDatabases)?;
         let key =
             PoolKey { handler: handler.name.clone(), config, deadline: handler.limits.deadline };
 

@@ -1,9 +1,9 @@
 //! The connections to brokers. They open the sources and destinations of subscriptions.
 
 pub(crate) mod databases;
+mod lazy;
 pub(crate) mod open;
 mod shared;
-mod slot;
 #[cfg(test)]
 mod tests;
 mod validate;
@@ -24,8 +24,8 @@ use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
 use tokio::sync::OnceCell;
 
+use lazy::LazyConnection;
 pub(crate) use shared::SharedSinks;
-use slot::Slot;
 use validity::SinkResults;
 pub(crate) use validity::Validity;
 
@@ -49,7 +49,7 @@ pub(crate) struct Endpoints {
 /// fails affects only its own subscriptions.
 #[derive(Clone)]
 pub struct Connections {
-    slots: Arc<[Arc<Slot>]>,
+    configured: Arc<[Arc<LazyConnection>]>,
     context: ConnectContext,
     sink_results: Arc<SinkResults>,
 }
@@ -64,7 +64,7 @@ impl Connections {
 
     fn with_clock(config: &Config, clock: Arc<dyn Clock>) -> Self {
         let context = ConnectContext { clock, state_directory: config.host.state.clone() };
-        Self { slots: slots(config, &[]), context, sink_results: Arc::default() }
+        Self { configured: reuse_or_create(config, &[]), context, sink_results: Arc::default() }
     }
 
     /// Prepares the connections of a host, and opens the embedded broker if it's needed.
@@ -77,7 +77,7 @@ impl Connections {
     /// Prepares the connections for a new configuration. Shares those whose section is unchanged.
     pub(crate) async fn reopen(&self, config: &Config) -> Result<Self, OpenError> {
         let connections = Self {
-            slots: slots(config, &self.slots),
+            configured: reuse_or_create(config, &self.configured),
             context: self.context.clone(),
             sink_results: Arc::default(),
         };
@@ -86,63 +86,63 @@ impl Connections {
     }
 
     async fn open_embedded(&self, config: &Config) -> Result<(), OpenError> {
-        let Some(slot) = self.embedded_slot() else { return Ok(()) };
+        let Some(lazy) = self.embedded() else { return Ok(()) };
         let mut endpoints = config.subscriptions.iter().flat_map(Subscription::endpoints);
         let is_used = endpoints.any(|endpoint| endpoint.connection.is_embedded());
 
         // An earlier configuration may have left messages behind, which the host must report.
         if is_used || EmbeddedBroker::directory(&self.context.state_directory).exists() {
-            slot.connect(&self.context).await?;
+            lazy.connect(&self.context).await?;
         }
         Ok(())
     }
 
     /// Drops the connections that `new` doesn't share.
     pub(crate) fn release_unused(&self, new: &Self) {
-        for slot in self.slots.iter() {
-            if !new.slots.iter().any(|other| Arc::ptr_eq(slot, other)) {
-                slot.release();
+        for lazy in self.configured.iter() {
+            if !new.configured.iter().any(|other| Arc::ptr_eq(lazy, other)) {
+                lazy.release();
             }
         }
     }
 
     /// Closes all connections. Call it after the last message, because some clients have threads.
     pub async fn close(&self) {
-        let connections: Vec<_> = self.slots.iter().filter_map(|slot| slot.get()).collect();
+        let connections: Vec<_> = self.configured.iter().filter_map(|lazy| lazy.get()).collect();
         join_all(connections.iter().map(|connection| connection.close())).await;
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, OpenError> {
-        match self.slot(endpoint) {
-            Some(slot) => slot.connect(&self.context).await,
+        match self.find(endpoint) {
+            Some(lazy) => lazy.connect(&self.context).await,
             None => {
                 Err(OpenError::fatal(format!("the connection of {endpoint} is not configured")))
             }
         }
     }
 
-    fn slot(&self, endpoint: &Endpoint) -> Option<&Arc<Slot>> {
-        self.slots.iter().find(|slot| is_same(&slot.config, &endpoint.connection))
+    fn find(&self, endpoint: &Endpoint) -> Option<&Arc<LazyConnection>> {
+        self.configured.iter().find(|lazy| is_same(&lazy.config, &endpoint.connection))
     }
 
-    fn embedded_slot(&self) -> Option<&Arc<Slot>> {
-        self.slots.iter().find(|slot| slot.config.is_embedded())
+    fn embedded(&self) -> Option<&Arc<LazyConnection>> {
+        self.configured.iter().find(|lazy| lazy.config.is_embedded())
     }
 
     /// The embedded queues, for the admin interface.
     pub(crate) fn queues(&self) -> Option<Arc<dyn Queues>> {
-        self.embedded_slot()?.get()?.queues()
+        self.embedded()?.get()?.queues()
     }
 
     /// Whether the embedded broker has stopped after a disk error.
     pub(crate) fn has_embedded_failed(&self) -> bool {
-        let connection = self.embedded_slot().and_then(|slot| slot.get());
+        let connection = self.embedded().and_then(|lazy| lazy.get());
         connection.is_some_and(|connection| connection.has_failed())
     }
 
     /// The number of messages in each embedded queue.
     pub(crate) fn embedded_depths(&self) -> BTreeMap<String, u64> {
-        let connection = self.embedded_slot().and_then(|slot| slot.get());
+        let connection = self.embedded().and_then(|lazy| lazy.get());
         connection.map(|connection| connection.depths()).unwrap_or_default()
     }
 
@@ -157,7 +157,7 @@ impl Connections {
         source: &SourceConfig,
         sink: &OnceCell<Arc<dyn Sink>>,
     ) -> Option<u64> {
-        let _permit = self.slot(&source.endpoint)?.depth_requests.acquire().await.ok()?;
+        let _permit = self.find(&source.endpoint)?.depth_requests.acquire().await.ok()?;
         sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()?.messages
     }
 
@@ -285,13 +285,13 @@ impl Connections {
     }
 }
 
-fn slots(config: &Config, old: &[Arc<Slot>]) -> Arc<[Arc<Slot>]> {
+fn reuse_or_create(config: &Config, old: &[Arc<LazyConnection>]) -> Arc<[Arc<LazyConnection>]> {
     let find_or_create = |connection: &Arc<ConnectionConfig>| {
-        if let Some(slot) = old.iter().find(|slot| is_same(&slot.config, connection)) {
-            return Some(slot.clone());
+        if let Some(lazy) = old.iter().find(|lazy| is_same(&lazy.config, connection)) {
+            return Some(lazy.clone());
         }
         let broker = config.brokers.get(connection.broker.key)?;
-        Some(Arc::new(Slot::new(connection.clone(), broker.clone())))
+        Some(Arc::new(LazyConnection::new(connection.clone(), broker.clone())))
     };
     config.connections.iter().filter_map(find_or_create).collect()
 }

@@ -22,12 +22,12 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// The first attempt to open a subscription. It may still be running.
-pub(crate) struct Attempt {
+pub(crate) struct OpenAttempt {
     pub(crate) subscription: Subscription,
     opening: MaybeDone<BoxFuture<'static, Result<Endpoints, OpenError>>>,
 }
 
-impl Attempt {
+impl OpenAttempt {
     /// The error, if the attempt has failed and only an operator can help.
     pub(crate) fn fatal_error(&self) -> Option<&str> {
         match &self.opening {
@@ -64,17 +64,17 @@ pub(crate) async fn open_all(
     names: &[String],
     config: &Config,
     connections: &Connections,
-) -> Vec<Attempt> {
+) -> Vec<OpenAttempt> {
     let shared = Arc::new(SharedSinks::default());
     let begin = |subscription: &Subscription| {
         let (to_open, connections) = (subscription.clone(), connections.clone());
         let shared = shared.clone();
         let opening = async move { try_open(&to_open, &connections, &shared).await };
-        Attempt { subscription: subscription.clone(), opening: maybe_done(opening.boxed()) }
+        OpenAttempt { subscription: subscription.clone(), opening: maybe_done(opening.boxed()) }
     };
     let subscriptions =
         config.subscriptions.iter().filter(|subscription| names.contains(&subscription.name));
-    let mut attempts: Vec<Attempt> = subscriptions.map(begin).collect();
+    let mut attempts: Vec<OpenAttempt> = subscriptions.map(begin).collect();
 
     let openings = attempts.iter_mut().map(|attempt| &mut attempt.opening);
     let _ = timeout(MAX_WAIT, join_all(openings)).await;

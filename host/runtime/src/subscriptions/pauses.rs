@@ -8,6 +8,7 @@ use pumphouse_store::Store;
 use pumphouse_store::pauses::PauseState;
 
 use crate::error::{Error, Result};
+use crate::state_folder::write_last_known;
 
 /// A copy of a shared store's pauses, for a start while the store is unavailable. Each line has a
 /// revision, `true` or `false`, and the name of a subscription.
@@ -167,17 +168,7 @@ impl KnownPauses {
             format!("{} {} {name}\n", pause.revision, pause.is_paused)
         };
         let text: String = stored.iter().map(to_line).collect();
-
-        let partial = cache.with_extension("partial");
-        let write = || {
-            fs::write(&partial, text)?;
-            fs::File::open(&partial)?.sync_all()?;
-            fs::rename(&partial, cache)
-        };
-        if write().is_err() {
-            // Without a copy, the next start waits for the store instead of missing a pause.
-            let _ = fs::remove_file(cache);
-        }
+        write_last_known(cache, &text);
     }
 }
 

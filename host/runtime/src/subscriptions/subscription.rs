@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_config::Binding;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{BindingStatus, Condition, Source, SubscriptionStatus};
@@ -66,17 +66,13 @@ impl SubscriptionState {
         }
     }
 
-    fn phase(&self) -> MutexGuard<'_, Phase> {
-        self.phase.lock()
-    }
-
     fn take_predecessor(&self) -> Option<Handover> {
         self.predecessor.lock().take()
     }
 
     /// Records why the subscription can't start. Returns whether the problem is new.
     pub(crate) fn set_problem(&self, problem: String) -> bool {
-        let mut phase = self.phase();
+        let mut phase = self.phase.lock();
         let is_new = match &*phase {
             Phase::Waiting(before) => before.as_ref() != Some(&problem),
             Phase::Undeployed => true,
@@ -89,7 +85,7 @@ impl SubscriptionState {
     /// Records that the subscription waits only for its handlers' first deployments. Returns
     /// whether that is new.
     pub(crate) fn set_undeployed(&self) -> bool {
-        let mut phase = self.phase();
+        let mut phase = self.phase.lock();
         let is_new = matches!(*phase, Phase::Waiting(_));
         if is_new {
             *phase = Phase::Undeployed;
@@ -100,16 +96,12 @@ impl SubscriptionState {
     /// Records the result of checking the source and destinations again. Returns whether it has
     /// changed.
     pub(crate) fn set_broker_problem(&self, problem: Option<String>) -> bool {
-        std::mem::replace(&mut *self.broker_problem(), problem.clone()) != problem
-    }
-
-    fn broker_problem(&self) -> MutexGuard<'_, Option<String>> {
-        self.broker_problem.lock()
+        std::mem::replace(&mut *self.broker_problem.lock(), problem.clone()) != problem
     }
 
     /// Starts the pump, unless the subscription was stopped in the meantime.
     pub(crate) fn start_pump(&self, subscription: Subscription) {
-        let mut phase = self.phase();
+        let mut phase = self.phase.lock();
         if matches!(*phase, Phase::Waiting(_) | Phase::Undeployed) && !self.stopping.is_cancelled()
         {
             let source = subscription.source.clone();
@@ -125,7 +117,7 @@ impl SubscriptionState {
     }
 
     pub(crate) fn set_paused(&self, is_paused: bool) {
-        let phase = self.phase();
+        let phase = self.phase.lock();
         self.is_paused.store(is_paused, Ordering::Relaxed);
         match &*phase {
             Phase::Running(pump, _) if is_paused => pump.pause(),
@@ -150,7 +142,7 @@ impl SubscriptionState {
     }
 
     pub(crate) fn pump(&self) -> Option<Arc<Pump>> {
-        match &*self.phase() {
+        match &*self.phase.lock() {
             Phase::Running(pump, _) => Some(pump.clone()),
             Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
@@ -191,7 +183,7 @@ impl SubscriptionState {
         match self.pump() {
             Some(pump) => pump.stop(shutdown_timeout).await,
             None => {
-                *self.phase() = Phase::Stopped;
+                *self.phase.lock() = Phase::Stopped;
                 Stopped { clean: true }
             }
         }
@@ -199,7 +191,7 @@ impl SubscriptionState {
 
     /// The source, if the pump was started.
     pub(crate) fn source(&self) -> Option<Arc<dyn Source>> {
-        match &*self.phase() {
+        match &*self.phase.lock() {
             Phase::Running(_, source) => Some(source.clone()),
             Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
@@ -227,10 +219,10 @@ impl SubscriptionState {
     }
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = match &*self.phase() {
+        let (condition, problem) = match &*self.phase.lock() {
             Phase::Running(pump, _) => {
                 let mut status = pump.status();
-                status.problem = status.problem.or_else(|| self.broker_problem().clone());
+                status.problem = status.problem.or_else(|| self.broker_problem.lock().clone());
                 return status;
             }
             Phase::Waiting(None) => (Condition::Starting, None),

@@ -4,11 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{Author, Reports, Rollout};
+use pumphouse_admin::{Author, Rollout};
 use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
 use pumphouse_store::versions::{ChangeError, Snapshot, VersionChange};
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 use crate::report;
 use crate::services::Services;
@@ -20,31 +19,20 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Stands for the hosts in the history. No token can have this name.
 const AUTHOR: &str = "automatic";
 
-/// Runs until `stop` is cancelled. Sends no request to the store while this host runs no canary.
-pub(crate) async fn judge_canaries(
-    services: Services,
-    registry: Arc<Registry>,
-    stop: CancellationToken,
-) {
-    let rounds = async {
-        loop {
-            sleep(INTERVAL).await;
-            if !services.followers.canaries().is_empty() {
-                judge_all(&services, &registry).await;
-            }
+/// Never returns. Sends no request to the store while this host runs no canary.
+pub(crate) async fn judge_canaries(services: Services, registry: Arc<Registry>) {
+    loop {
+        sleep(INTERVAL).await;
+        if !services.followers.canaries().is_empty() {
+            judge_all(&services, &registry).await;
         }
-    };
-
-    stop.run_until_cancelled(rounds).await;
+    }
 }
 
 /// If the store fails, the next round tries again.
 async fn judge_all(services: &Services, registry: &Arc<Registry>) {
     let Ok(Snapshot { value: states, .. }) = services.store.versions.list().await else { return };
-    let reports = match report::hosts(services, registry) {
-        Some(hosts) => Reports::collect(&*hosts, false).await,
-        None => Reports::of_single_host(report::own_report(services, registry)),
-    };
+    let reports = report::of_all_hosts(services, registry).await;
 
     for (handler, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
         // Not the age in the store: a restart loses the counts, and the canary may have caused it.

@@ -34,17 +34,14 @@ impl TenantRemoval {
         Self { services: services.clone(), registry: registry.clone() }
     }
 
-    /// Runs until the host stops. It notices if the last host with a tenant stops or dies.
+    /// Never returns. It notices if the last host with a tenant stops or dies.
     pub(crate) async fn run(self) {
-        let rounds = async {
-            loop {
-                sleep(INTERVAL).await;
-                if let Err(error) = self.reconcile().await {
-                    tracing::debug!(%error, "removed tenants not checked");
-                }
+        loop {
+            sleep(INTERVAL).await;
+            if let Err(error) = self.reconcile().await {
+                tracing::debug!(%error, "removed tenants not checked");
             }
-        };
-        self.registry.closing.run_until_cancelled(rounds).await;
+        }
     }
 
     /// Call it after a reload that has added or removed a tenant, before the next one can undo that.
@@ -161,11 +158,7 @@ impl TenantRemoval {
 
     /// `None` if a living host may be missing.
     async fn all_reports(&self) -> Option<Reports> {
-        let Self { services, registry } = self;
-        let reports = match report::hosts(services, registry) {
-            Some(hosts) => Reports::collect(&*hosts, false).await,
-            None => Reports::of_single_host(report::own_report(services, registry)),
-        };
+        let reports = report::of_all_hosts(&self.services, &self.registry).await;
         reports.is_complete().then_some(reports)
     }
 

@@ -20,7 +20,6 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_store::values::{StoredValues, Values};
 use tokio::sync::Notify;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 use self::document::DAMAGED;
 pub(crate) use self::document::{Document, Entry, HandlerValues};
@@ -28,6 +27,7 @@ pub(crate) use self::key::SecretId;
 use self::key::SecretsKey;
 pub(crate) use self::suspension::Suspension;
 use crate::error::Result;
+use crate::state_folder::write_last_known;
 
 /// How often the host asks the store for changes. One request covers all handlers.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -104,26 +104,23 @@ impl TenantValues {
         handlers.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Follows the store until `stop` is cancelled.
-    pub(crate) async fn poll(self: Arc<Self>, stop: CancellationToken) {
-        let polling = async {
-            // Only once: hosts that list the keys in different orders would never stop.
-            let mut must_encrypt = self.key.as_ref().is_some_and(SecretsKey::has_earlier_keys);
-            let mut has_failed = false;
-            loop {
-                if must_encrypt && self.encrypt_with_current_key().await.is_ok() {
-                    must_encrypt = false;
-                }
-                sleep(INTERVAL).await;
-
-                let result = self.refresh().await;
-                if let (Err(error), false) = (&result, has_failed) {
-                    tracing::warn!(%error, "tenants' settings and secrets not refreshed");
-                }
-                has_failed = result.is_err();
+    /// Follows the store. Never returns.
+    pub(crate) async fn poll(self: Arc<Self>) {
+        // Only once: hosts that list the keys in different orders would never stop.
+        let mut must_encrypt = self.key.as_ref().is_some_and(SecretsKey::has_earlier_keys);
+        let mut has_failed = false;
+        loop {
+            if must_encrypt && self.encrypt_with_current_key().await.is_ok() {
+                must_encrypt = false;
             }
-        };
-        stop.run_until_cancelled(polling).await;
+            sleep(INTERVAL).await;
+
+            let result = self.refresh().await;
+            if let (Err(error), false) = (&result, has_failed) {
+                tracing::warn!(%error, "tenants' settings and secrets not refreshed");
+            }
+            has_failed = result.is_err();
+        }
     }
 
     /// Reads the values that have changed.
@@ -153,7 +150,9 @@ impl TenantValues {
         let names: String = names.flat_map(|(name, _)| [name.as_str(), "\n"]).collect();
         drop(known);
 
-        self.write_cache(&names);
+        if !fs::read_to_string(&self.cache).is_ok_and(|old| old == names) {
+            write_last_known(&self.cache, &names);
+        }
         self.changed.notify_one();
         Ok(())
     }
@@ -210,23 +209,6 @@ impl TenantValues {
                 (name.to_owned(), KnownHandler { stored: None, values: values.clone() })
             })),
             Err(_) => known.others = Some(values),
-        }
-    }
-
-    fn write_cache(&self, names: &str) {
-        if fs::read_to_string(&self.cache).is_ok_and(|old| old == names) {
-            return;
-        }
-
-        let partial = self.cache.with_extension("partial");
-        let write = || {
-            fs::write(&partial, names)?;
-            fs::File::open(&partial)?.sync_all()?;
-            fs::rename(&partial, &self.cache)
-        };
-        if write().is_err() {
-            // Without the file, the next start waits for the store instead of missing a secret.
-            let _ = fs::remove_file(&self.cache);
         }
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(1);
 const MAX_DEPTH_REQUESTS: usize = 16;
 
-pub(super) struct Slot {
+pub(super) struct LazyConnection {
     pub(super) config: Arc<ConnectionConfig>,
     /// Each connection has its own limit, so that a silent one can't use up that of the others.
     pub(super) depth_requests: Semaphore,
@@ -27,7 +27,7 @@ struct Failure {
     error: OpenError,
 }
 
-impl Slot {
+impl LazyConnection {
     pub(super) fn new(config: Arc<ConnectionConfig>, broker: Arc<dyn Broker>) -> Self {
         Self {
             config,
