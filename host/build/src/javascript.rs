@@ -6,12 +6,12 @@ use crate::bundle::Built;
 use crate::project::Project;
 use crate::script::{self, Sdk};
 
-/// Embeds files of `guests/javascript`, and the interfaces from `wit` that its world needs.
+/// Embeds files of `guests/javascript`, and the interface that only this language uses.
 macro_rules! sdk {
-    ($($path:literal)* ; $($name:literal = $wit:literal)*) => {
+    ($($path:literal)*) => {
         &[
             $(($path, include_str!(concat!("../../../guests/javascript/", $path))),)*
-            $((concat!("wit/deps/", $name), include_str!(concat!("../../../wit/", $wit))),)*
+            ("wit/deps/native.wit", include_str!("../../../wit/native/native.wit")),
         ]
     };
 }
@@ -97,14 +97,6 @@ const SDK: &Sdk = sdk! {
     "runtime/url.js"
     "testing.js"
     "wit/javascript.wit"
-    ;
-    "clocks.wit" = "wasi/clocks.wit"
-    "config.wit" = "deps/config/config.wit"
-    "handler.wit" = "handler.wit"
-    "http.wit" = "wasi/http.wit"
-    "io.wit" = "wasi/io.wit"
-    "logging.wit" = "deps/logging/logging.wit"
-    "native.wit" = "native/native.wit"
 };
 
 pub(crate) fn build(project: &Project) -> Result<Built> {

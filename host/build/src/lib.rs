@@ -19,6 +19,7 @@ mod rust;
 mod script;
 mod sources;
 mod tool;
+mod wit;
 mod wrap;
 
 use std::path::PathBuf;

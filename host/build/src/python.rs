@@ -67,12 +67,6 @@ const SDK: &Sdk = &[
     own!("pumphouse_runtime/threads.py"),
     own!("pumphouse_runtime/tls.py"),
     own!("wit/world.wit"),
-    ("wit/deps/clocks.wit", guests!("../wit/wasi/clocks.wit")),
-    ("wit/deps/config.wit", guests!("../wit/deps/config/config.wit")),
-    ("wit/deps/handler.wit", guests!("../wit/handler.wit")),
-    ("wit/deps/http.wit", guests!("../wit/wasi/http.wit")),
-    ("wit/deps/io.wit", guests!("../wit/wasi/io.wit")),
-    ("wit/deps/logging.wit", guests!("../wit/deps/logging/logging.wit")),
 ];
 
 pub(crate) fn build(project: &Project) -> Result<Built> {

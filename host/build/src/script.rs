@@ -5,25 +5,22 @@
 //! the files that its runtime needs into `files` next to it. It explains its own errors.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
 
 use crate::bundle::{Built, Bundle};
 use crate::project::Project;
-use crate::tool;
+use crate::{tool, wit};
 
 /// Paths and texts of the files that a script consists of, and that it builds into the component.
 pub(crate) type Sdk = [(&'static str, &'static str)];
 
 pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -> Result<Built> {
     let work = project.work_folder()?;
-    for (path, text) in sdk {
-        let path = work.join("sdk").join(path);
-        fs::create_dir_all(path.parent().unwrap_or(&work))
-            .and_then(|()| fs::write(&path, text))
-            .with_context(|| format!("can't write {}", path.display()))?;
-    }
+    write_files(&work.join("sdk"), sdk)?;
+    write_files(&work.join("sdk/wit/deps"), &wit::PACKAGES)?;
 
     let mut command = Command::new(program);
     command.arg(work.join("sdk").join(script));
@@ -34,4 +31,14 @@ pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -
     files.add(&project.folder, project.own_files()?);
     files.add_all(&work.join("files"))?;
     Ok(Built { component: fs::read(work.join("component.wasm"))?, files })
+}
+
+fn write_files(folder: &Path, files: &Sdk) -> Result<()> {
+    for (path, text) in files {
+        let path = folder.join(path);
+        fs::create_dir_all(path.parent().unwrap_or(folder))
+            .and_then(|()| fs::write(&path, text))
+            .with_context(|| format!("can't write {}", path.display()))?;
+    }
+    Ok(())
 }

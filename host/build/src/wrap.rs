@@ -11,17 +11,9 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
-/// The interfaces that a module may use. The component imports only those that the module imports.
-const PACKAGES: [(&str, &str); 7] = [
-    ("io.wit", include_str!("../../../wit/wasi/io.wit")),
-    ("clocks.wit", include_str!("../../../wit/wasi/clocks.wit")),
-    ("http.wit", include_str!("../../../wit/wasi/http.wit")),
-    ("config.wit", include_str!("../../../wit/deps/config/config.wit")),
-    ("logging.wit", include_str!("../../../wit/deps/logging/logging.wit")),
-    ("handler.wit", include_str!("../../../wit/handler.wit")),
-    ("world.wit", WORLD),
-];
+use crate::wit;
 
+/// The interfaces that a module may use. The component imports only those that the module imports.
 const WORLD: &str = "
     package pumphouse:wrap;
 
@@ -90,7 +82,7 @@ fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
 fn world() -> Result<(Resolve, WorldId)> {
     let mut resolve = Resolve::default();
     let mut last = None;
-    for (path, text) in PACKAGES {
+    for (path, text) in wit::PACKAGES.into_iter().chain([("world.wit", WORLD)]) {
         let group = UnresolvedPackageGroup::parse(Path::new(path), text);
         let group = group.map_err(|(_, error)| anyhow!("{path}: {error}"))?;
         last = Some(resolve.push_group(group).map_err(|error| anyhow!("{path}: {error}"))?);
