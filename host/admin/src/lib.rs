@@ -14,69 +14,39 @@
 //! # }
 //! ```
 //!
-//! # Modules
+//! # Layers
 //!
-//! `routes.rs` lists the endpoints. Their comments and attributes become `/openapi.json`, of which
-//! `docs/openapi.json` is a copy. `access.rs` checks the token, `caller.rs` its role, and
-//! `tenant_view.rs` hides the other tenants. `ui.rs` serves the web UI from the folder `ui/`.
+//! Each layer imports only those after it.
+//!
+//! 1. `server.rs` accepts connections, and `routes.rs` lists the endpoints.
+//! 2. `endpoints/` answers requests. Their comments and attributes become `/openapi.json`, which
+//!    `openapi.rs` completes. `docs/openapi.json` is a copy.
+//! 3. `access/` checks the token and its role, and hides the other tenants.
+//! 4. `http/` reads bodies, writes responses and serves the web UI's files.
+//! 5. `ports/` has the traits that the host implements.
+//! 6. `hosts/` combines the reports of hosts that share a store.
+//! 7. `json/` has bodies of requests and responses, which the commands use too.
 
 mod access;
-mod api;
-mod bindings;
-mod body;
-mod caller;
-mod dead_letters;
-mod deliveries;
+mod endpoints;
 mod hosts;
-mod jobs;
-mod last_error;
-mod logs;
-mod message;
+mod http;
+mod json;
 mod openapi;
-mod pauses;
-mod queues;
-mod removal;
-mod report;
+mod ports;
 mod routes;
 mod server;
-mod sign_in;
-mod stages;
-mod status;
-mod tenant_view;
-mod tenants;
-mod test_messages;
-mod timeline;
-mod tls;
-mod token_cache;
-mod tokens;
-mod totals;
-mod ui;
-mod values;
-mod versions;
-mod workers;
 
-pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
-pub use dead_letters::JsonDeadLetter;
-pub use deliveries::outcome_json;
-pub use hosts::{Hosts, Reports};
-pub use jobs::{JobList, RunningJob};
-pub use logs::{LogEntry, LogPage};
-pub use message::{JsonMessage, MessageList};
-pub use pauses::UnconfirmedPause;
-pub use removal::{RemovalError, RemovalResult, RemovedTenants, TenantSuspended};
-pub use report::HostReport;
-pub use server::{
-    CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
-};
-pub use sign_in::NewSignInCode;
-pub use test_messages::{Published, TestMessageError, TestMessages};
-pub use timeline::{DeploymentMark, MAX_SERIES, TimelineChart, TimelinePort, TimelineSeries};
-pub use tls::{Tls, TlsError};
-pub use tokens::{JsonToken, TokenList, TokenRequest};
-pub use values::{
-    ValueError, ValueInfo, ValueKey, ValueKind, ValueList, ValueRequest, ValueResult, ValuesPort,
-};
-pub use versions::{
-    Author, CanaryStatus, DeploymentError, DeploymentResult, Deployments, HostRollout,
-    RollbackRequest, Rollout, RolloutState, Upload, UploadError,
-};
+pub use endpoints::dead_letters::JsonDeadLetter;
+pub use endpoints::logs::{LogEntry, LogPage};
+pub use endpoints::sign_in::NewSignInCode;
+pub use endpoints::timeline::MAX_SERIES;
+pub use endpoints::tokens::{JsonToken, TokenList, TokenRequest};
+pub use endpoints::values::{ValueList, ValueRequest};
+pub use endpoints::versions::RollbackRequest;
+pub use hosts::*;
+pub use http::tls::{Tls, TlsError};
+pub use http::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
+pub use json::*;
+pub use ports::*;
+pub use server::{serve, serve_metrics};

@@ -4,7 +4,7 @@ use pumphouse_store::dead_letters::JobStatus;
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use crate::api::Problem;
+use crate::json::Problem;
 
 /// Base64 with padding, and without stray bits in its last character.
 const BASE64: &str =

@@ -12,14 +12,17 @@ use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::access::Access;
-use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
-use crate::openapi::{self, Description};
-use crate::sign_in::{self, Codes};
-use crate::{
-    access, caller, dead_letters, deliveries, jobs, logs, queues, removal, status, tenants,
-    test_messages, timeline, tokens, ui, values, versions,
+use crate::access;
+use crate::access::{Access, caller};
+use crate::endpoints::sign_in::{self, Codes};
+use crate::endpoints::{
+    dead_letters, deliveries, jobs, logs, queues, removal, status, tenants, test_messages,
+    timeline, tokens, values, versions,
 };
+use crate::http::response::ApiError;
+use crate::http::ui;
+use crate::openapi::{self, Description};
+use crate::ports::{AdminPorts, Metrics, ReadinessCheck};
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
 

@@ -20,25 +20,14 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::api::{AdminPorts, Metrics, ReadinessCheck};
+use crate::http::stages::{Stage, StageTracker, Stages};
+use crate::http::tls::{self, Stream, Tls};
+use crate::http::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
+use crate::ports::{AdminPorts, Metrics, ReadinessCheck};
 use crate::routes;
-use crate::stages::{Stage, StageTracker, Stages};
-use crate::tls::{self, Stream, Tls};
 
 /// Maximum number of open connections: the sum of all stages, and some that are closing.
 const MAX_CONNECTIONS: usize = 512;
-
-/// How long a client may take to send its request.
-pub const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Maximum duration of a connection. Each carries one request.
-pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How much longer the connection of a deployment or a rollback may last.
-pub const DEPLOYMENT_TIMEOUT: Duration = Duration::from_hours(1);
-
-/// How long open connections may last after the shutdown begins.
-pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long to wait after the system refused to accept a connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);

@@ -24,7 +24,7 @@ impl SavedMessage {
     pub(crate) fn from_json(json: JsonMessage) -> Result<Self> {
         let source = json.source.clone();
         let count = Count(json.delivery_count);
-        Ok(Self { message: json.into_message().map_err(Error::msg)?, source, count })
+        Ok(Self { message: json.into_message()?, source, count })
     }
 
     #[cfg(feature = "sqs")]

@@ -4,12 +4,11 @@ use std::io::{self, BufRead};
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use pumphouse_admin::{JsonMessage, Published};
+use pumphouse_admin::{JsonMessage, MessageId, Published};
 use pumphouse_config::{Config, Endpoint, SourceConfig};
 use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Message, is_content_type};
 use pumphouse_runtime::Connections;
-use serde_json::Value;
 
 use crate::args::{HostOptions, Publish};
 use crate::exit::{Exit, note, print};
@@ -176,13 +175,12 @@ impl Publisher {
         let (id, endpoint) = match self {
             Self::Subscription { client, name } => {
                 let path = format!("/v1/subscriptions/{name}/messages");
-                return Ok(serde_json::from_value(client.post(&path, &to_request(message)?)?)?);
+                return client.post(&path, &to_request(message)?);
             }
             Self::Queue { client, endpoint } => {
                 let path = format!("/v1/queues/{}/messages", endpoint.name);
-                let response = client.post(&path, &to_request(message)?)?;
-                let id = response.get("id").and_then(Value::as_str).unwrap_or_default();
-                (id.to_owned(), endpoint)
+                let MessageId { id } = client.post(&path, &to_request(message)?)?;
+                (id, endpoint)
             }
             Self::Broker { runtime, sink, endpoint, .. } => {
                 (runtime.block_on(sink.publish(message.clone().into()))?, endpoint)

@@ -2,243 +2,136 @@
 //! that share its store.
 
 use anyhow::{Result, anyhow};
+use pumphouse_admin::{Handler, Readiness, Status, Subscription};
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_telemetry::Escaped;
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::json;
 
-use crate::args::Status;
+use crate::args;
 use crate::commands::timeline;
 use crate::exit::{Exit, print};
-use crate::output::render::{count, list, text};
+use crate::output::render::{count, escape};
 use crate::output::table::Column::{Left, Right};
 use crate::output::table::{Column, table};
 use crate::remote::client::Client;
-use crate::remote::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
-
-// The tables: each column with the path of its value.
-const SUBSCRIPTIONS: &[(Column, &str)] = &[
-    (Left("SUBSCRIPTION"), "name"),
-    (Left("STATE"), "condition"),
-    (Right("RATE"), "messages_per_second"),
-    (Right("WAITING"), "waiting"),
-    (Right("IN FLIGHT"), "in_flight"),
-    (Right("CONCURRENCY"), "concurrency"),
-    (Right("HANDLED"), "handled"),
-    (Right("DEFERRED"), "deferred"),
-    (Right("FAILED"), "failed"),
-    (Right("REJECTED"), "rejected"),
-    (Left("HANDLER"), "handler"),
-    (Left("PROBLEM"), "problem"),
-];
-const HANDLERS: &[(Column, &str)] = &[
-    (Left("HANDLER"), "name"),
-    (Left("VERSION"), "digest"),
-    (Left("COMPILING"), "compiling"),
-    (Left("PROBLEM"), "problem"),
-];
-const CANARIES: &[(Column, &str)] = &[
-    (Left("HANDLER"), "name"),
-    (Left("CANARY"), "canary/digest"),
-    (Right("SHARE"), "canary/percent"),
-    (Right("HANDLED"), "canary/counts/succeeded"),
-    (Right("FAILED"), "canary/counts/failed"),
-    (Right("INCONCLUSIVE"), "canary/counts/inconclusive"),
-    (Left("FIRST ERROR"), "canary/counts/first_failure/error"),
-];
-const ROLLED_BACK: &[(Column, &str)] =
-    &[(Left("HANDLER"), "name"), (Left("WHY ITS CANARY WAS ROLLED BACK"), "canary_error")];
-const ERRORS: &[(Column, &str)] = &[
-    (Left("HANDLER"), "name"),
-    (Left("FAILED AT"), "last_error/at"),
-    (Right("TIMES"), "last_error/times"),
-    (Left("LAST ERROR"), "last_error/detail"),
-];
-const FAILED_WORKERS: &[(Column, &str)] = &[
-    (Left("TENANT"), "tenant"),
-    (Left("WORKER FAILED AT"), "at"),
-    (Right("TIMES"), "times"),
-    (Left("REASON"), "detail"),
-];
-const QUEUES: &[(Column, &str)] =
-    &[(Left("QUEUE"), "name"), (Right("WAITING"), "waiting"), (Left("NOTE"), "is_destination")];
+use crate::remote::hosts::{self, LIMITS_NOTE};
 
 /// The condition of a handler that isn't ready.
 const HAS_PROBLEM: &str = "problem";
+
+/// The fields that the status of a single subscription omits.
+const HOST_FIELDS: [&str; 3] = ["version", "configuration_problem", "unread_queues"];
 
 const WAITING_UNKNOWN: &str = "
 WAITING is - if the broker didn't report it. These brokers show their backlog elsewhere:
   Pub/Sub   subscription/num_undelivered_messages in Cloud Monitoring
   RocketMQ  mqadmin consumerProgress -n NAME_SERVER -g GROUP";
 
-pub(crate) fn status(arguments: &Status) -> Result<Exit> {
+pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
     let client = Client::find(&arguments.host);
-    let select = |status: Value| match &arguments.subscription {
-        Some(name) => only_subscription(&status, name),
+    let select = |status: Status| match &arguments.subscription {
+        Some(name) => only_subscription(status, name),
         None => Ok(status),
     };
 
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        let status = select(client.get(LOCAL_STATUS)?)?;
-        return Ok(show_readiness(&not_ready(&client.readiness()?, &status), arguments.json));
+        let status = select(client.local_status()?)?;
+        let not_ready = not_ready(client.readiness()?.status, status);
+        return Ok(show_readiness(&not_ready, arguments.json));
     }
 
     let client = client?;
     if arguments.last_hour {
-        let status = select(client.get(LOCAL_STATUS)?)?;
-        let names = list(&status, "subscriptions").iter().map(|it| text(it, "name"));
+        let status = select(client.local_status()?)?;
+        let names = status.subscriptions.into_iter().map(|it| it.name);
         return timeline::show(&client, &Vec::from_iter(names), arguments.json);
     }
 
-    let response = select(client.get("/status?waiting=true")?)?;
-    if arguments.json {
-        print(&response);
+    let status = select(client.get("/status?waiting=true")?)?;
+    if !arguments.json {
+        show(&status);
         return Ok(Exit::Done);
     }
 
-    show(&response);
+    let mut json = json!(status);
+    if let (Some(_), Some(fields)) = (&arguments.subscription, json.as_object_mut()) {
+        // An empty field would claim that the host has nothing to report.
+        fields.retain(|name, _| !HOST_FIELDS.contains(&name.as_str()));
+    }
+    print(json);
     Ok(Exit::Done)
 }
 
-fn show(status: &Value) {
-    // With several hosts, a separate table says which host has which problem.
-    let hosts = list(status, "hosts");
-    let with_problems = hosts.is_empty();
-
-    if let Some(problem) = status.get("store_problem").and_then(Value::as_str) {
-        print(format!("only this host is shown: {}\n", Escaped(problem)));
-    }
-    if let Some(problem) = status.get("configuration_problem").and_then(Value::as_str) {
-        print(format!(
-            "the configuration file has errors, and an earlier one is in use: {problem}\n"
-        ));
-    }
-
-    let workers = status.get("workers").unwrap_or(&Value::Null);
-    for warning in list(workers, "warnings").iter().filter_map(Value::as_str) {
-        print(format!("{}\n", Escaped(warning)));
-    }
-
-    print(subscriptions(list(status, "subscriptions"), with_problems));
-    let handlers = list(status, "handlers");
-    let handlers_with = |field: &str| -> Vec<Value> {
-        let has_field = |handler: &&Value| handler.get(field).is_some_and(|it| !it.is_null());
-        handlers.iter().filter(has_field).cloned().collect()
-    };
-    for (columns, entries) in [
-        (HANDLERS, handlers),
-        (CANARIES, &handlers_with("canary")),
-        (ROLLED_BACK, &handlers_with("canary_error")),
-        (ERRORS, &handlers_with("last_error")),
-        (FAILED_WORKERS, list(workers, "failures")),
-        (QUEUES, list(status, "unread_queues")),
-    ] {
-        if !entries.is_empty() {
-            print(format!("\n{}", section(columns, entries, with_problems)));
-        }
-    }
-
-    for name in handlers.iter().filter(|it| is_undeployed(it)).map(|it| text(it, "name")) {
-        print(format!("\n{name} has no version yet; its messages wait for `pumphouse deploy`"));
-    }
-
-    if !hosts.is_empty() {
-        print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
-    }
-}
-
-fn is_undeployed(handler: &Value) -> bool {
-    ["digest", "component", "compiling", "problem"].iter().all(|key| text(handler, key).is_empty())
-}
-
-pub(super) fn find_subscription<'a>(status: &'a Value, name: &str) -> Result<&'a Value> {
-    let found = list(status, "subscriptions").iter().find(|entry| text(entry, "name") == name);
+pub(super) fn find_subscription<'a>(status: &'a Status, name: &str) -> Result<&'a Subscription> {
+    let found = status.subscriptions.iter().find(|subscription| subscription.name == name);
     found.ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))
 }
 
 /// The part of the status that is about one subscription and its handlers.
-fn only_subscription(status: &Value, name: &str) -> Result<Value> {
-    let subscription = find_subscription(status, name)?;
-    // An older host has `handler`, but no `handlers`.
-    let bindings = list(subscription, "handlers").iter().chain([subscription]);
-    let names: Vec<_> = bindings.map(|binding| text(binding, "handler")).collect();
-    let handlers = list(status, "handlers").iter().filter(|it| names.contains(&text(it, "name")));
+fn only_subscription(mut status: Status, name: &str) -> Result<Status> {
+    let subscription = find_subscription(&status, name)?;
+    let tenant = tenant_of(&subscription.handler).to_owned();
+    let handlers: Vec<_> = subscription.bindings.iter().map(|it| it.handler.clone()).collect();
+    let is_selected = |about: &String| about == name || handlers.contains(about);
 
-    let mut part = Map::new();
-    part.insert("subscriptions".into(), json!([subscription]));
-    part.insert("handlers".into(), json!(Vec::from_iter(handlers)));
-    if let Some(problem) = status.get("store_problem") {
-        part.insert("store_problem".into(), problem.clone());
+    status.subscriptions.retain(|subscription| subscription.name == name);
+    status.handlers.retain(|handler| handlers.contains(&handler.name));
+    status.workers.failures.retain(|failure| failure.tenant == tenant);
+    for host in status.hosts.iter_mut().flatten() {
+        host.problems.retain(|problem| problem.about.as_ref().is_none_or(is_selected));
     }
+    Ok(Status { configuration_problem: None, unread_queues: Vec::new(), ..status })
+}
 
-    if let Some(mut workers) = status.get("workers").cloned() {
-        let handler = text(subscription, "handler");
-        if let Some(failures) = workers.get_mut("failures").and_then(Value::as_array_mut) {
-            failures.retain(|failure| text(failure, "tenant") == tenant_of(&handler));
-        }
-        part.insert("workers".into(), workers);
-    }
-
-    let mut hosts = list(status, "hosts").to_vec();
-    for problems in hosts.iter_mut().filter_map(|host| host.get_mut("problems")?.as_array_mut()) {
-        problems.retain(|problem| {
-            let about = text(problem, "about");
-            about.is_empty() || about == name || names.contains(&about)
-        });
-    }
-    if !hosts.is_empty() {
-        part.insert("hosts".into(), hosts.into());
-    }
-    Ok(part.into())
+#[derive(Serialize)]
+struct NotReady {
+    name: String,
+    condition: String,
+    problem: Option<String>,
 }
 
 /// Everything that a deployment should wait for. That is more than the host's own readiness.
-fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
-    let entry = |name: &str, condition: &str, problem: Option<&Value>| json!({ "name": name, "condition": condition, "problem": problem });
+fn not_ready(readiness: Readiness, status: Status) -> Vec<NotReady> {
     let mut entries = Vec::new();
+    let mut add = |name: &str, condition: &str, problem| {
+        entries.push(NotReady { name: escape(name), condition: escape(condition), problem });
+    };
 
-    let host = text(readiness, "status");
-    if host != "ready" {
-        entries.push(entry("host", "not ready", Some(&host.into())));
+    if readiness != Readiness::Ready {
+        add("host", "not ready", json!(readiness).as_str().map(str::to_owned));
     }
-    if let Some(problem) = status.get("configuration_problem").filter(|it| it.is_string()) {
-        entries.push(entry("configuration", "rejected", Some(problem)));
+    if status.configuration_problem.is_some() {
+        add("configuration", "rejected", status.configuration_problem);
     }
-    if let Some(problem) = status.get("store_problem") {
-        entries.push(entry("shared store", "unavailable", Some(problem)));
-    }
-
-    for subscription in list(status, "subscriptions") {
-        if subscription.get("healthy") != Some(&Value::Bool(true)) {
-            let condition = text(subscription, "condition");
-            let problem = subscription.get("problem");
-            entries.push(entry(&text(subscription, "name"), &condition, problem));
-        }
+    if status.store_problem.is_some() {
+        add("shared store", "unavailable", status.store_problem);
     }
 
-    for handler in list(status, "handlers") {
-        if let Some(problem) = handler.get("problem").filter(|it| it.is_string()) {
-            entries.push(entry(&text(handler, "name"), HAS_PROBLEM, Some(problem)));
-        }
+    for subscription in status.subscriptions.into_iter().filter(|it| !it.healthy) {
+        add(&subscription.name, &subscription.condition, subscription.problem);
+    }
+    for handler in status.handlers.into_iter().filter(|it| it.problem.is_some()) {
+        add(&handler.name, HAS_PROBLEM, handler.problem);
     }
     entries
 }
 
-fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
+fn show_readiness(not_ready: &[NotReady], as_json: bool) -> Exit {
     let is_ready = not_ready.is_empty();
     if as_json {
         print(json!({ "ready": is_ready, "not_ready": not_ready }));
     } else {
         print(if is_ready { "ready" } else { "not ready" });
-        for entry in not_ready {
-            let name = text(entry, "name");
-            print(match &*text(entry, "condition") {
+        for NotReady { name, condition, problem } in not_ready {
+            print(match condition.as_str() {
                 HAS_PROBLEM | "running" => format!("  {name} has a problem"),
                 condition => format!("  {name} is {condition}"),
             });
-            let problem = entry.get("problem").and_then(Value::as_str).unwrap_or_default();
+            let problem = problem.as_deref().unwrap_or_default();
             problem.lines().for_each(|line| print(format!("    {}", Escaped(line))));
         }
     }
@@ -246,71 +139,182 @@ fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
     if is_ready { Exit::Done } else { Exit::Failed }
 }
 
-fn subscriptions(entries: &[Value], with_problems: bool) -> String {
-    let is_unknown = entries.iter().any(|entry| text(entry, "waiting").is_empty());
+fn show(status: &Status) {
+    if let Some(problem) = &status.store_problem {
+        print(format!("only this host is shown: {}\n", Escaped(problem)));
+    }
+    if let Some(problem) = &status.configuration_problem {
+        print(format!(
+            "the configuration file has errors, and an earlier one is in use: {problem}\n"
+        ));
+    }
+    for warning in &status.workers.warnings {
+        print(format!("{}\n", Escaped(warning)));
+    }
+
+    // With several hosts, a separate table says which host has which problem.
+    let with_problems = status.hosts.is_none();
+    print(subscriptions(&status.subscriptions, with_problems));
+    show_handlers(&status.handlers, with_problems);
+    show_canaries(&status.handlers);
+    show_failures(status);
+    show_unread_queues(status);
+
+    for name in status.handlers.iter().filter(|it| is_undeployed(it)).map(|it| escape(&it.name)) {
+        print(format!("\n{name} has no version yet; its messages wait for `pumphouse deploy`"));
+    }
+    if let Some(hosts) = &status.hosts {
+        print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
+    }
+}
+
+fn is_undeployed(Handler { digest, component, compiling, problem, .. }: &Handler) -> bool {
+    digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none()
+}
+
+fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
+    let mut columns = vec![
+        Left("SUBSCRIPTION"),
+        Left("STATE"),
+        Right("RATE"),
+        Right("WAITING"),
+        Right("IN FLIGHT"),
+        Right("CONCURRENCY"),
+        Right("HANDLED"),
+        Right("DEFERRED"),
+        Right("FAILED"),
+        Right("REJECTED"),
+        Left("HANDLER"),
+    ];
+    columns.extend(with_problems.then_some(Left("PROBLEM")));
     let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
-    let mut table = section(SUBSCRIPTIONS, &rows, with_problems);
+    let mut table = table(&columns, &rows);
 
     let notes: Vec<_> = entries.iter().filter_map(concurrency_note).collect();
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
+    let is_unknown = entries.iter().any(|entry| entry.waiting.is_none());
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
 }
 
 /// The subscription's row. Unless one handler gets all messages, indented rows split its counts.
-fn subscription_rows(subscription: &Value) -> Vec<Value> {
-    if !is_all_handlers(&text(subscription, "handler")) {
-        return vec![subscription.clone()];
+fn subscription_rows(subscription: &Subscription) -> Vec<Vec<String>> {
+    const COLUMNS_BEFORE_COUNTS: usize = 6;
+
+    let Subscription { handler, bindings, unmatched, .. } = subscription;
+    let is_split = is_all_handlers(handler);
+    let mut rows = vec![vec![
+        escape(&subscription.name),
+        escape(&subscription.condition),
+        format_rate(subscription.messages_per_second),
+        subscription.waiting.map_or("-".to_owned(), |waiting| waiting.to_string()),
+        subscription.in_flight.to_string(),
+        subscription.concurrency.map(|calls| calls.to_string()).unwrap_or_default(),
+        subscription.handled.to_string(),
+        subscription.deferred.to_string(),
+        subscription.failed.to_string(),
+        subscription.rejected.to_string(),
+        if is_split { count(bindings.len() as u64, "handler") } else { escape(handler) },
+        escape(subscription.problem.as_deref().unwrap_or_default()),
+    ]];
+    if !is_split {
+        return rows;
     }
 
-    let bindings = list(subscription, "handlers");
-    let mut total = subscription.clone();
-    if let Some(handler) = total.get_mut("handler") {
-        *handler = count(bindings.len() as u64, "handler").into();
+    for binding in bindings {
+        let counts = [binding.handled, binding.deferred, binding.failed, binding.rejected];
+        let mut row = vec![format!("  {}", Escaped(&binding.handler))];
+        row.resize(COLUMNS_BEFORE_COUNTS, String::new());
+        row.extend(counts.map(|count| count.to_string()));
+        rows.push(row);
     }
-
-    let mut rows = vec![total];
-    rows.extend(bindings.iter().map(binding_row));
-    if let Some(unmatched @ 1..) = subscription.get("unmatched").and_then(Value::as_u64) {
-        rows.push(json!({ "name": format!("  ({unmatched} unmatched)") }));
+    if *unmatched > 0 {
+        rows.push(vec![format!("  ({unmatched} unmatched)")]);
     }
     rows
 }
 
-fn binding_row(binding: &Value) -> Value {
-    let mut row = binding.as_object().cloned().unwrap_or_default();
-    row.remove("handler");
-    row.insert("name".into(), format!("  {}", text(binding, "handler")).into());
-    row.into()
-}
-
 /// Names the limit that is lower than the subscription's own `concurrency`, if there is one.
-fn concurrency_note(subscription: &Value) -> Option<String> {
-    let [name, calls, key] =
-        ["name", "concurrency", "concurrency_limited_by"].map(|path| text(subscription, path));
-    (!key.is_empty()).then(|| format!("{key} limits the concurrency of {name} to {calls}"))
+fn concurrency_note(subscription: &Subscription) -> Option<String> {
+    let (key, calls) = (subscription.concurrency_limited_by.as_ref()?, subscription.concurrency?);
+    Some(escape(&format!("{key} limits the concurrency of {} to {calls}", subscription.name)))
 }
 
-fn section(columns: &[(Column, &str)], entries: &[Value], with_problems: bool) -> String {
-    let columns = columns.iter().filter(|(_, path)| with_problems || *path != "problem");
-    let (columns, paths): (Vec<Column>, Vec<&str>) = columns.copied().unzip();
-    let rows = entries.iter().map(|entry| paths.iter().map(|path| cell(entry, path)).collect());
-    table(&columns, &rows.collect::<Vec<_>>())
+fn show_handlers(handlers: &[Handler], with_problems: bool) {
+    let mut columns = vec![Left("HANDLER"), Left("VERSION"), Left("COMPILING")];
+    columns.extend(with_problems.then_some(Left("PROBLEM")));
+    show_table(&columns, handlers, |handler| {
+        Some(vec![
+            escape(&handler.name),
+            escape(short_digest(&handler.digest)),
+            escape(short_digest(handler.compiling.as_deref().unwrap_or_default())),
+            escape(handler.problem.as_deref().unwrap_or_default()),
+        ])
+    });
 }
 
-fn cell(entry: &Value, path: &str) -> String {
-    match (path, &*text(entry, path)) {
-        ("digest" | "compiling" | "canary/digest", digest) => short_digest(digest).to_owned(),
-        ("canary/percent", percent) => format!("{percent}%"),
-        ("messages_per_second", rate) => rate.parse().map(format_rate).unwrap_or_default(),
-        ("waiting", "") if entry.get(path).is_some() => "-".to_owned(),
-        ("tenant", tenant) if entry.get("host").is_some() => {
-            format!("{tenant} on {}", text(entry, "host"))
-        }
-        ("is_destination", "true") => "see `pumphouse dead-letters`".to_owned(),
-        ("is_destination", _) => "not in the configuration".to_owned(),
-        (_, text) => text.to_owned(),
+fn show_canaries(handlers: &[Handler]) {
+    let columns = [
+        Left("HANDLER"),
+        Left("CANARY"),
+        Right("SHARE"),
+        Right("HANDLED"),
+        Right("FAILED"),
+        Right("INCONCLUSIVE"),
+        Left("FIRST ERROR"),
+    ];
+    show_table(&columns, handlers, |handler| {
+        let canary = handler.canary.as_ref()?;
+        Some(vec![
+            escape(&handler.name),
+            escape(short_digest(&canary.digest)),
+            format!("{}%", canary.percent),
+            canary.counts.succeeded.to_string(),
+            canary.counts.failed.to_string(),
+            canary.counts.inconclusive.to_string(),
+            escape(canary.counts.first_failure.as_ref().map_or("", |failure| &failure.error)),
+        ])
+    });
+
+    show_table(&[Left("HANDLER"), Left("WHY ITS CANARY WAS ROLLED BACK")], handlers, |handler| {
+        Some(vec![escape(&handler.name), escape(handler.canary_error.as_ref()?)])
+    });
+}
+
+fn show_failures(status: &Status) {
+    let columns = [Left("HANDLER"), Left("FAILED AT"), Right("TIMES"), Left("LAST ERROR")];
+    show_table(&columns, &status.handlers, |Handler { name, last_error, .. }| {
+        let error = last_error.as_ref()?;
+        Some(vec![escape(name), escape(&error.at), error.times.to_string(), escape(&error.detail)])
+    });
+
+    let columns = [Left("TENANT"), Left("WORKER FAILED AT"), Right("TIMES"), Left("REASON")];
+    show_table(&columns, &status.workers.failures, |failure| {
+        let tenant = match &failure.host {
+            Some(host) => escape(&format!("{} on {host}", failure.tenant)),
+            None => escape(&failure.tenant),
+        };
+        Some(vec![tenant, escape(&failure.at), failure.times.to_string(), escape(&failure.detail)])
+    });
+}
+
+fn show_unread_queues(status: &Status) {
+    show_table(&[Left("QUEUE"), Right("WAITING"), Left("NOTE")], &status.unread_queues, |queue| {
+        let note = if queue.is_destination {
+            "see `pumphouse dead-letters`"
+        } else {
+            "not in the configuration"
+        };
+        Some(vec![escape(&queue.name), queue.waiting.to_string(), note.to_owned()])
+    });
+}
+
+/// Prints the entries that have a row, or nothing if none has. Cells without a column are omitted.
+fn show_table<T>(columns: &[Column], entries: &[T], row: impl Fn(&T) -> Option<Vec<String>>) {
+    let rows: Vec<_> = entries.iter().filter_map(row).collect();
+    if !rows.is_empty() {
+        print(format!("\n{}", table(columns, &rows)));
     }
 }
 
@@ -325,25 +329,36 @@ mod tests {
 
     #[test]
     fn a_deployment_waits_for_everything_that_does_not_work() {
-        let status = json!({
-            "configuration_problem": "unknown key",
-            "subscriptions": [
-                { "name": "good", "healthy": true, "condition": "running", "problem": null },
-                { "name": "paused", "healthy": true, "condition": "paused", "problem": null },
-                { "name": "new", "condition": "starting", "problem": null },
-                { "name": "stuck", "condition": "running", "problem": "can't delete" },
+        let subscription = |name: &str, healthy, condition: &str, problem| Subscription {
+            name: name.into(),
+            healthy,
+            condition: condition.into(),
+            problem,
+            ..Subscription::default()
+        };
+        let handler =
+            |name: &str, problem| Handler { name: name.into(), problem, ..Handler::default() };
+        let status = Status {
+            configuration_problem: Some("unknown key".into()),
+            subscriptions: vec![
+                subscription("good", true, "running", None),
+                subscription("paused", true, "paused", None),
+                subscription("new", false, "starting", None),
+                subscription("stuck", false, "running", Some("can't delete".into())),
             ],
-            "handlers": [{ "name": "a/good", "problem": null }, { "name": "a/bad", "problem": "no file" }],
-        });
+            handlers: vec![handler("a/good", None), handler("a/bad", Some("no file".into()))],
+            ..Status::default()
+        };
 
-        let entries = not_ready(&json!({ "status": "stopping" }), &status);
-        let names: Vec<_> = entries.iter().map(|entry| text(entry, "name")).collect();
+        let entries = not_ready(Readiness::Stopping, status);
+        let names: Vec<_> = entries.iter().map(|entry| &*entry.name).collect();
         assert_eq!(names, ["host", "configuration", "new", "stuck", "a/bad"]);
     }
 
     #[test]
     fn a_note_says_where_to_find_an_unknown_backlog() {
-        assert!(subscriptions(&[json!({ "waiting": null })], true).contains("Cloud Monitoring"));
-        assert!(!subscriptions(&[json!({ "waiting": 0 })], true).contains("Cloud Monitoring"));
+        let entry = |waiting| Subscription { waiting, ..Subscription::default() };
+        assert!(subscriptions(&[entry(None)], true).contains("Cloud Monitoring"));
+        assert!(!subscriptions(&[entry(Some(0))], true).contains("Cloud Monitoring"));
     }
 }

@@ -2,7 +2,9 @@
 //! Also restores or erases a removed tenant.
 
 use anyhow::Result;
-use serde_json::{Value, json};
+use pumphouse_admin::{HandlerDetails, HandlerList, Tenant, TenantList, UsageJson};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use ureq::http::Method;
 
 use crate::args::{TenantCommand, Tenants};
@@ -33,22 +35,22 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
 }
 
 fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
-    let (list, path) = match &arguments.tenant {
-        Some(tenant) => {
-            ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant)))
-        }
-        None => ("tenants", format!("/v1/tenants?limit={PAGE}")),
+    let (heading, rows, json) = if let Some(tenant) = &arguments.tenant {
+        let path = format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant));
+        let all = read_pages(client, &path, |page: HandlerList| (page.handlers, page.next))?;
+        ("HANDLER", Vec::from_iter(all.iter().map(handler_row)), json!({ "handlers": all }))
+    } else {
+        let path = format!("/v1/tenants?limit={PAGE}");
+        let all = read_pages(client, &path, |page: TenantList| (page.tenants, page.next))?;
+        ("TENANT", Vec::from_iter(all.iter().map(tenant_row)), json!({ "tenants": all }))
     };
-
-    let all = pages(client, &path, list)?;
     if arguments.json {
-        print(json!({ list: all }));
+        print(json);
         return Ok(Exit::Done);
     }
 
-    let name = Column::Left(if list == "handlers" { "HANDLER" } else { "TENANT" });
     let columns = [
-        name,
+        Column::Left(heading),
         Column::Right("CALLS"),
         Column::Right("FAULTS"),
         Column::Right("CPU"),
@@ -56,7 +58,7 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
         Column::Right("MEMORY"),
         Column::Left("NOTES"),
     ];
-    print(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
+    print(table(&columns, &rows));
 
     if is_shared(client)? {
         print(format!("\nThis is the usage on this host only.\n{LIMITS_NOTE}"));
@@ -64,59 +66,62 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Reads all pages of a list.
-fn pages(client: &Client, path: &str, list: &str) -> Result<Vec<Value>> {
+/// Reads all pages of a list. `split` returns a page's entries, and where the next page starts.
+fn read_pages<Page: DeserializeOwned, Entry>(
+    client: &Client,
+    path: &str,
+    split: fn(Page) -> (Vec<Entry>, Option<String>),
+) -> Result<Vec<Entry>> {
     let mut all = Vec::new();
     let mut after = String::new();
     loop {
-        let page: Value = client.get(&format!("{path}&after={}", encode(&after)))?;
-        all.extend(page.get(list).and_then(Value::as_array).cloned().unwrap_or_default());
-        match page.get("next").and_then(Value::as_str) {
-            Some(next) if next > after.as_str() => after = next.to_owned(),
+        let (entries, next) = split(client.get(&format!("{path}&after={}", encode(&after)))?);
+        all.extend(entries);
+        match next {
+            Some(next) if next > after => after = next,
             Some(_) | None => return Ok(all),
         }
     }
 }
 
-fn row(entry: &Value) -> Vec<String> {
-    let usage = |name: &str| entry.pointer(&format!("/usage/{name}"));
-    let number = |name: &str| usage(name).and_then(Value::as_u64).unwrap_or_default();
-    let seconds =
-        |name: &str| format!("{:.1}s", usage(name).and_then(Value::as_f64).unwrap_or_default());
-    let faults = usage("faults").and_then(Value::as_object).into_iter().flatten();
-    let faults: u64 = faults.filter_map(|(_, faults)| faults.as_u64()).sum();
-    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default();
+fn tenant_row(tenant: &Tenant) -> Vec<String> {
+    let mut notes = usage_notes(&tenant.usage);
+    if tenant.throttled {
+        notes.push("throttled".to_owned());
+    }
+    if tenant.problems > 0 {
+        notes.push(format!("{} new versions rejected", tenant.problems));
+    }
+    row(&tenant.name, &tenant.usage, &notes)
+}
 
+fn handler_row(handler: &HandlerDetails) -> Vec<String> {
+    let mut notes = usage_notes(&handler.usage);
+    if handler.problem.is_some() {
+        notes.push("new version rejected".to_owned());
+    }
+    row(&handler.name, &handler.usage, &notes)
+}
+
+fn row(name: &str, usage: &UsageJson, notes: &[String]) -> Vec<String> {
     vec![
         name.to_owned(),
-        number("calls").to_string(),
-        faults.to_string(),
-        seconds("cpu_seconds"),
-        seconds("wait_seconds"),
-        size(number("memory_peak_bytes")),
-        notes(entry),
+        usage.calls.to_string(),
+        usage.faults.values().sum::<u64>().to_string(),
+        format!("{:.1}s", usage.cpu_seconds),
+        format!("{:.1}s", usage.wait_seconds),
+        size(usage.memory_peak_bytes),
+        notes.join(", "),
     ]
 }
 
-fn notes(entry: &Value) -> String {
-    let trips = entry.pointer("/usage/limit_trips").and_then(Value::as_object);
-    let trips = trips
-        .into_iter()
-        .flatten()
-        .map(|(limit, trips)| format!("{trips} times over limits.{limit}"));
-
-    let throttled = entry.get("throttled").and_then(Value::as_bool).unwrap_or_default();
-    let problem =
-        entry.get("problem").and_then(Value::as_str).map(|_| "new version rejected".to_owned());
-    let problems = entry.get("problems").and_then(Value::as_u64).filter(|problems| *problems > 0);
-    let problems = problems.map(|problems| format!("{problems} new versions rejected"));
-    let dropped = entry.pointer("/usage/log_dropped").and_then(Value::as_u64);
-    let dropped =
-        dropped.filter(|lines| *lines > 0).map(|lines| format!("{lines} log lines dropped"));
-    let throttled = throttled.then(|| "throttled".to_owned());
-    let all: Vec<String> =
-        trips.chain(dropped).chain(throttled).chain(problem).chain(problems).collect();
-    all.join(", ")
+fn usage_notes(usage: &UsageJson) -> Vec<String> {
+    let describe = |(limit, trips)| format!("{trips} times over limits.{limit}");
+    let mut notes: Vec<_> = usage.limit_trips.iter().map(describe).collect();
+    if usage.log_dropped > 0 {
+        notes.push(format!("{} log lines dropped", usage.log_dropped));
+    }
+    notes
 }
 
 fn size(bytes: u64) -> String {
@@ -133,15 +138,24 @@ mod tests {
 
     #[test]
     fn a_row_shows_the_usage_and_what_needs_attention() {
-        let entry = json!({
-            "name": "acme", "throttled": true, "problems": 1,
-            "usage": {
-                "calls": 12, "faults": { "memory": 2, "trap": 1 }, "limit_trips": { "memory": 2 },
-                "cpu_seconds": 1.5, "memory_peak_bytes": 1_572_864, "log_dropped": 7,
-            },
-        });
+        let usage = UsageJson {
+            calls: 12,
+            faults: [("memory".into(), 2), ("trap".into(), 1)].into(),
+            limit_trips: [("memory".into(), 2)].into(),
+            cpu_seconds: 1.5,
+            memory_peak_bytes: 1_572_864,
+            log_dropped: 7,
+            ..UsageJson::default()
+        };
+        let tenant = Tenant {
+            name: "acme".into(),
+            throttled: true,
+            problems: 1,
+            usage,
+            ..Tenant::default()
+        };
         let notes =
             "2 times over limits.memory, 7 log lines dropped, throttled, 1 new versions rejected";
-        assert_eq!(row(&entry), ["acme", "12", "3", "1.5s", "0.0s", "1.5MiB", notes]);
+        assert_eq!(tenant_row(&tenant), ["acme", "12", "3", "1.5s", "0.0s", "1.5MiB", notes]);
     }
 }

@@ -16,8 +16,7 @@ pub(crate) fn tokens(Tokens { action, host }: &Tokens) -> Result<Exit> {
     match action {
         Action::Create { name, role, expires_in } => {
             let request = TokenRequest { role: *role, expires_in_seconds: *expires_in };
-            let created = client.post(&path(name), &request)?;
-            let token: JsonToken = serde_json::from_value(created)?;
+            let token: JsonToken = client.post(&path(name), &request)?;
             print(token.secret.context("the host sent no token")?);
         }
         Action::List { json } => {

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use pumphouse_admin::{MessageId, MessageList};
 use pumphouse_config::{Endpoint, HandlerConfig};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_pump::{AddressedMessage, NamedSinks};
 use pumphouse_runtime::Connections;
-use serde_json::Value;
 
 use super::show::to_message;
 use crate::args::HostOptions;
@@ -85,7 +85,7 @@ impl EmbeddedQueue {
         let client = Client::find(&HostOptions::from_config(config))?;
         let queue = Self { client, name: endpoint.name.clone() };
 
-        queue.client.get::<Value>(&format!("{}?max=0", queue.path()))?;
+        queue.client.get::<MessageList>(&format!("{}?max=0", queue.path()))?;
         Ok(Arc::new(queue))
     }
 
@@ -94,8 +94,9 @@ impl EmbeddedQueue {
     }
 
     fn post(&self, message: &Outgoing) -> Result<String> {
-        let response = self.client.post(&self.path(), &to_request(&to_message(message))?)?;
-        Ok(response.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
+        let MessageId { id } =
+            self.client.post(&self.path(), &to_request(&to_message(message))?)?;
+        Ok(id)
     }
 }
 

@@ -1,23 +1,15 @@
-//! Turns JSON into text for people. Escapes all text, because handlers and senders write some of
-//! it.
+//! Writes text for people. Escapes it, because handlers and senders write some of it.
 
 use std::time::Duration;
 
+use pumphouse_admin::{CallResult, JsonFault, JsonOutcome};
 use pumphouse_config::format_duration;
+use pumphouse_contract::CallReport;
 use pumphouse_telemetry::Escaped;
-use serde_json::Value;
 
-/// The value at a path such as `last_error/times`. Empty if there is none.
-pub(crate) fn text(entry: &Value, path: &str) -> String {
-    match entry.pointer(&format!("/{path}")) {
-        None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => Escaped(text).to_string(),
-        Some(other) => other.to_string(),
-    }
-}
-
-pub(crate) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
-    entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
+/// A text that can't control the terminal.
+pub(crate) fn escape(text: &str) -> String {
+    Escaped(text).to_string()
 }
 
 /// A number with its noun: `1 error`, `2 errors`.
@@ -26,9 +18,13 @@ pub(crate) fn count(number: u64, noun: &str) -> String {
 }
 
 /// Puts each text of a list on a new, indented line.
-pub(crate) fn indented(entry: &Value, field: &str) -> String {
-    let lines = list(entry, field).iter().filter_map(Value::as_str);
-    lines.flat_map(|line| ["\n    ".to_owned(), Escaped(line).to_string()]).collect()
+pub(crate) fn indented(lines: &[String]) -> String {
+    lines.iter().flat_map(|line| ["\n    ".to_owned(), escape(line)]).collect()
+}
+
+/// The indented stack trace of a call. Empty unless it failed.
+pub(crate) fn backtrace(report: &CallReport) -> String {
+    report.result.as_ref().err().map(|fault| indented(fault.frames_to_show())).unwrap_or_default()
 }
 
 /// One line for each of a call's first messages, and one for the number of the others.
@@ -43,20 +39,27 @@ pub(crate) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> 
 }
 
 /// The result of a call or a delivery, in one line.
-pub(crate) fn result(entry: &Value) -> String {
-    let field = |name| text(entry, name);
-    let time = |label, name| match entry.get(name).and_then(Value::as_u64) {
-        Some(millis) => format!(", {label} {}", format_duration(Duration::from_millis(millis))),
-        None => String::new(),
-    };
-
-    let retry = time("retry in", "after_ms") + &time("hold for", "hold_ms");
-    match (&*field("fault"), &*field("outcome")) {
-        ("", "reject") => format!("reject ({}): {}", field("reason"), field("description")),
-        ("", outcome) => format!("{outcome}{retry}"),
-        (fault, "reject") => format!("failed ({fault}), rejected: {}", field("detail")),
-        (fault, _) => format!("failed ({fault}){retry}: {}", field("detail")),
+pub(crate) fn result(CallResult { outcome, fault, hold_ms }: &CallResult) -> String {
+    let mut times = String::new();
+    if let Some(JsonOutcome::Defer { after_ms: Some(millis) }) = outcome {
+        times += &format!(", retry in {}", format_duration(Duration::from_millis(*millis)));
     }
+    if let Some(millis) = hold_ms {
+        times += &format!(", hold for {}", format_duration(Duration::from_millis(*millis)));
+    }
+
+    escape(&match (fault, outcome) {
+        (Some(JsonFault { fault, detail }), Some(JsonOutcome::Reject { .. })) => {
+            format!("failed ({fault}), rejected: {detail}")
+        }
+        (Some(JsonFault { fault, detail }), _) => format!("failed ({fault}){times}: {detail}"),
+        (None, Some(JsonOutcome::Reject { reason, description })) => {
+            format!("reject ({reason}): {description}")
+        }
+        (None, Some(JsonOutcome::Defer { .. })) => format!("defer{times}"),
+        (None, Some(JsonOutcome::Ack)) => format!("ack{times}"),
+        (None, None) => times,
+    })
 }
 
 /// If an error advises granting a setting or a secret, returns the text before that advice.
@@ -92,7 +95,7 @@ mod tests {
                 "failed (trap), retry in 4s: boom",
             ),
         ] {
-            assert_eq!(result(&entry), line);
+            assert_eq!(result(&serde_json::from_value(entry).unwrap()), line);
         }
     }
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use pumphouse_admin::DEPLOYMENT_TIMEOUT;
+use pumphouse_admin::{Problem, ReadinessStatus, Status};
 use pumphouse_telemetry::Escaped;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
@@ -72,12 +72,17 @@ impl Client {
         parse(&read(self.request(Method::GET, path, ())?)?)
     }
 
+    /// The status of the host that answers. It doesn't ask the store.
+    pub(crate) fn local_status(&self) -> Result<Status> {
+        self.get("/status?local=true")
+    }
+
     /// The body of `/readyz`, whose status is an error if the host isn't ready.
-    pub(crate) fn readiness(&self) -> Result<Value> {
+    pub(crate) fn readiness(&self) -> Result<ReadinessStatus> {
         self.request(Method::GET, "/readyz", ())?.body_mut().read_json().context(UNREADABLE)
     }
 
-    pub(crate) fn post(&self, path: &str, body: &impl Serialize) -> Result<Value> {
+    pub(crate) fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
         parse(&read(self.request_with_json(Method::POST, path, body)?)?)
     }
 
@@ -213,11 +218,10 @@ fn read(mut response: Response<Body>) -> Result<String> {
     }
 
     if !status.is_success() {
-        let problem: Value = serde_json::from_str(&text).unwrap_or_default();
-        let explanation = match problem.get("detail").and_then(Value::as_str) {
-            Some(detail) => detail.to_owned(),
+        let explanation = match serde_json::from_str(&text) {
+            Ok(Problem { detail, .. }) => detail,
             // The response may come from a proxy.
-            None => format!("unexpected response: {status}\n{text}"),
+            Err(_) => format!("unexpected response: {status}\n{text}"),
         };
         let lines = Vec::from_iter(explanation.lines().map(|line| Escaped(line).to_string()));
         bail!("{}", lines.join("\n"));

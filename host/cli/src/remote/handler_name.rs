@@ -7,9 +7,8 @@ use pumphouse_config::{Config, HandlerConfig};
 
 use crate::args::{CONFIG_FILE, HandlerOptions};
 use crate::host;
-use crate::output::render::{list, text};
+use crate::output::render::escape;
 use crate::remote::client::Client;
-use crate::remote::hosts::LOCAL_STATUS;
 
 /// The most handlers that an error lists.
 const MAX_LISTED: usize = 10;
@@ -28,8 +27,8 @@ pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
         None => folder_name()?,
     };
 
-    let status = client.get(LOCAL_STATUS)?;
-    let all: Vec<_> = list(&status, "handlers").iter().map(|it| text(it, "name")).collect();
+    let status = client.local_status()?;
+    let all: Vec<_> = status.handlers.iter().map(|it| escape(&it.name)).collect();
     ensure!(!all.is_empty(), "the host has no handler for this token; ask its operator");
     complete(&wanted, &all, "the host")
 }

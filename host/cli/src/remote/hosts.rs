@@ -3,16 +3,12 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use pumphouse_telemetry::Escaped;
-use serde_json::Value;
+use pumphouse_admin::Host;
 
-use crate::output::render::{list, text};
+use crate::output::render::escape;
 use crate::output::table::Column::Left;
 use crate::output::table::table;
 use crate::remote::client::Client;
-
-/// The status of the host that answers. It doesn't ask the store.
-pub(crate) const LOCAL_STATUS: &str = "/status?local=true";
 
 pub(crate) const LIMITS_NOTE: &str = "\
 messages_rate is for all hosts together. Concurrency, instances, memory, cpu and the other limits
@@ -20,12 +16,12 @@ apply to each host.";
 
 /// Whether the host shares its store.
 pub(crate) fn is_shared(client: &Client) -> Result<bool> {
-    Ok(!list(&client.get(LOCAL_STATUS)?, "hosts").is_empty())
+    Ok(client.local_status()?.hosts.is_some())
 }
 
 /// Names the hosts that haven't confirmed a change.
 pub(crate) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
-    let names: Vec<_> = hosts.iter().map(|name| Escaped(name).to_string()).collect();
+    let names: Vec<_> = hosts.iter().map(|name| escape(name)).collect();
     let names = if names.is_empty() { "the other hosts".to_owned() } else { names.join(", ") };
     format!(
         "the change is saved, but {names} did not confirm it; a host that can't reach the store \
@@ -34,14 +30,13 @@ pub(crate) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
 }
 
 /// A table of the hosts in a status, and one of their problems if they have any.
-pub(crate) fn describe(hosts: &[Value]) -> String {
+pub(crate) fn describe(hosts: &[Host]) -> String {
     let columns = [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Left("NOTE")];
     let described = table(&columns, &hosts.iter().map(row).collect::<Vec<_>>());
 
     let mut problems = Vec::new();
     for host in hosts {
-        let to_row = |problem| vec![text(host, "name"), text(problem, "text")];
-        problems.extend(list(host, "problems").iter().map(to_row));
+        problems.extend(host.problems.iter().map(|it| vec![escape(&host.name), escape(&it.text)]));
     }
 
     if problems.is_empty() {
@@ -50,15 +45,14 @@ pub(crate) fn describe(hosts: &[Value]) -> String {
     format!("{described}\n\n{}", table(&[Left("HOST"), Left("PROBLEM")], &problems))
 }
 
-fn row(host: &Value) -> Vec<String> {
-    let is = |field| host.get(field) == Some(&Value::Bool(true));
-    let note = if is("is_this_host") {
+fn row(host: &Host) -> Vec<String> {
+    let note = if host.is_this_host {
         "this host".to_owned()
-    } else if is("is_silent") {
-        format!("silent for {}s; not in the totals", text(host, "last_seen_seconds"))
+    } else if host.is_silent {
+        format!("silent for {}s; not in the totals", host.last_seen_seconds)
     } else {
         String::new()
     };
 
-    vec![text(host, "name"), text(host, "version"), text(host, "configuration_digest"), note]
+    vec![escape(&host.name), escape(&host.version), escape(&host.configuration_digest), note]
 }

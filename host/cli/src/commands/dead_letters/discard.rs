@@ -8,11 +8,12 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
+use pumphouse_admin::DiscardRequest;
 use pumphouse_contract::{Clock, DeadLetterResult};
 use pumphouse_pump::SystemClock;
 use pumphouse_store::dead_letters::{Entry, Filter, MAX_IDS_PER_JOB, Page};
 use pumphouse_telemetry::escape_invisible;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::job::{self, Ending, Results};
 use super::leftovers::Leftovers;
@@ -45,13 +46,13 @@ impl Selected<'_> {
         }
     }
 
-    fn request(&self, dry_run: bool) -> Value {
-        json!({ "filter": self.filter, "all": self.all, "dry_run": dry_run, "unsaved": true })
+    fn request(&self, dry_run: bool) -> DiscardRequest {
+        DiscardRequest { filter: self.filter.clone(), all: self.all, dry_run, unsaved: true }
     }
 
-    fn request_for(&self, ids: BTreeSet<String>) -> Value {
+    fn request_for(&self, ids: BTreeSet<String>) -> DiscardRequest {
         let filter = Filter { ids: Some(ids), missing: self.filter.missing, ..Filter::default() };
-        json!({ "filter": filter })
+        DiscardRequest { filter, ..DiscardRequest::default() }
     }
 
     fn confirm_and_discard(&self) -> Result<Exit> {

@@ -10,7 +10,8 @@ use indicatif::ProgressBar;
 use pumphouse_contract::DeadLetterResult;
 use pumphouse_store::dead_letters::{DeadLetterReport, JobStatus};
 use pumphouse_telemetry::Escaped;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 use ureq::http::Method;
 
 use super::interrupt::{self, SignalGuard};
@@ -90,13 +91,12 @@ pub(super) fn line(DeadLetterReport { id, result, detail }: &DeadLetterReport) -
 pub(super) fn run(
     client: &Client,
     operation: &str,
-    request: &Value,
+    request: &impl Serialize,
     on_result: impl FnMut(DeadLetterReport),
 ) -> Result<Ending> {
     let _signals = SignalGuard::new()?;
     let path = format!("/v1/dead-letters/{operation}?{WAIT}");
-    let started = client.post(&path, request).map_err(explain_failed_start)?;
-    let job: JobStatus = serde_json::from_value(started)?;
+    let job: JobStatus = client.post(&path, request).map_err(explain_failed_start)?;
 
     let id = &job.id.clone();
     let status = std::thread::scope(|scope| {

@@ -15,9 +15,10 @@ use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
-use pumphouse_admin::JsonDeadLetter;
-use pumphouse_store::dead_letters::{DestinationCount, Entry, Filter, Page, Summary};
+use pumphouse_admin::{JsonDeadLetter, RedriveRequest, ScanRequest};
+use pumphouse_store::dead_letters::{DestinationCount, Entry, Filter, Page, Summary, Via};
 use pumphouse_telemetry::Escaped;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use self::job::{Ending, Results};
@@ -126,7 +127,8 @@ impl Selected<'_> {
 
     /// Fails after a signal, because that must also stop what follows the scan.
     fn scan(&self) -> Result<Ending> {
-        let scan = job::run(self.client, "scan", &json!({ "filter": self.filter }), drop)?;
+        let request = ScanRequest { filter: self.filter.clone() };
+        let scan = job::run(self.client, "scan", &request, drop)?;
         ensure!(!scan.was_interrupted, "interrupted; it is safe to repeat the command");
         Ok(scan)
     }
@@ -221,18 +223,22 @@ impl Selected<'_> {
     }
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
-        let RedriveOptions { dry_run, rate, with_body, via, to, to_handlers, .. } = options;
-        let body = with_body.as_deref().map(crate::input::read).transpose()?;
-        let request = json!({
-            "filter": self.filter, "all": self.all, "dry_run": dry_run, "rate": rate, "via": via,
-            "to": to, "to_handlers": to_handlers,
-            "body_base64": body.map(|body| STANDARD.encode(body)),
-            "force": options.force,
-        });
+        let body = options.with_body.as_deref().map(crate::input::read).transpose()?;
+        let request = RedriveRequest {
+            filter: self.filter.clone(),
+            all: self.all,
+            dry_run: options.dry_run,
+            rate: options.rate,
+            via: Some(if options.via == "source" { Via::Source } else { Via::Handler }),
+            to: options.to.clone(),
+            to_handlers: options.to_handlers.iter().cloned().collect(),
+            body_base64: body.map(|body| STANDARD.encode(body)),
+            force: options.force,
+        };
         self.run_and_print("redrive", &request)
     }
 
-    fn run_and_print(&self, operation: &str, request: &Value) -> Result<Exit> {
+    fn run_and_print(&self, operation: &str, request: &impl Serialize) -> Result<Exit> {
         let mut results = Results::new(self.as_json);
         let ending = job::run(self.client, operation, request, |report| results.print(&report))?;
         let exit = ending.report();

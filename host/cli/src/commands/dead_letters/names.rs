@@ -7,9 +7,7 @@ use pumphouse_store::dead_letters::{Filter, Page};
 
 use super::Selected;
 use crate::commands::status::find_subscription;
-use crate::output::render::{list, text};
 use crate::remote::handler_name::find_handler;
-use crate::remote::hosts::LOCAL_STATUS;
 
 impl Selected<'_> {
     /// Completes a handler's short name. Fails if neither the configuration nor the index has one of
@@ -18,7 +16,7 @@ impl Selected<'_> {
         let Filter { subscription, handler, group, .. } = self.filter.clone();
 
         if let Some(name) = &subscription
-            && let Err(error) = find_subscription(&self.client.get(LOCAL_STATUS)?, name)
+            && let Err(error) = find_subscription(&self.client.local_status()?, name)
             && !self
                 .is_in_index(&Filter { subscription: Some(name.clone()), ..Filter::default() })?
         {
@@ -46,9 +44,9 @@ impl Selected<'_> {
     }
 
     fn is_all_handlers_of_tenant(&self, name: &str) -> Result<bool> {
-        let status = self.client.get(LOCAL_STATUS)?;
-        let mut handlers = list(&status, "handlers").iter().map(|it| text(it, "name"));
-        Ok(handlers.any(|handler| name == all_handlers(tenant_of(&handler))))
+        let status = self.client.local_status()?;
+        let mut handlers = status.handlers.iter();
+        Ok(handlers.any(|handler| name == all_handlers(tenant_of(&handler.name))))
     }
 
     /// Whether a waiting or missing dead letter matches.

@@ -1,6 +1,6 @@
 //! Formats dead letters for people. Escapes all text, because handlers and senders write it.
 
-use anyhow::{Error, Result};
+use anyhow::Result;
 use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{names, shorten};
@@ -86,7 +86,7 @@ pub(super) fn list(entries: &[Entry]) -> String {
 }
 
 pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Result<String> {
-    let (entry, message) = (letter.entry, letter.message.into_message().map_err(Error::msg)?);
+    let (entry, message) = (letter.entry, letter.message.into_message()?);
     let fields = [
         ("id", Some(entry.id)),
         ("destination", Some(entry.destination)),

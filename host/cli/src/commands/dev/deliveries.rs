@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use parking_lot::Mutex;
-use pumphouse_admin::outcome_json;
+use pumphouse_admin::{CallResult, JsonOutcome};
 use pumphouse_contract::ports::{
     BoxFuture, Call, Event, Handler, Invocation, Observer, Queues, Version,
 };
 use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection};
-use serde_json::Value;
 
 use super::input::Reply;
 use super::screen;
@@ -125,16 +124,7 @@ fn describe(decision: &Decision, report: &CallReport) -> String {
         }
     };
 
-    let mut json = outcome_json(&outcome);
-    let mut set = |name: &str, value: Value| json.as_object_mut()?.insert(name.to_owned(), value);
-    if let Some(hold) = report.hold {
-        set("hold_ms", (hold.as_millis() as u64).into());
-    }
-    if let Err(fault) = &report.result {
-        set("fault", fault.kind.label().into());
-        set("detail", fault.detail.as_str().into());
-    }
-    render::result(&json)
+    render::result(&CallResult { outcome: Some(JsonOutcome::from(&outcome)), ..report.into() })
 }
 
 /// Jitter makes delays such as 13s482ms.

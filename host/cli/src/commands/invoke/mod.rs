@@ -15,7 +15,6 @@ use pumphouse_runtime::{Connections, url_reader};
 use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, Limits, SecretText};
 use pumphouse_telemetry::Escaped;
 
-pub(super) use self::output::describe;
 use crate::args::{Invoke, parse_secret};
 use crate::exit::{Exit, note, print};
 use crate::host;

@@ -1,6 +1,6 @@
 //! Shows a handler's answer, its messages, and what became of them and of its transaction.
 
-use pumphouse_admin::outcome_json;
+use pumphouse_admin::CallResult;
 use pumphouse_contract::CallReport;
 use serde_json::{Value, json};
 
@@ -8,16 +8,15 @@ use crate::args::Invoke;
 use crate::exit::print;
 use crate::local::show::{as_json, in_full};
 use crate::local::{DATABASE_HINT, LocalCall, TransactionEnd};
-use crate::output::render::{count, indented, result};
+use crate::output::render::{backtrace, count, result};
 
 const GRANTS_HINT: &str =
     "invoke uses the grants of a configuration only with `--config pumphouse.toml`";
 
 /// `is_sent` says whether all messages were published. It's `None` if that wasn't tried.
 pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: Option<bool>) {
-    let mut answer = describe(&call.report, digest);
-
     if arguments.json {
+        let mut answer = describe(&call.report, digest);
         let mut set = |name: &str, value| answer.as_object_mut()?.insert(name.to_owned(), value);
         set("published", call.published.iter().map(as_json).collect());
         set("dropped", call.dropped.iter().map(as_json).collect());
@@ -25,7 +24,7 @@ pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: 
         set("transaction", json!(call.transaction));
         print(&answer);
     } else {
-        print(result(&answer) + &indented(&answer, "backtrace"));
+        print(result(&CallResult::from(&call.report)) + &backtrace(&call.report));
         call.published.iter().chain(&call.dropped).map(in_full).for_each(print);
         describe_messages(call, is_sent).into_iter().for_each(print);
         describe_transaction(call).into_iter().for_each(print);
@@ -66,20 +65,13 @@ fn describe_transaction(call: &LocalCall) -> Option<&'static str> {
     })
 }
 
-pub(crate) fn describe(report: &CallReport, digest: &str) -> Value {
-    let mut answer = match &report.result {
-        Ok(outcome) => outcome_json(outcome),
-        Err(fault) => json!({
-            "fault": fault.kind.label(),
-            "detail": fault.detail,
-            "backtrace": fault.frames_to_show(),
-            "last_logs": fault.last_logs,
-        }),
-    };
+fn describe(report: &CallReport, digest: &str) -> Value {
+    let mut answer = json!(CallResult::from(report));
 
     if let Some(object) = answer.as_object_mut() {
-        if let Some(hold) = report.hold {
-            object.insert("hold_ms".to_owned(), (hold.as_millis() as u64).into());
+        if let Err(fault) = &report.result {
+            object.insert("backtrace".to_owned(), json!(fault.frames_to_show()));
+            object.insert("last_logs".to_owned(), json!(fault.last_logs));
         }
         object.insert("version".to_owned(), digest.into());
         object.insert("cpu_us".to_owned(), (report.usage.cpu.as_micros() as u64).into());

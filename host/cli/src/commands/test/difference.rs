@@ -10,7 +10,6 @@ use serde_json::Value;
 use similar::TextDiff;
 
 use super::case::{Exchange, Expected, ExpectedMessage};
-use crate::commands::invoke;
 use crate::output::render;
 
 /// Maximum number of lines that show the difference between two bodies.
@@ -36,8 +35,7 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
 
     let reason = expected.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
     let part = expected.error_contains.as_ref().map(|part| format!(" with {part:?} in its error"));
-    let answer = invoke::describe(call, "");
-    let actual = render::result(&answer);
+    let actual = render::result(&call.into());
     // The sandbox's advice is for a real host.
     let (actual, hint) = match render::before_value_advice(&actual) {
         Some(problem) => (problem, VALUES_HINT),
@@ -47,7 +45,7 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
         "expected: {}{reason}{}\nactual:   {actual}{}{hint}",
         expected.outcome,
         part.unwrap_or_default(),
-        render::indented(&answer, "backtrace"),
+        render::backtrace(call),
     ))
 }
 

@@ -1,0 +1,125 @@
+//! Who sent a request, and which parts of the host they may reach.
+//!
+//! The router has no state. An endpoint gets the ports only from its [`Caller`], and must name a
+//! role for that. So it can forget neither the role nor the tenant.
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::response::Response;
+use pumphouse_contract::names::tenant_of;
+use pumphouse_store::tokens::{Role, Token};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::access::tenant_view;
+use crate::http::response::{ApiError, ApiResult, json_response};
+use crate::json::Problem;
+use crate::ports::AdminPorts;
+
+/// The name of the operator's token. It can't be a tenant's, because it has no slash.
+const OPERATOR: &str = "operator";
+
+/// The sender of a request with a valid token.
+#[derive(Clone)]
+pub(crate) struct Caller {
+    /// The name of the token: `tenant/name`, or `operator`.
+    pub(crate) name: String,
+    /// For the audit log: the `From` header, which nobody checks, the address and the token's name.
+    pub(crate) description: String,
+    /// `None` for the operator.
+    pub(crate) tenant: Option<String>,
+    role: Role,
+    /// Shows a tenant only what it owns.
+    ports: Arc<AdminPorts>,
+}
+
+impl Caller {
+    pub(crate) fn operator(sender: &str, ports: Arc<AdminPorts>) -> Self {
+        let description = format!("{sender} with token {OPERATOR}");
+        Self { name: OPERATOR.to_owned(), description, tenant: None, role: Role::Operate, ports }
+    }
+
+    pub(crate) fn with_token(sender: &str, token: &Token, ports: &Arc<AdminPorts>) -> Self {
+        let tenant = tenant_of(&token.name);
+        Self {
+            name: token.name.clone(),
+            description: format!("{sender} with token {}", token.name),
+            tenant: Some(tenant.to_owned()),
+            role: token.role,
+            ports: Arc::new(tenant_view::ports(tenant, ports)),
+        }
+    }
+
+    pub(crate) fn is_operator(&self) -> bool {
+        self.tenant.is_none()
+    }
+
+    /// The host as this caller sees it. Fails if the token has a lower role.
+    pub(crate) fn ports(&self, needed: Role) -> ApiResult<&AdminPorts> {
+        if self.role < needed {
+            let (name, role, needed) = (&self.name, self.role.label(), needed.label());
+            let error = format!(
+                "this needs the role {needed}, but token {name} has the role {role}; ask the operator for another token"
+            );
+            return Err(ApiError(StatusCode::FORBIDDEN, error));
+        }
+        Ok(&self.ports)
+    }
+
+    /// The whole host. Fails for a tenant's token.
+    pub(crate) fn operator_ports(&self) -> ApiResult<&AdminPorts> {
+        if !self.is_operator() {
+            let error = format!(
+                "this needs the operator's token, but {} is a tenant's; ask the operator to do it",
+                self.name
+            );
+            return Err(ApiError(StatusCode::FORBIDDEN, error));
+        }
+        Ok(&self.ports)
+    }
+
+    /// Like [`ports`](Self::ports), with the full name of the handler in a request's path. Another
+    /// tenant's handler gives the same error as one that doesn't exist.
+    pub(crate) fn handler(
+        &self,
+        needed: Role,
+        (tenant, handler): &(String, String),
+    ) -> ApiResult<(&AdminPorts, String)> {
+        let (ports, name) = (self.ports(needed)?, format!("{tenant}/{handler}"));
+        if !ports.handlers.list().iter().any(|status| status.name == name) {
+            let error = format!("unknown handler {name:?}; `pumphouse status` lists them");
+            return Err(ApiError(StatusCode::NOT_FOUND, error));
+        }
+        Ok((ports, name))
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Caller {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
+        parts.extensions.remove().ok_or_else(ApiError::unauthorized)
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Caller)]
+struct JsonCaller {
+    /// The name of the token: `tenant/name`, or `operator`.
+    name: String,
+    /// Null for the operator.
+    #[schema(required)]
+    tenant: Option<String>,
+    role: Role,
+}
+
+/// Shows the name, the tenant and the role of the request's token
+#[utoipa::path(get, path = "/v1/caller",
+    responses((status = OK, description = "The caller", body = JsonCaller), Problem))]
+pub(crate) async fn get_caller(caller: Caller) -> Response {
+    let Caller { name, tenant, role, .. } = caller;
+    json_response(StatusCode::OK, JsonCaller { name, tenant, role })
+}

@@ -1,0 +1,240 @@
+//! The host as one tenant sees it: its own handlers, subscriptions, usage and dead letters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::activity::DeliveryPage;
+use pumphouse_contract::isolation::IsolationStatus;
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::ports::{
+    BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
+    TenantStatus, Tenants, UnreadQueue,
+};
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::cluster::Heartbeat;
+use pumphouse_store::dead_letters::{
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    tenant_of_job,
+};
+
+use crate::hosts::{HostReport, Hosts};
+use crate::ports::{AdminPorts, TimelineChart, TimelinePort};
+
+/// It names every port, so that a new one can't be added without a decision.
+pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
+    let view = Arc::new(TenantView { tenant: tenant.to_owned(), all: all.clone() });
+    let hosts = all.hosts.clone().map(|all| TenantHosts { tenant: tenant.to_owned(), all });
+
+    AdminPorts {
+        subscriptions: view.clone(),
+        timeline: view.clone(),
+        deliveries: view.clone(),
+        dead_letters: view.clone(),
+        handlers: view.clone(),
+        tenants: view,
+        hosts: hosts.map(|hosts| Arc::new(hosts) as _),
+        readiness: all.readiness.clone(),
+        version: all.version,
+
+        // These take a name, which endpoints get from the ports above or from `Caller::handler`.
+        limits: all.limits.clone(),
+        values: all.values.clone(),
+        logs: all.logs.clone(),
+        deployments: all.deployments.clone(),
+        test_messages: all.test_messages.clone(),
+
+        // Only for `Caller::operator_ports`.
+        metrics: Arc::new(String::new),
+        queues: None,
+        removed_tenants: all.removed_tenants.clone(),
+        token: all.token.clone(),
+        tokens: all.tokens.clone(),
+        sign_in_codes: None,
+    }
+}
+
+struct TenantView {
+    tenant: String,
+    all: Arc<AdminPorts>,
+}
+
+impl TenantView {
+    fn subscription_names(&self) -> BTreeSet<String> {
+        Subscriptions::list(self).into_iter().map(|status| status.name).collect()
+    }
+
+    fn retain_own<T>(&self, mut by_subscription: BTreeMap<String, T>) -> BTreeMap<String, T> {
+        let names = self.subscription_names();
+        by_subscription.retain(|name, _| names.contains(name));
+        by_subscription
+    }
+
+    fn restrict(&self, filter: Filter) -> Filter {
+        Filter { owner: Some(self.owner(&self.tenant)), ..filter }
+    }
+
+    fn has_job(&self, id: &str) -> bool {
+        tenant_of_job(id) == Some(&self.tenant)
+    }
+}
+
+impl Subscriptions for TenantView {
+    fn list(&self) -> Vec<SubscriptionStatus> {
+        let mut subscriptions = self.all.subscriptions.list();
+        subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
+        subscriptions
+    }
+
+    /// The errors quote the operator's file.
+    fn rejected_configuration(&self) -> Option<String> {
+        None
+    }
+
+    fn depths<'a>(&'a self, _: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>> {
+        self.all.subscriptions.depths(Some(&self.tenant))
+    }
+
+    fn unread_queues(&self) -> Vec<UnreadQueue> {
+        Vec::new()
+    }
+
+    fn set_paused<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, ()> {
+        if !self.subscription_names().contains(subscription) {
+            return Box::pin(async { Ok(()) });
+        }
+        self.all.subscriptions.set_paused(subscription, is_paused)
+    }
+}
+
+impl TimelinePort for TenantView {
+    fn rates(&self) -> BTreeMap<String, f64> {
+        self.retain_own(self.all.timeline.rates())
+    }
+
+    fn last_depths(&self) -> BTreeMap<String, u64> {
+        self.retain_own(self.all.timeline.last_depths())
+    }
+
+    fn chart<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        mut subscriptions: Vec<SubscriptionStatus>,
+    ) -> StoreResult<'a, TimelineChart> {
+        subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
+        self.all.timeline.chart(Some(&self.tenant), subscriptions)
+    }
+}
+
+impl Deliveries for TenantView {
+    fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage {
+        match subscription {
+            Some(name) if self.subscription_names().contains(name) => {
+                self.all.deliveries.read(subscription, cursor)
+            }
+            _ => DeliveryPage::default(),
+        }
+    }
+}
+
+impl Handlers for TenantView {
+    fn list(&self) -> Vec<HandlerStatus> {
+        let mut handlers = self.all.handlers.list();
+        handlers.retain(|status| tenant_of(&status.name) == self.tenant);
+        handlers
+    }
+}
+
+impl Tenants for TenantView {
+    fn list(&self) -> Vec<TenantStatus> {
+        let mut tenants = self.all.tenants.list();
+        tenants.retain(|status| status.name == self.tenant);
+        tenants
+    }
+
+    fn isolation(&self) -> IsolationStatus {
+        self.all.tenants.isolation()
+    }
+}
+
+impl DeadLetters for TenantView {
+    fn owner(&self, _: &str) -> Owner {
+        self.all.dead_letters.owner(&self.tenant)
+    }
+
+    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
+        self.all.dead_letters.summary(self.restrict(filter))
+    }
+
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page> {
+        self.all.dead_letters.list(self.restrict(filter), after, limit)
+    }
+
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+        Box::pin(async {
+            let letter = self.all.dead_letters.get(id).await?;
+            Ok(letter.filter(|letter| self.owner(&self.tenant).owns(&letter.entry)))
+        })
+    }
+
+    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
+        self.all.dead_letters.start(JobRequest { filter: self.restrict(request.filter), ..request })
+    }
+
+    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+        Box::pin(async {
+            let mut jobs = self.all.dead_letters.running_jobs().await?;
+            jobs.retain(|job| self.has_job(&job.id));
+            Ok(jobs)
+        })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        job: &'a str,
+        skip: usize,
+        wait: Duration,
+    ) -> IndexResult<'a, Option<JobStatus>> {
+        if !self.has_job(job) {
+            return Box::pin(async { Ok(None) });
+        }
+        self.all.dead_letters.wait(job, skip, wait)
+    }
+
+    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool> {
+        if !self.has_job(job) {
+            return Box::pin(async { Ok(false) });
+        }
+        self.all.dead_letters.cancel(job)
+    }
+}
+
+struct TenantHosts {
+    tenant: String,
+    all: Arc<dyn Hosts>,
+}
+
+impl Hosts for TenantHosts {
+    fn own_report(&self) -> HostReport {
+        self.all.own_report().for_tenant(&self.tenant)
+    }
+
+    fn store_error(&self) -> Option<StoreError> {
+        self.all.store_error()
+    }
+
+    fn had_outage(&self) -> bool {
+        self.all.had_outage()
+    }
+
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
+        Box::pin(async {
+            let mut heartbeats = self.all.other_hosts().await?;
+            for Heartbeat { report, .. } in &mut heartbeats {
+                let own = HostReport::decode(report).map(|all| all.for_tenant(&self.tenant));
+                *report = own.map(HostReport::encode).unwrap_or_default();
+            }
+            Ok(heartbeats)
+        })
+    }
+}

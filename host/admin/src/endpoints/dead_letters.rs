@@ -1,0 +1,146 @@
+//! Shows the dead letters in the host's index.
+
+use std::time::Duration;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query};
+use axum::http::StatusCode;
+use pumphouse_contract::Timestamp;
+use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter, IndexResult, Page, Summary};
+use pumphouse_store::tokens::Role;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::access::caller::Caller;
+use crate::http::CONNECTION_TIMEOUT;
+use crate::http::response::{ApiError, ApiResult, json_response, page_size};
+use crate::json::{JsonMessage, Problem};
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ListQuery {
+    /// Ids of dead letters or of their original messages, separated by commas.
+    ids: Option<String>,
+    /// The id of a group in the summary.
+    group: Option<String>,
+    /// The subscription that rejected them.
+    subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    handler: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    reason: Option<String>,
+    /// A part of the error.
+    text: Option<String>,
+    /// The earliest time of rejection.
+    since: Option<Timestamp>,
+    /// The latest time of rejection.
+    until: Option<Timestamp>,
+    /// Only those whose last redrive had the result `duplicate`.
+    duplicates: Option<bool>,
+    /// Selects from the dead letters that only this host's index still has.
+    missing: Option<bool>,
+    /// For lists: the previous page's `next`.
+    after: Option<String>,
+    /// The number of dead letters or groups: 100 by default, at most 1,000.
+    limit: Option<usize>,
+}
+
+impl From<ListQuery> for Filter {
+    fn from(query: ListQuery) -> Self {
+        let duplicates = query.duplicates.unwrap_or(false);
+        let missing = query.missing.unwrap_or(false);
+        let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
+        let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
+        Self {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            since,
+            until,
+            duplicates,
+            missing,
+            owner: None,
+        }
+    }
+}
+
+/// A dead letter with its message.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct JsonDeadLetter {
+    /// Its description.
+    pub entry: Entry,
+    /// The message in the destination, with the rejection metadata as headers.
+    pub message: JsonMessage,
+}
+
+/// Groups the dead letters by handler and cause
+#[utoipa::path(get, path = "/v1/dead-letters/summary", params(ListQuery),
+    responses((status = OK, description = "The largest groups", body = Summary), Problem))]
+pub(crate) async fn summarize_dead_letters(
+    caller: Caller,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
+    let Query(query) = query?;
+    let limit = page_size(query.limit);
+    let mut summary = in_time(ports.dead_letters.summary(query.into())).await?;
+    summary.groups.truncate(limit);
+    Ok(json_response(StatusCode::OK, summary))
+}
+
+/// Lists dead letters, oldest first
+#[utoipa::path(get, path = "/v1/dead-letters", params(ListQuery),
+    responses((status = OK, description = "One page", body = Page), Problem))]
+pub(crate) async fn list_dead_letters(
+    caller: Caller,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
+    let Query(mut query) = query?;
+    let (after, limit) = (query.after.take(), page_size(query.limit));
+    Ok(json_response(
+        StatusCode::OK,
+        in_time(ports.dead_letters.list(query.into(), after, limit)).await?,
+    ))
+}
+
+/// Returns a dead letter with its message
+#[utoipa::path(get, path = "/v1/dead-letters/{id}",
+    params(("id" = String, Path, description = "The id of the dead letter, or of its original message")),
+    responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
+pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
+    let Some(DeadLetter { entry, message, .. }) =
+        in_time(ports.dead_letters.get(id.clone())).await?
+    else {
+        let error = format!("this host knows no dead letter {id:?}; a scan may find it");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    };
+    tracing::info!(
+        target: "pumphouse::audit",
+        caller = caller.description,
+        subscription = entry.subscription,
+        entry = entry.id,
+        message_id = entry.message_id,
+        "dead letter read"
+    );
+
+    let dead_letter_id = Some(entry.id.clone());
+    let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
+    Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
+}
+
+/// Fails before the connection is closed, so that the client learns why.
+async fn in_time<T>(request: IndexResult<'_, T>) -> ApiResult<T> {
+    let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
+    let Ok(result) = timeout(limit, request).await else {
+        let error = "the store didn't answer in time; it may be busy, locked or away";
+        return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.to_owned()));
+    };
+    Ok(result?)
+}

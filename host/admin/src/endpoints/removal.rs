@@ -1,0 +1,54 @@
+//! Lets the operator restore or erase a removed tenant.
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+
+use crate::access::caller::Caller;
+use crate::http::response::{ApiError, ApiResult};
+use crate::json::Problem;
+use crate::ports::RemovalError;
+
+impl From<RemovalError> for ApiError {
+    fn from(error: RemovalError) -> Self {
+        let status = match error {
+            RemovalError::StillConfigured(_) => StatusCode::CONFLICT,
+            RemovalError::NoData => StatusCode::NOT_FOUND,
+            RemovalError::HostsUnknown | RemovalError::Store(_) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self(status, error.to_string())
+    }
+}
+
+/// Erases the versions, settings, secrets, log lines and indexed dead letters of a removed tenant
+#[utoipa::path(delete, path = "/v1/tenants/{name}/data",
+    responses((status = NO_CONTENT, description = "Erased"), Problem))]
+pub(crate) async fn erase_tenant(
+    caller: Caller,
+    Path(name): Path<String>,
+) -> ApiResult<StatusCode> {
+    let ports = caller.operator_ports()?;
+    // The stores select by the prefix `NAME/`, and PostgreSQL refuses a text with a zero byte.
+    if name.is_empty() || name.contains(['/', '\0']) {
+        return Err(RemovalError::NoData.into());
+    }
+
+    ports.removed_tenants.erase(&name, &caller.description).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Gives a suspended tenant the data that it had before its removal
+#[utoipa::path(post, path = "/v1/tenants/{name}/restore",
+    responses((status = NO_CONTENT, description = "Restored"), Problem))]
+pub(crate) async fn restore_tenant(
+    caller: Caller,
+    Path(name): Path<String>,
+) -> ApiResult<StatusCode> {
+    let ports = caller.operator_ports()?;
+    if ports.limits.tenant(&name).is_none() {
+        let error = format!("unknown tenant {name:?}; add it to the configuration first");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+
+    ports.removed_tenants.restore(&name, &caller.description).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

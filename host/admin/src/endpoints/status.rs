@@ -1,0 +1,169 @@
+//! Health, readiness, status, pausing and metrics.
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Extension, Path, Query};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use pumphouse_store::tokens::Role;
+use serde::Deserialize;
+use serde_json::json;
+use utoipa::IntoParams;
+
+use crate::access::caller::Caller;
+use crate::hosts::{Reports, UnconfirmedPause, totals, wait_for_hosts};
+use crate::http::response::{ApiError, ApiResult, json_response};
+use crate::json::{
+    Handler, Problem, Readiness, ReadinessStatus, Status, Subscription, UnreadQueue, WorkerReport,
+    last_error,
+};
+use crate::ports::{Metrics, ReadinessCheck};
+
+/// The media type that Prometheus expects.
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// Answers while the process works
+#[utoipa::path(get, path = "/healthz", security(()), responses((status = OK, description = "Alive", body = Object)))]
+pub(crate) async fn health() -> Response {
+    json_response(StatusCode::OK, json!({ "status": "alive" }))
+}
+
+/// Says whether this host can work
+///
+/// A broken subscription or handler doesn't change the answer. `/status` shows those.
+#[utoipa::path(get, path = "/readyz", security(()), responses(
+    (status = OK, description = "Ready", body = ReadinessStatus),
+    (status = SERVICE_UNAVAILABLE, description = "Not ready", body = ReadinessStatus)))]
+pub(crate) async fn readiness(Extension(check): Extension<ReadinessCheck>) -> Response {
+    let status = check();
+    let code = match status {
+        Readiness::Ready => StatusCode::OK,
+        Readiness::Starting
+        | Readiness::Stopping
+        | Readiness::StoreFailed
+        | Readiness::EmbeddedBrokerFailed => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    json_response(code, ReadinessStatus { status })
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct StatusQuery {
+    /// Whether to ask the brokers now how many messages wait. That takes time, and SQS charges for
+    /// it. Otherwise the number is up to a minute old.
+    #[serde(default)]
+    waiting: bool,
+    /// Whether to show only this host, even if it shares a store.
+    #[serde(default)]
+    local: bool,
+}
+
+/// Returns the state of subscriptions and handlers
+///
+/// With a shared store, the counts are totals of all living hosts.
+#[utoipa::path(get, path = "/status", params(StatusQuery),
+    responses((status = OK, description = "The status", body = Status), Problem))]
+pub(crate) async fn status(
+    caller: Caller,
+    query: Result<Query<StatusQuery>, QueryRejection>,
+) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
+    let Query(StatusQuery { waiting, local }) = query?;
+    let depths =
+        if waiting { ports.subscriptions.depths(None).await } else { ports.timeline.last_depths() };
+    let rates = ports.timeline.rates();
+    let subscriptions = ports.subscriptions.list();
+    let concurrency = ports.limits.concurrency();
+
+    let mut last_errors = last_error::by_handler(&subscriptions);
+    let handlers = ports.handlers.list().into_iter().map(|status| {
+        let last_error = last_errors.remove(&status.name);
+        Handler { last_error, ..status.into() }
+    });
+    let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| UnreadQueue {
+        name: queue.name,
+        waiting: queue.messages,
+        is_destination: queue.is_destination,
+    });
+    let mut status = Status {
+        version: ports.version.to_owned(),
+        configuration_problem: ports.subscriptions.rejected_configuration(),
+        handlers: handlers.collect(),
+        workers: WorkerReport::new(&*ports.tenants),
+        subscriptions: subscriptions
+            .into_iter()
+            .map(|status| Subscription::new(status, &rates, &depths, &concurrency))
+            .collect(),
+        unread_queues: unread_queues.collect(),
+        hosts: None,
+        store_problem: None,
+    };
+
+    if let Some(hosts) = &ports.hosts {
+        let reports = Reports::collect(&**hosts, local).await;
+        let living = reports.living();
+
+        status.subscriptions = totals::subscriptions(&living, &depths, &concurrency);
+        status.handlers.iter_mut().for_each(|handler| totals::complete_handler(handler, &living));
+        status.handlers.iter_mut().for_each(|handler| totals::add_canary(handler, &living));
+        status.workers = totals::workers(&living);
+        status.hosts = Some(reports.hosts());
+        status.store_problem = reports.store_problem;
+    } else {
+        let own = ports.deployments.own_report();
+        status.handlers.iter_mut().for_each(|handler| totals::add_canary(handler, &[&own]));
+    }
+    Ok(json_response(StatusCode::OK, status))
+}
+
+/// Pauses a subscription on all hosts, also across restarts
+#[utoipa::path(put, path = "/v1/subscriptions/{name}/pause",
+    responses((status = NO_CONTENT, description = "Paused"),
+        (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]
+pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult {
+    set_paused(&caller, &name, true).await
+}
+
+/// Resumes a subscription
+#[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
+    responses((status = NO_CONTENT, description = "Resumed"),
+        (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]
+pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResult {
+    set_paused(&caller, &name, false).await
+}
+
+async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult {
+    let ports = caller.ports(Role::Operate)?;
+    if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
+        let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+
+    let event = if is_paused { "subscription paused" } else { "subscription resumed" };
+    tracing::info!(target: "pumphouse::audit", subscription, caller = caller.description, "{event}");
+    ports.subscriptions.set_paused(subscription, is_paused).await.map_err(|error| {
+        let error = format!(
+            "{event} on this host, but the store didn't confirm it; repeat the command when the store works: {error}"
+        );
+        ApiError(StatusCode::SERVICE_UNAVAILABLE, error)
+    })?;
+
+    if let Some(hosts) = &ports.hosts
+        && let Some(unconfirmed) = wait_for_hosts(&**hosts, subscription, is_paused).await
+    {
+        return Ok(json_response(StatusCode::ACCEPTED, unconfirmed));
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// Returns this host's metrics for Prometheus
+///
+/// They name every tenant, so they need the operator's token.
+#[utoipa::path(get, path = "/metrics",
+    responses((status = OK, description = "The metrics", body = String, content_type = OPEN_METRICS), Problem))]
+pub(crate) async fn metrics(caller: Caller) -> ApiResult {
+    Ok(metrics_response(&caller.operator_ports()?.metrics))
+}
+
+pub(crate) fn metrics_response(metrics: &Metrics) -> Response {
+    ([(header::CONTENT_TYPE, OPEN_METRICS)], metrics()).into_response()
+}

@@ -1,0 +1,147 @@
+//! Lets the operator create, list and revoke the tokens of tenants.
+
+use std::num::NonZeroU32;
+use std::time::SystemTime;
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use pumphouse_contract::Timestamp;
+use pumphouse_store::tokens::{self, Role, Token};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::access::TOKEN_PREFIX;
+use crate::access::caller::Caller;
+use crate::http::body::JsonBody;
+use crate::http::response::{ApiError, ApiResult, json_response};
+use crate::json::Problem;
+use crate::json::strict::whole_number;
+use crate::ports::TenantSuspended;
+
+const MAX_NAME_BYTES: usize = 64;
+
+/// A request for a new token.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TokenRequest {
+    /// What it may do for its tenant.
+    pub role: Role,
+    /// How long it works. By default, it doesn't expire.
+    #[serde(default, deserialize_with = "whole_number")]
+    #[schema(value_type = Option<u64>, minimum = 1, maximum = 4294967295_u32)]
+    pub expires_in_seconds: Option<NonZeroU32>,
+}
+
+/// A tenant's token.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct JsonToken {
+    /// `tenant/name`.
+    pub name: String,
+    /// What it may do for its tenant.
+    pub role: Role,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// When it stops working. Null if it doesn't expire.
+    pub expires_at: Option<Timestamp>,
+    /// The bearer token. Only the response that creates it has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+}
+
+impl From<Token> for JsonToken {
+    fn from(Token { name, role, created_at, expires_at, .. }: Token) -> Self {
+        Self { name, role, created_at, expires_at, secret: None }
+    }
+}
+
+/// The tokens of all tenants.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct TokenList {
+    /// Sorted by name.
+    pub tokens: Vec<JsonToken>,
+}
+
+/// Lists the tokens of all tenants, without their secrets
+#[utoipa::path(get, path = "/v1/tokens",
+    responses((status = OK, description = "All tokens", body = TokenList), Problem))]
+pub(crate) async fn list_tokens(caller: Caller) -> ApiResult {
+    let tokens = caller.operator_ports()?.tokens.list().await?;
+    let tokens = tokens.into_iter().map(JsonToken::from).collect();
+    Ok(json_response(StatusCode::OK, TokenList { tokens }))
+}
+
+/// Creates a token for a tenant
+#[utoipa::path(post, path = "/v1/tokens/{tenant}/{name}", request_body = TokenRequest,
+    params(("name" = String, Path, pattern = "^[A-Za-z0-9_-]{1,64}$")),
+    responses((status = CREATED, description = "The token", body = JsonToken), Problem))]
+pub(crate) async fn create_token(
+    caller: Caller,
+    Path((tenant, name)): Path<(String, String)>,
+    body: JsonBody,
+) -> ApiResult {
+    let ports = caller.operator_ports()?;
+    let TokenRequest { role, expires_in_seconds } = body.read().await?;
+    if ports.limits.tenant(&tenant).is_none() {
+        let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+    if ports.removed_tenants.is_suspended(&tenant) {
+        return Err(ApiError(StatusCode::CONFLICT, TenantSuspended(&tenant).to_string()));
+    }
+    if !is_name(&name) {
+        let error = format!(
+            "invalid token name {name:?}; use at most {MAX_NAME_BYTES} letters, digits, `-` and `_`"
+        );
+        return Err(ApiError(StatusCode::BAD_REQUEST, error));
+    }
+
+    let secret =
+        format!("{TOKEN_PREFIX}{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>());
+    let name = format!("{tenant}/{name}");
+    let created_at = now();
+    let expires_at =
+        expires_in_seconds.map(|seconds| Timestamp(created_at.0 + u64::from(seconds.get()) * 1000));
+    let token = Token { name, role, hash: tokens::hash(&secret), created_at, expires_at };
+    if !ports.tokens.add(&token).await? {
+        let error = format!("token {} exists; revoke it first, or choose another name", token.name);
+        return Err(ApiError(StatusCode::CONFLICT, error));
+    }
+
+    tracing::info!(
+        target: "pumphouse::audit",
+        caller = caller.description,
+        token = token.name,
+        role = role.label(),
+        expires_at = expires_at.map(Timestamp::rfc3339),
+        "token created"
+    );
+    Ok(json_response(StatusCode::CREATED, JsonToken { secret: Some(secret), ..token.into() }))
+}
+
+/// Revokes a token on all hosts, within two seconds
+#[utoipa::path(delete, path = "/v1/tokens/{tenant}/{name}",
+    responses((status = NO_CONTENT, description = "Revoked"), Problem))]
+pub(crate) async fn revoke_token(
+    caller: Caller,
+    Path((tenant, name)): Path<(String, String)>,
+) -> ApiResult<StatusCode> {
+    let ports = caller.operator_ports()?;
+    let token = format!("{tenant}/{name}");
+    // PostgreSQL refuses a text with a zero byte.
+    if token.contains('\0') || !ports.tokens.remove(&token).await? {
+        let error = format!("unknown token {token:?}; `pumphouse tokens list` shows them");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+
+    tracing::info!(target: "pumphouse::audit", caller = caller.description, token, "token revoked");
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn is_name(name: &str) -> bool {
+    (1..=MAX_NAME_BYTES).contains(&name.len())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
+}
+
+fn now() -> Timestamp {
+    Timestamp(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
+}

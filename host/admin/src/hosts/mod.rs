@@ -1,0 +1,13 @@
+//! Hosts that share a store send each other reports. This module compares them and adds them up.
+
+mod pauses;
+mod report;
+mod reports;
+mod rollout;
+pub(crate) mod totals;
+
+pub use pauses::UnconfirmedPause;
+pub(crate) use pauses::wait_for_hosts;
+pub use report::HostReport;
+pub use reports::{Hosts, Reports};
+pub use rollout::{HostRollout, Rollout, RolloutState};

@@ -1,0 +1,292 @@
+//! What a host tells the other hosts about itself, with each heartbeat.
+//!
+//! Hosts of different versions read each other's reports during an upgrade. So every field is
+//! optional, unknown ones are ignored, and a field must never change its type. An idle host's
+//! report must not change, because the store would write it again every second.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pumphouse_contract::names::{short_digest, tenant_of};
+use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Tenants};
+use pumphouse_contract::routing::is_all_handlers;
+use serde::{Deserialize, Serialize};
+
+use crate::json::{BindingCounts, CanaryStatus, FailedWorker, LastError, WorkerReport, last_error};
+
+/// A handler chooses the text of its errors, so it could make the report very large.
+const MAX_TEXT_BYTES: usize = 500;
+
+/// The status of one host, as the other hosts see it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HostReport {
+    /// Must stay the first field, because the store reads it.
+    pub(crate) name: String,
+    pub(crate) version: String,
+    pub(crate) configuration_digest: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_configuration_rejected: bool,
+    /// Whether this is the host's first report, which doesn't list its subscriptions yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_joining: bool,
+    /// The tenants in its configuration. `None` in the report of an older host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) tenants: Option<BTreeSet<String>>,
+    pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
+    pub(crate) handlers: BTreeMap<String, HandlerReport>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) workers: WorkerReport,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SubscriptionReport {
+    pub(crate) handler: String,
+    pub(crate) condition: String,
+    pub(crate) healthy: bool,
+    /// Also true if the condition says something else, because the subscription hasn't started.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_paused: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) handled: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) deferred: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) failed: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) rejected: u64,
+    /// Empty if one handler gets all messages. Read it with [`Self::bindings`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    bindings: Vec<BindingCounts>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) unmatched: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) messages_per_second: f64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) in_flight: usize,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) oldest_in_progress_seconds: Option<f64>,
+    /// The messages in its source, if that is embedded. No other host can count them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) embedded_depth: Option<u64>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HandlerReport {
+    /// The beginning of the digest. Empty if no version is in use.
+    pub(crate) digest: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) last_error: Option<LastError>,
+    /// The number of the last change in the handler's history that the host couldn't follow.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) failed_change: Option<u64>,
+    /// The number of the latest change that the host has finished.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) finished_change: u64,
+    /// Whether the host runs a file from its configuration, and so ignores the history.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) has_file: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) canary: Option<CanaryStatus>,
+    /// Why the latest change has rolled a canary back. Every host reads that from the store.
+    #[serde(skip)]
+    pub(crate) canary_error: Option<String>,
+}
+
+impl HostReport {
+    /// Describes this host. `embedded_depths` has the number of messages in each embedded source,
+    /// by subscription.
+    pub fn new(
+        name: &str,
+        version: &str,
+        configuration_digest: &str,
+        subscriptions: &dyn Subscriptions,
+        handlers: &dyn Handlers,
+        embedded_depths: &BTreeMap<String, u64>,
+    ) -> Self {
+        let statuses = subscriptions.list();
+        let mut last_errors = last_error::by_handler(&statuses);
+
+        let handlers = handlers.list().into_iter().map(|status| {
+            let digest = short_digest(&status.digest).to_owned();
+            let last_error = last_errors.remove(&status.name);
+            let (problem, has_file) = (status.problem, !status.component.is_empty());
+            let report =
+                HandlerReport { digest, problem, last_error, has_file, ..HandlerReport::default() };
+            (status.name, report)
+        });
+        let reports = statuses.into_iter().map(|status| {
+            let embedded_depth = embedded_depths.get(&status.name).copied();
+            (status.name.clone(), SubscriptionReport::new(status, embedded_depth))
+        });
+
+        Self {
+            name: name.to_owned(),
+            version: version.to_owned(),
+            configuration_digest: short_digest(configuration_digest).to_owned(),
+            is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
+            is_joining: false,
+            tenants: None,
+            subscriptions: reports.collect(),
+            handlers: handlers.collect(),
+            workers: WorkerReport::default(),
+        }
+    }
+
+    /// Marks the report that a host sends before it starts its subscriptions.
+    #[must_use]
+    pub fn joining(self) -> Self {
+        Self { is_joining: true, ..self }
+    }
+
+    /// Adds the tenants in this host's configuration.
+    #[must_use]
+    pub fn with_tenants(self, tenants: BTreeSet<String>) -> Self {
+        Self { tenants: Some(tenants), ..self }
+    }
+
+    /// Adds the failed workers, and what is missing from their confinement.
+    #[must_use]
+    pub fn with_workers(self, tenants: &dyn Tenants) -> Self {
+        Self { workers: WorkerReport::new(tenants), ..self }
+    }
+
+    /// Adds which subscriptions are paused on this host.
+    #[must_use]
+    pub fn with_pauses(mut self, is_paused: impl Fn(&str) -> bool) -> Self {
+        for (name, report) in &mut self.subscriptions {
+            report.is_paused = is_paused(name);
+        }
+        self
+    }
+
+    /// Adds the outcomes per second, by subscription.
+    #[must_use]
+    pub fn with_rates(mut self, rates: &BTreeMap<String, f64>) -> Self {
+        for (name, report) in &mut self.subscriptions {
+            report.messages_per_second = rates.get(name).copied().unwrap_or_default();
+        }
+        self
+    }
+
+    /// Adds the number of the last change that this host couldn't follow, by handler.
+    #[must_use]
+    pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.failed_change = numbers.get(name).copied();
+        }
+        self
+    }
+
+    /// Adds the number of the latest change that this host has finished, by handler.
+    #[must_use]
+    pub fn with_finished_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.finished_change = numbers.get(name).copied().unwrap_or_default();
+        }
+        self
+    }
+
+    /// Adds the canaries that this host runs, and the errors of those that were rolled back, by
+    /// handler.
+    #[must_use]
+    pub fn with_canaries(
+        mut self,
+        mut running: BTreeMap<String, CanaryStatus>,
+        mut errors: BTreeMap<String, String>,
+    ) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.canary = running.remove(name);
+            report.canary_error = errors.remove(name);
+        }
+        self
+    }
+
+    /// Removes what concerns other tenants, or only the operator.
+    pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
+        self.tenants = None;
+        self.workers.retain_tenant(tenant);
+        self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
+        self.handlers.retain(|name, _| tenant_of(name) == tenant);
+        Self { configuration_digest: String::new(), is_configuration_rejected: false, ..self }
+    }
+
+    /// The text for a heartbeat. Long errors are truncated.
+    #[must_use]
+    pub fn encode(mut self) -> String {
+        self.subscriptions.values_mut().flat_map(|it| &mut it.problem).for_each(truncate);
+        for handler in self.handlers.values_mut() {
+            handler.problem.iter_mut().for_each(truncate);
+            handler.last_error.iter_mut().for_each(|error| truncate(&mut error.detail));
+        }
+
+        serde_json::to_string(&self).unwrap_or_default()
+    }
+
+    /// `None` if the text isn't a report that this version understands.
+    pub(crate) fn decode(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+}
+
+impl SubscriptionReport {
+    fn new(status: SubscriptionStatus, embedded_depth: Option<u64>) -> Self {
+        let bindings = status.bindings.iter().filter(|_| is_all_handlers(&status.handler));
+        Self {
+            bindings: bindings.map(BindingCounts::from).collect(),
+            unmatched: status.unmatched,
+            healthy: status.is_healthy(),
+            is_paused: false,
+            handler: status.handler,
+            condition: status.condition.label().to_owned(),
+            problem: status.problem,
+            handled: status.activity.handled,
+            deferred: status.activity.deferred,
+            failed: status.activity.failed,
+            rejected: status.activity.rejected,
+            messages_per_second: 0.0,
+            in_flight: status.in_flight,
+            oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
+            embedded_depth,
+        }
+    }
+
+    /// The counts of each handler. Those of a single handler are the subscription's.
+    pub(crate) fn bindings(&self) -> Vec<BindingCounts> {
+        if is_all_handlers(&self.handler) {
+            return self.bindings.clone();
+        }
+
+        let Self { handled, deferred, failed, rejected, .. } = *self;
+        vec![BindingCounts { handler: self.handler.clone(), handled, deferred, failed, rejected }]
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+fn truncate(text: &mut String) {
+    if text.len() > MAX_TEXT_BYTES {
+        text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
+        text.push('…');
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_sees_only_its_own_failures_in_a_hosts_report() {
+        let failure = |name: &str| FailedWorker { tenant: name.into(), ..FailedWorker::default() };
+        let workers = WorkerReport { warnings: vec![], failures: vec![failure("a"), failure("b")] };
+        let report = HostReport { workers, ..HostReport::default() };
+        assert_eq!(report.for_tenant("b").workers.failures, [failure("b")]);
+    }
+}

@@ -1,0 +1,132 @@
+//! Combines the reports of several hosts into one status.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pumphouse_contract::canary::CanaryCounts;
+use pumphouse_contract::ports::{Condition, EffectiveConcurrency};
+use pumphouse_contract::routing::is_all_handlers;
+
+use crate::hosts::report::{HostReport, SubscriptionReport};
+use crate::hosts::reports::is_paused;
+use crate::json::{
+    CanaryStatus, FailedWorker, Handler, Subscription, WorkerReport, bindings, last_error,
+};
+
+/// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
+pub(crate) fn subscriptions(
+    hosts: &[&HostReport],
+    depths: &BTreeMap<String, u64>,
+    concurrency: &BTreeMap<String, EffectiveConcurrency>,
+) -> Vec<Subscription> {
+    let names: BTreeSet<_> = hosts.iter().flat_map(|host| host.subscriptions.keys()).collect();
+    let total = |name: &String| {
+        let reports: Vec<_> = hosts.iter().filter_map(|it| it.subscriptions.get(name)).collect();
+        subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))
+    };
+    names.into_iter().filter_map(total).collect()
+}
+
+fn subscription(
+    name: &str,
+    reports: &[&SubscriptionReport],
+    depth: Option<u64>,
+    concurrency: Option<&EffectiveConcurrency>,
+) -> Option<Subscription> {
+    let shown = reports.iter().min_by_key(|report| rank(report))?;
+    let sum = |count: fn(&SubscriptionReport) -> u64| reports.iter().map(|it| count(it)).sum();
+    let in_flight: usize = reports.iter().map(|it| it.in_flight).sum();
+    let rate: f64 = reports.iter().map(|it| it.messages_per_second).sum();
+
+    // Each host has its own embedded queues. All other sources are the same for every host.
+    let embedded_depth = reports.iter().filter_map(|it| it.embedded_depth).reduce(|a, b| a + b);
+    let depth = depth.map(|depth| embedded_depth.unwrap_or(depth));
+    let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
+
+    // While a list of handlers rolls out, some hosts still have a single one.
+    let with_list = reports.iter().find(|it| is_all_handlers(&it.handler));
+
+    Some(Subscription {
+        name: name.to_owned(),
+        healthy: shown.healthy,
+        condition: shown.condition.clone(),
+        problem: shown.problem.clone(),
+        // Without rounding, 0.1 and 0.2 would add up to 0.30000000000000004.
+        messages_per_second: (rate * 10.0).round() / 10.0,
+        handled: sum(|it| it.handled),
+        deferred: sum(|it| it.deferred),
+        failed: sum(|it| it.failed),
+        rejected: sum(|it| it.rejected),
+        waiting: depth.map(|all| all.saturating_sub(in_flight as u64)),
+        in_flight,
+        concurrency: concurrency.map(|it| it.max_calls),
+        concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
+        oldest_in_progress_seconds: ages.reduce(f64::max),
+        handler: with_list.unwrap_or(shown).handler.clone(),
+        bindings: bindings::total(reports.iter().flat_map(|it| it.bindings())),
+        unmatched: sum(|it| it.unmatched),
+    })
+}
+
+/// The host with the lowest rank decides a subscription's condition. So no problem is hidden, a
+/// host that starts or stops changes nothing, and `paused` means on all hosts.
+fn rank(report: &SubscriptionReport) -> u8 {
+    if report.problem.is_some() {
+        0
+    } else if report.condition == Condition::Running.label() {
+        1
+    } else if !is_paused(report) {
+        2
+    } else {
+        3
+    }
+}
+
+/// Adds the other hosts' problems and errors to a handler of this host.
+pub(crate) fn complete_handler(handler: &mut Handler, hosts: &[&HostReport]) {
+    let name = &handler.name;
+    let reports = hosts.iter().filter_map(|host| host.handlers.get(name));
+
+    handler.problem = reports.clone().find_map(|it| it.problem.clone());
+    handler.last_error = last_error::combine(reports.filter_map(|it| it.last_error.as_ref()));
+}
+
+/// Adds the handler's latest canary that one of these hosts runs, with the counts of all of them.
+pub(crate) fn add_canary(handler: &mut Handler, hosts: &[&HostReport]) {
+    let name = &handler.name;
+    let latest = canaries(name, hosts).max_by_key(|canary| canary.number);
+
+    handler.canary = latest.map(|latest| CanaryStatus {
+        counts: canary_counts(name, latest.number, hosts),
+        ..latest.clone()
+    });
+    handler.canary_error =
+        hosts.iter().find_map(|host| host.handlers.get(name)?.canary_error.clone());
+}
+
+/// Adds up the counts of one canary. A host that lags may still report an earlier one.
+pub(super) fn canary_counts(handler: &str, number: u64, hosts: &[&HostReport]) -> CanaryCounts {
+    let mut total = CanaryCounts::default();
+    for canary in canaries(handler, hosts).filter(|canary| canary.number == number) {
+        total.add(&canary.counts);
+    }
+    total
+}
+
+fn canaries<'a>(
+    handler: &'a str,
+    hosts: &'a [&'a HostReport],
+) -> impl Iterator<Item = &'a CanaryStatus> {
+    hosts.iter().filter_map(move |host| host.handlers.get(handler)?.canary.as_ref())
+}
+
+/// Combines the worker reports of several hosts, and adds their names.
+pub(crate) fn workers(hosts: &[&HostReport]) -> WorkerReport {
+    let mut total = WorkerReport::default();
+    for HostReport { name, workers, .. } in hosts {
+        total.warnings.extend(workers.warnings.iter().map(|text| format!("on {name}, {text}")));
+        for failure in &workers.failures {
+            total.failures.push(FailedWorker { host: Some(name.clone()), ..failure.clone() });
+        }
+    }
+    total
+}

@@ -1,0 +1,34 @@
+//! Bodies of requests and responses. The server and the commands use the same types, so the
+//! compiler notices if they disagree about a field.
+
+#![expect(
+    missing_docs,
+    reason = "the comments become the API's description, which omits the obvious"
+)]
+
+pub(crate) mod bindings;
+mod deliveries;
+mod jobs;
+pub(crate) mod last_error;
+mod message;
+mod problem;
+mod status;
+pub(crate) mod strict;
+mod tenants;
+mod workers;
+
+pub use bindings::BindingCounts;
+pub use deliveries::{
+    CallResult, Delivery, DeliveryList, JsonFault, JsonOutcome, PublishedMessage,
+};
+pub use jobs::{DiscardRequest, JobList, RedriveRequest, RunningJob, ScanRequest};
+pub use last_error::LastError;
+pub use message::{InvalidMessage, JsonMessage, MessageId, MessageList};
+pub(crate) use problem::PROBLEM_JSON;
+pub use problem::Problem;
+pub use status::{
+    CanaryStatus, Handler, Host, HostProblem, Readiness, ReadinessStatus, Status, Subscription,
+    UnreadQueue,
+};
+pub use tenants::{HandlerDetails, HandlerList, Tenant, TenantList, UsageJson};
+pub use workers::{FailedWorker, WorkerReport};

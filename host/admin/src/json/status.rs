@@ -1,0 +1,198 @@
+//! The responses of `/readyz` and `/status`.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::canary::CanaryCounts;
+use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::bindings::BindingCounts;
+use super::last_error::LastError;
+use super::workers::WorkerReport;
+
+/// Whether the host can work. No broken subscription, handler or reload affects it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Readiness {
+    /// The host has started, and its state store and embedded broker work.
+    Ready,
+    /// The host is still loading its handlers for the first time.
+    Starting,
+    /// The host is shutting down.
+    Stopping,
+    /// The state store can't be read or written.
+    StoreFailed,
+    /// The embedded broker has stopped after a disk error. Only a restart helps.
+    EmbeddedBrokerFailed,
+}
+
+/// Anyone may read it, so it has no names and no errors.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReadinessStatus {
+    pub status: Readiness,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Status {
+    pub version: String,
+    /// Why this host's configuration file isn't in use.
+    pub configuration_problem: Option<String>,
+    pub subscriptions: Vec<Subscription>,
+    pub handlers: Vec<Handler>,
+    pub workers: WorkerReport,
+    #[schema(value_type = Vec<Value>)]
+    pub unread_queues: Vec<UnreadQueue>,
+    /// The hosts that share the store. Missing for a single host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts: Option<Vec<Host>>,
+    /// Why the shared store can't be used. The status then shows only this host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store_problem: Option<String>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Subscription {
+    pub name: String,
+    /// Whether it is running, paused or held, and has no problem.
+    pub healthy: bool,
+    pub condition: String,
+    pub problem: Option<String>,
+    /// Handled, deferred, failed and rejected together, as the average of the last 10 seconds.
+    pub messages_per_second: f64,
+    pub handled: u64,
+    pub deferred: u64,
+    pub failed: u64,
+    pub rejected: u64,
+    /// The messages in the source that aren't in flight. Null if the broker doesn't say.
+    pub waiting: Option<u64>,
+    pub in_flight: usize,
+    /// How many calls can run concurrently on this host. Null if its configuration doesn't have the
+    /// subscription.
+    pub concurrency: Option<usize>,
+    /// The key of the limit that is lower than the subscription's own `concurrency`.
+    pub concurrency_limited_by: Option<String>,
+    pub oldest_in_progress_seconds: Option<f64>,
+    /// The handler's full name, if one handler gets all messages. Otherwise `TENANT/*`.
+    pub handler: String,
+    /// Each handler, in the order of the calls. The subscription's counts are the sum of these, of
+    /// `unmatched`, and of the handlers that a reload has removed.
+    #[serde(rename = "handlers")]
+    pub bindings: Vec<BindingCounts>,
+    /// The messages that no handler got. They also count as `handled` or `rejected`.
+    pub unmatched: u64,
+}
+
+impl Subscription {
+    pub(crate) fn new(
+        status: SubscriptionStatus,
+        rates: &BTreeMap<String, f64>,
+        depths: &BTreeMap<String, u64>,
+        concurrency: &BTreeMap<String, EffectiveConcurrency>,
+    ) -> Self {
+        let concurrency = concurrency.get(&status.name);
+        Self {
+            healthy: status.is_healthy(),
+            messages_per_second: rates.get(&status.name).copied().unwrap_or_default(),
+            handled: status.activity.handled,
+            deferred: status.activity.deferred,
+            failed: status.activity.failed,
+            rejected: status.activity.rejected,
+            waiting: depths
+                .get(&status.name)
+                .map(|all| all.saturating_sub(status.in_flight as u64)),
+            name: status.name,
+            condition: status.condition.label().to_owned(),
+            problem: status.problem,
+            in_flight: status.in_flight,
+            concurrency: concurrency.map(|it| it.max_calls),
+            concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
+            oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
+            handler: status.handler,
+            bindings: status.bindings.iter().map(BindingCounts::from).collect(),
+            unmatched: status.unmatched,
+        }
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = HandlerStatus)]
+pub struct Handler {
+    pub name: String,
+    pub last_error: Option<LastError>,
+    pub digest: String,
+    /// The digest of the next version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compiling: Option<String>,
+    pub component: String,
+    pub problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary: Option<CanaryStatus>,
+    /// Why the last canary was rolled back, until the next deployment or rollback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary_error: Option<String>,
+}
+
+impl From<HandlerStatus> for Handler {
+    fn from(status: HandlerStatus) -> Self {
+        let HandlerStatus { name, digest, compiling, component, problem } = status;
+        Self {
+            name,
+            last_error: None,
+            digest,
+            compiling,
+            component,
+            problem,
+            canary: None,
+            canary_error: None,
+        }
+    }
+}
+
+/// A canary that is running.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct CanaryStatus {
+    /// The number of its start in the handler's history.
+    pub number: u64,
+    /// The digest of its version.
+    pub digest: String,
+    /// Its share of the messages.
+    pub percent: u8,
+    /// Its results so far.
+    pub counts: CanaryCounts,
+}
+
+/// A queue of the embedded broker that has messages, but is no subscription's source.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UnreadQueue {
+    /// False if the configuration doesn't mention the queue.
+    pub is_destination: bool,
+    pub name: String,
+    pub waiting: u64,
+}
+
+/// A host that shares the store.
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Host {
+    /// The machine's name, and the port of the admin API.
+    pub name: String,
+    /// Whether it has answered this request.
+    pub is_this_host: bool,
+    /// Whether it counts as dead. The totals don't include it.
+    pub is_silent: bool,
+    /// The time since its last heartbeat.
+    pub last_seen_seconds: u64,
+    pub version: String,
+    /// The digest of its configuration, without the section `host`.
+    pub configuration_digest: String,
+    /// What doesn't work on this host, and how it differs from most others.
+    pub problems: Vec<HostProblem>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HostProblem {
+    /// The name of a subscription or handler. Null if the problem concerns the whole host.
+    pub about: Option<String>,
+    pub text: String,
+}

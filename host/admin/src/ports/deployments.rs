@@ -1,0 +1,95 @@
+//! What the endpoints about versions need from a running host.
+
+use pumphouse_contract::canary::CanaryPlan;
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_store::versions::{ChangeError, History, HistoryEntry};
+
+use super::upload::{Upload, UploadError};
+use crate::hosts::HostReport;
+
+/// The result of a request about a handler's versions.
+pub type DeploymentResult<'a, T> = BoxFuture<'a, Result<T, DeploymentError>>;
+
+/// Changes the versions of handlers, which are named `tenant/name`.
+///
+/// Dropping a future before the version has passed its checks cancels the change.
+pub trait Deployments: Send + Sync {
+    /// A handler's recent changes.
+    fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;
+
+    /// Receives a component and checks it. Then makes it the active version for all hosts, or their
+    /// canary. Without `force`, refuses a version that was rolled back.
+    fn deploy<'a>(
+        &'a self,
+        handler: &'a str,
+        upload: Upload,
+        canary: Option<CanaryPlan>,
+        force: bool,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry>;
+
+    /// Does the same with a version from the history. The default is the previous one.
+    fn roll_back<'a>(
+        &'a self,
+        handler: &'a str,
+        version: Option<&'a str>,
+        force: bool,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry>;
+
+    /// The current status of this host.
+    fn own_report(&self) -> HostReport;
+}
+
+/// Who asks for a change.
+#[derive(Debug)]
+pub struct Author {
+    /// The name of the token, for the history.
+    pub token: String,
+    /// For the audit log.
+    pub description: String,
+}
+
+/// Why a deployment or a rollback failed.
+#[derive(Debug, thiserror::Error)]
+pub enum DeploymentError {
+    /// The handler's configuration names a file.
+    #[error(
+        "the handler takes no uploads, because it runs a file on the host; the operator can remove `component` from its configuration"
+    )]
+    HasFile,
+    /// Nothing would keep the messages that a failed canary has committed but not published.
+    #[error(
+        "a canary with a database could lose messages that it publishes; deploy without --canary, or let the operator set `deduplicate` for subscription {0}"
+    )]
+    CanaryWithoutMarks(String),
+    /// The tenant has this many in progress on this host.
+    #[error("the tenant already has {0} deployments in progress; try again when one has ended")]
+    TooManyInProgress(usize),
+    /// The tenant has started this many on this host in the last minute.
+    #[error("the tenant has started {0} deployments in the last minute; try again later")]
+    TooFrequent(usize),
+    /// The component didn't arrive.
+    #[error(transparent)]
+    Upload(#[from] UploadError),
+    /// The component can't run. The text continues "the component".
+    #[error("the version was refused, and nothing has changed: the component {0}")]
+    Refused(String),
+    /// The host is to blame. The text continues "the component".
+    #[error("nothing has changed; try again later: the component {0}")]
+    Unavailable(String),
+    /// The store failed in the last step, perhaps after it made the change.
+    #[error(
+        "the change may or may not have been made; see `pumphouse history` when the store works: {0}"
+    )]
+    Unconfirmed(StoreError),
+    /// The history doesn't allow the change, or the store failed.
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+}
+
+impl From<StoreError> for DeploymentError {
+    fn from(error: StoreError) -> Self {
+        Self::Change(error.into())
+    }
+}

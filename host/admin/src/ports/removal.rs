@@ -1,0 +1,45 @@
+//! What the host must do to restore or erase a removed tenant.
+
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+
+/// The result of restoring or erasing a tenant.
+pub type RemovalResult<'a> = BoxFuture<'a, Result<(), RemovalError>>;
+
+/// The tenants that were removed. Each change is safe to repeat after an error or a cancellation.
+/// `caller` is for the audit log.
+pub trait RemovedTenants: Send + Sync {
+    /// Whether the tokens and data under this name may belong to an earlier tenant.
+    fn is_suspended(&self, tenant: &str) -> bool;
+
+    /// Ends a tenant's suspension, if it has one.
+    fn restore<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a>;
+
+    /// Erases a tenant's tokens and data.
+    fn erase<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a>;
+}
+
+/// The tenant with this name can't be used.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "tenant {0} is suspended, because the store has data of a removed tenant with this name; to use that data, run `pumphouse tenants restore {0}`; otherwise remove the tenant again, and run `pumphouse tenants erase {0}`"
+)]
+pub struct TenantSuspended<'a>(pub &'a str);
+
+/// Why a tenant wasn't restored or erased.
+#[derive(Debug, thiserror::Error)]
+pub enum RemovalError {
+    /// The host with this name has the tenant.
+    #[error("host {0} still has the tenant; remove it from the configuration of every host first")]
+    StillConfigured(String),
+    /// The store fails, or has just failed.
+    #[error(
+        "can't tell whether another host still has the tenant; try again when the store has worked for ten seconds"
+    )]
+    HostsUnknown,
+    /// There is nothing to erase.
+    #[error("the store has no data of this tenant: its name is wrong, or it is already erased")]
+    NoData,
+    /// The store failed.
+    #[error("the change may be incomplete; repeat the command: {0}")]
+    Store(#[from] StoreError),
+}

@@ -1,0 +1,87 @@
+//! How the host keeps the settings and secrets of handlers.
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::ports::{BoxFuture, StoreError};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The settings and secrets that tenants have set. Nothing here returns a secret's value.
+pub trait ValuesPort: Send + Sync {
+    /// A handler's values of one kind, sorted by name.
+    fn list<'a>(&'a self, handler: &'a str, kind: ValueKind) -> ValueResult<'a, Vec<ValueInfo>>;
+
+    /// Adds or replaces a value. `author` is the name of the token.
+    fn set<'a>(&'a self, key: ValueKey<'a>, value: String, author: String) -> ValueResult<'a, ()>;
+
+    /// Removes a value.
+    fn unset<'a>(&'a self, key: ValueKey<'a>) -> ValueResult<'a, ()>;
+}
+
+/// The result of a request to [`ValuesPort`].
+pub type ValueResult<'a, T> = BoxFuture<'a, Result<T, ValueError>>;
+
+/// Why a value can't be read or changed. The texts never quote a value.
+#[derive(Debug, thiserror::Error)]
+pub enum ValueError {
+    /// No handler could have this name or this value.
+    #[error("{0}")]
+    Invalid(String),
+    /// The handler's grants, its other values or the host's key don't allow the change.
+    #[error("{0}")]
+    Conflict(String),
+    /// The handler or the value doesn't exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The store failed. The change may still have been applied.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// Whether a value is a setting or a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ValueKind {
+    /// Stored and listed as it is.
+    Setting,
+    /// Stored encrypted, and never shown.
+    Secret,
+}
+
+impl ValueKind {
+    /// The name in messages.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Setting => "setting",
+            Self::Secret => "secret",
+        }
+    }
+}
+
+/// Names one value.
+#[derive(Debug, Clone, Copy)]
+pub struct ValueKey<'a> {
+    /// `tenant/name`.
+    pub handler: &'a str,
+    /// Whether it is a setting or a secret.
+    pub kind: ValueKind,
+    /// Its name.
+    pub name: &'a str,
+}
+
+/// A setting, or the description of a secret.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ValueInfo {
+    /// Its name.
+    pub name: String,
+    /// The value of a setting. A secret has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// When it was last set.
+    pub updated_at: Timestamp,
+    /// The name of the token that set it.
+    pub updated_by: String,
+    /// Why the handler doesn't get it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
