@@ -1,10 +1,22 @@
-"""Builds a project in Python. `pumphouse build` runs this script; its `script.rs` describes the arguments."""
+"""Builds a project in Python for `pumphouse build`: python3 build.py PROJECT WORK TOOLS [ENTRY]
+
+WORK is the project's folder for intermediate results, and TOOLS a folder that all projects share. ENTRY names the
+handler's function, as in `app.handler`. The command and this script talk through files in WORK:
+
+    own-files.txt   from the command: the project's files that it is going to bundle
+    left-out.txt    from us: those of them that it shouldn't
+    component.wasm  from us: the interpreter, with the libraries already imported
+    files/          from us: more files to bundle, such as the libraries
+
+builder/ has the steps. pumphouse_runtime/ runs inside the component, and pumphouse/ is what a handler imports.
+"""
 
 import json
 import signal
 import sys
 from pathlib import Path
 
+# Before the import below, which would fail with a confusing error in an older Python.
 if sys.version_info < (3, 10):
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
@@ -33,7 +45,7 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
 
 
 if __name__ == "__main__":
-    # Python's own handler would wait for componentize-py to return.
+    # Lets Ctrl-C end the build immediately. Python's own signal handler would wait for componentize-py to return.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     project, work, tools_folder = map(Path, sys.argv[1:4])
     try:

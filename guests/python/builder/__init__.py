@@ -1,4 +1,13 @@
-"""The steps of build.py. They run in the Python of the build machine."""
+"""The steps of build.py, and their helpers. They run in the Python of the build machine, in this order:
+
+    vendored.py   finds *copies*: packages that were installed into the project's own folder
+    sources.py    finds the handler's function, and what its code imports
+    tools.py      installs componentize-py and uv
+    libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
+    snapshot.py   makes the component, and repairs.py corrects it
+
+The slow steps store a digest of their inputs, and don't run again while that stays the same.
+"""
 
 import contextlib
 import fcntl
@@ -8,6 +17,7 @@ import shutil
 import sys
 from pathlib import Path
 
+#: The folder of build.py.
 SDK = Path(__file__).parent.parent
 
 #: The version of Python in a component. It follows from the version of componentize-py.
@@ -35,6 +45,7 @@ def digest(*values) -> str:
 
 
 def sdk_digest() -> str:
+    """Changes with our own code, so that a new release of Pumphouse doesn't reuse the results of an older one."""
     paths = sorted(path for path in SDK.rglob("*") if path.suffix in (".py", ".wit"))
     return digest([path.read_bytes() for path in paths])
 

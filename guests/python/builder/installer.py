@@ -1,4 +1,4 @@
-"""Chooses and downloads packages with uv."""
+"""Chooses and downloads packages with uv, an installer like pip. A wheel is a package that is already built."""
 
 import ast
 import os
@@ -13,7 +13,8 @@ from .unused import package_name
 #: would get, and remove the native code afterwards.
 PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
 
-#: An old release has no wheel for our Python. Without its native code, a wheel for another one is just as good.
+#: The versions of Python whose wheels we try, in this order. An old release of a package has no wheel for ours. We
+#: remove the native code anyway, so a wheel for another version is just as good.
 WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9"]
 
 #: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
@@ -27,7 +28,8 @@ class Installer:
         self.environment = {"UV_SYSTEM_CERTS": "1", "UV_LINK_MODE": "copy", **pip_settings(), **os.environ}
 
     def resolve(self, files: list[str], extra: list[str]) -> list[str]:
-        """Returns the lines of a requirements file that pins every package."""
+        """Returns the lines of a requirements file that pins every package. `extra` are requirements beyond the files'.
+        """
         options = ["--no-header", "--no-annotate", "--emit-index-url", "--emit-find-links", *PLATFORM]
         result = self.run(["compile", "--python-version", PYTHON_VERSION, *options, *files, "-"], extra)
         if result.returncode != 0 and "non-package mode" in result.stderr:
@@ -46,11 +48,14 @@ class Installer:
         if self.run(attempts[0], lines).returncode == 0:
             return
 
+        # Some package has no wheel for our Python. So we install them one by one, each from the first wheel that
+        # exists, or else from its source. Lines such as `--index-url` apply to all of them.
         options = [line for line in lines if line.startswith("-")]
         for line in (line for line in lines if line not in options):
             if any(self.run(attempt, [*options, line]).returncode == 0 for attempt in attempts):
                 continue
 
+            # If the line is a URL, a password may come before the `@`.
             say(f"building {line.split()[0].rpartition('@')[2]} from its source")
             if (result := self.run(install, [*options, line])).returncode != 0:
                 if (name := package_name(line)) in native.ALTERNATIVES:
@@ -65,10 +70,12 @@ class Installer:
 
 
 def pip_settings() -> dict[str, str]:
+    """Returns pip's settings as variables for uv. pip prints lines such as `global.index-url='https://…'`."""
     listing = subprocess.run([sys.executable, "-m", "pip", "config", "list"], capture_output=True, text=True).stdout
     settings = dict(line.split("=", 1) for line in listing.splitlines() if "=" in line)
 
     variables = {}
+    # Later sections override earlier ones.
     for section in ("global", "install", ":env:"):
         for name, variable in PIP_SETTINGS.items():
             if value := settings.get(f"{section}.{name}"):

@@ -13,7 +13,8 @@ from .installer import Installer
 from .sources import Code
 from .unused import package_name
 
-#: Lambda's runtime has boto3 and its dependencies, so projects import them without listing them.
+#: For a module that the handler imports, the package that we add. Lambda has boto3 and its dependencies built in, so
+#: projects import them without listing them.
 PROVIDED = {
     "aws_lambda_powertools": "boto3",
     "boto3": "boto3",
@@ -49,23 +50,31 @@ class Libraries:
 
 
 def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]) -> Libraries:
-    # componentize-py names the first folder of the search path `/0`, and modules remember their paths.
+    # The snapshot's modules remember that their files were in `/0`, as componentize-py names that folder. So an
+    # instance must find them there too.
     folder, state_file = work / "files/0", work / "libraries.json"
 
+    # If both list dependencies, requirements.txt counts.
     files = [name for name in ("requirements.txt", "pyproject.toml") if lists_dependencies(project / name)][:1]
     # Copies were installed for another version of Python, so a list of dependencies is the better source.
     copies = set() if files else copies
+    # The sandbox has no files of time zones, so `zoneinfo` always needs tzdata.
     provided = {PROVIDED[it.package] for it in code.imports if it.package in PROVIDED} | {"tzdata"}
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
-    inputs = digest(sdk_digest(), texts, provided, sql.is_imported(code), stamps(project / path for path in copies))
+    inputs = digest(sdk_digest(), texts, provided, sql.is_imported(code), change_times(project / path for path in copies))
 
     imported = sorted({it.package for it in code.imports} | {"tzdata"})
 
+    # The last installation has stored:
+    #   inputs    the digest above
+    #   only_for  the handler's imports, if unused.py has removed all other packages
+    #   paths     the requirements that are on this machine, and in `local`, when their files had changed
+    #   native    the modules that native.py has removed
     state = read_state(state_file)
     is_outdated = state.get("inputs") != inputs or state.get("only_for", imported) != imported
-    if is_outdated or state["local"] != local_stamps(project, state["paths"]) or not folder.exists():
+    if is_outdated or state["local"] != local_change_times(project, state["paths"]) or not folder.exists():
         say("installing the dependencies")
         remove(state_file)
         remove(folder)
@@ -77,13 +86,13 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         copy(project, copies, folder)
         sql.add_if_needed(folder, code)
 
-        state = {"inputs": inputs, "paths": paths, "local": local_stamps(project, paths), "native": clean(folder)}
+        state = {"inputs": inputs, "paths": paths, "local": local_change_times(project, paths), "native": clean(folder)}
         if unused.is_too_large(folder):
             unused.remove_others(folder, imported)
             state["only_for"] = imported
         state_file.write_text(json.dumps(state))
 
-    return Libraries(folder, digest(state, stamps([state_file])), state["native"])
+    return Libraries(folder, digest(state, change_times([state_file])), state["native"])
 
 
 def lists_dependencies(path: Path) -> bool:
@@ -92,6 +101,7 @@ def lists_dependencies(path: Path) -> bool:
 
 
 def read_with_includes(path: Path, depth: int = 0) -> list[str]:
+    """Returns the text of a requirements file, and of those that it includes. The limit on `depth` ends a cycle."""
     text = path.read_text(encoding="utf-8", errors="replace")
     names = re.findall(r"(?m)^\s*(?:-r|-c|--requirement|--constraint)[\s=]*(\S+)", text) if depth < 10 else []
     included = [path.parent / name for name in names if (path.parent / name).is_file()]
@@ -103,6 +113,7 @@ def with_hashes(lines: list[str], texts: list[str]) -> list[str]:
     hashes = {}
     for line in "\n".join(texts).replace("\\\n", " ").splitlines():
         hashes.setdefault(package_name(line), []).extend(re.findall(r"--hash[= ]\S+", line.partition(" #")[0]))
+    # An option such as `--index-url` has an empty name. `or None` keeps it from getting the hashes of comment lines.
     return [" ".join([line, *hashes.get(package_name(line) or None, [])]) for line in lines]
 
 
@@ -112,14 +123,16 @@ def local_paths(project: Path, lines: list[str]) -> list[str]:
     return [path for path in paths if "==" not in path and (project / path).exists()]
 
 
-def local_stamps(project: Path, paths: list[str]) -> str:
-    # If the project lists itself, its modules still come from its folder, except for those in `src`.
+def local_change_times(project: Path, paths: list[str]) -> str:
+    # A project may list itself, as `.`. Its modules are bundled from its folder anyway, so editing them needs no new
+    # installation. Only those in `src` are imported from the installed copy.
     roots = [project / ("src" if (project / path).resolve() == project else path) for path in paths]
     files = [file for root in roots for file in (root, *root.rglob("*")) if not file.is_dir()]
-    return stamps(file for file in files if not {".git", ".pumphouse", "__pycache__"} & set(file.parts))
+    return change_times(file for file in files if not {".git", ".pumphouse", "__pycache__"} & set(file.parts))
 
 
-def stamps(files) -> str:
+def change_times(files) -> str:
+    """Returns a digest of the files' names and of the times of their last change."""
     return digest([(str(file), file.stat().st_mtime_ns) for file in sorted(files) if file.exists()])
 
 
@@ -141,6 +154,6 @@ def clean(folder: Path) -> dict[str, str]:
     loaders = folder / "botocore/loaders.py"
     if loaders.exists() and b".json.gz" in loaders.read_bytes():
         for path in list(folder.glob("botocore/data/*/*/service-2.json")):
-            path.with_suffix(".json.gz").write_bytes(gzip.compress(path.read_bytes(), 6, mtime=0))
+            path.with_suffix(".json.gz").write_bytes(gzip.compress(path.read_bytes(), compresslevel=6, mtime=0))
             path.unlink()
     return native_modules

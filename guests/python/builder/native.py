@@ -1,4 +1,7 @@
-"""Removes native code from installed packages. Many work without it; the snapshot shows which ones don't."""
+"""Removes native code from installed packages, because it can't run in WebAssembly.
+
+Many packages then fall back to plain Python. We needn't know which: the others fail when the build imports them.
+"""
 
 import re
 from pathlib import Path
@@ -34,6 +37,7 @@ def remove(libraries: Path) -> dict[str, str]:
         for path in filter(NATIVE_FILE.fullmatch, recorded_files(record)):
             (libraries / path).unlink(missing_ok=True)
 
+            # `yaml/_yaml.cpython-314-x86_64-linux-gnu.so` is the module `yaml._yaml`.
             folder, _, name = path.rpartition("/")
             module = f"{folder}/{name.partition('.')[0]}".strip("/").replace("/", ".")
             explanations[module] = explain(package)

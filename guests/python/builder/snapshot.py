@@ -11,8 +11,13 @@ from .sources import Code, Import
 
 
 def make(work: Path, tools: Path, code: Code, libraries: Libraries):
-    """Keeps the last snapshot unless the handler imports other packages. Anything new in them comes from files."""
+    """Writes component.wasm, unless the last one still fits.
+
+    A snapshot is slow to make, so only a change of the packages causes a new one. If the handler just imports another
+    module of the same package, instances load that from its file.
+    """
     component, state_file = work / "component.wasm", work / "snapshot.json"
+    # The standard library's bytecode. The first build writes it, and all projects share it.
     standard_library = tools / f"standard-library-{digest((SDK / 'pumphouse_runtime/bytecode.py').read_bytes())[:12]}"
 
     imports = [it for it in code.imports if it.is_early]
@@ -49,8 +54,8 @@ def componentize(request: dict, work: Path, tools: Path, libraries: Path, standa
     shared.mkdir()
     (shared / "request.json").write_text(json.dumps(request))
 
-    # The interpreter sees only these folders, and none of our environment variables. The command `componentize-py`
-    # would add this machine's packages.
+    # We call componentize-py as a library, because its command would add this machine's packages. This way, the
+    # interpreter sees only the folders of `python_path`, as /0, /1 and /2, and none of our environment variables.
     sys.path.insert(0, str(tools))
     import componentize_py
 
@@ -76,12 +81,12 @@ def componentize(request: dict, work: Path, tools: Path, libraries: Path, standa
 
     repairs.apply(work / "component.wasm")
     if request["needs_standard_library"]:
-        publish(shared / "python", standard_library)
+        move_atomically(shared / "python", standard_library)
     return json.loads((shared / "report.json").read_text())
 
 
-def publish(source: Path, destination: Path):
-    """Other builds see the whole folder or nothing."""
+def move_atomically(source: Path, destination: Path):
+    """Moves a folder so that concurrent builds see all of it or nothing. Between disks, moving alone isn't atomic."""
     with lock(destination.with_suffix(".lock")):
         if not destination.exists():
             partial = destination.with_suffix(".partial")
@@ -91,7 +96,7 @@ def publish(source: Path, destination: Path):
 
 
 def check(imports: list[Import], failures: dict):
-    """Reports each reason once, with the first import that it stops."""
+    """Reports why imports have failed. Each reason appears once, with the first import that it stops."""
     errors, warnings = {}, {}
     for it in imports:
         if (failure := failures.get(it.statement)) and not it.is_optional:

@@ -1,4 +1,8 @@
-"""Reads the project's own code: where it starts, and what it imports."""
+"""Reads the project's own code: where it starts, and what it imports.
+
+The build can't run that code to find out, because it needs the handler's variables. So this follows the import
+statements in its syntax trees. A *place* is a file and a line, for errors.
+"""
 
 import ast
 import sys
@@ -8,12 +12,14 @@ from pathlib import Path
 
 from . import PYTHON_VERSION, BuildError, say
 
+#: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
-#: In a project with a `lambda_handler`, functions with the other names are its helpers.
+#: Its names, in two rounds over all modules: in a project with a `lambda_handler`, the other functions are its helpers.
 FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
 
-#: Stands for every import of that package or its contents. Its dialect must stay out of the snapshot, because an instance
-#: may import SQLAlchemy again.
+#: We record every import from `pumphouse.sql` as this statement, which keeps `pumphouse.sql.dialect` out of the
+#: snapshot. If an instance imports SQLAlchemy again from files, a dialect from the snapshot would extend the classes of
+#: the old copy.
 SQL_IMPORT = "import pumphouse.sql"
 
 
@@ -44,6 +50,8 @@ class LeftOut:
 
 @dataclass
 class Code:
+    """What `scan` has found out. `module` and `function` are the handler's entry point."""
+
     module: str
     function: str
     imports: list[Import] = field(default_factory=list)
@@ -93,7 +101,8 @@ def explain_left_out(project: Path, path: str) -> str:
 class Scanner:
     def __init__(self, project: Path, copies: set[str], own_files: list[str]):
         self.project = project
-        # On macOS, `from models import User` seems to name the file models/user.py.
+        # In lowercase, because macOS ignores case. There, `from models import User` seems to import models/User.py if
+        # models/user.py exists, and we would report that file as left out.
         self.own_files = {path.lower() for path in own_files}
         self.copies = copies
         self.copied_folders = {path.partition("/")[0] for path in copies}
@@ -105,6 +114,7 @@ class Scanner:
             raise BuildError(f"entry point {entry} names no function; write MODULE.FUNCTION, like {module}.handler")
         if not module or not self.file_of(module):
             raise BuildError(f"entry point {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
+        # After `from other import *`, we can't tell which names the module has.
         if not {function, "*"} & self.names_in(module):
             raise BuildError(f"{self.file_of(module)} has no function {function}")
         return module, function
@@ -129,6 +139,7 @@ class Scanner:
         return next((path for path in paths if (self.project / path).is_file() and path not in self.copies), None)
 
     def is_own(self, module: str) -> bool:
+        """Whether the module is part of the project, and not of a library."""
         top = module.partition(".")[0]
         if self.file_of(top):
             return True
@@ -156,6 +167,7 @@ class Scanner:
     def names_in(self, module: str) -> set[str]:
         """Returns the names that a module defines outside of its functions and classes."""
         names, nodes = set(), list(self.parse(self.file_of(module)).body)
+        # The list grows while we go through it.
         for node in nodes:
             if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
                 names.add(node.name)
@@ -183,6 +195,7 @@ class Scanner:
             self.visit(self.parse(path), path, is_early, is_optional)
 
     def visit(self, root: ast.AST, path: str, is_early: bool, is_optional: bool):
+        """Records a file's imports. The list of nodes grows while we go through it, and children inherit both flags."""
         nodes = [(root, is_early, is_optional)]
         for node, is_early, is_optional in nodes:
             for module, name in imported_names(node, path):
@@ -210,12 +223,14 @@ def imported_names(node: ast.AST, path: str) -> list[tuple[str, str | None]]:
     if not isinstance(node, ast.ImportFrom):
         return []
 
+    # `level` counts the dots of a relative import. Each removes one part from the end of the file's path.
     package = path.split("/")[: -node.level] if node.level else []
     module = ".".join([*package, *filter(None, [node.module])])
     return [(module, None if alias.name == "*" else alias.name) for alias in node.names if module]
 
 
 def service_names(node: ast.AST) -> list[str]:
+    """Returns `["s3"]` for a call such as `boto3.client("s3")`, so that the snapshot can load that service."""
     if not isinstance(node, ast.Call):
         return []
     if getattr(node.func, "attr", getattr(node.func, "id", "")) not in ("client", "resource", "create_client"):

@@ -11,7 +11,7 @@ from . import remove, say
 from .vendored import recorded_files
 
 #: A host accepts components of up to 128 MiB. The snapshot and the standard library need about half.
-MAX_BYTES = 64 << 20
+MAX_BYTES = 64 * 1024 * 1024
 
 
 def is_too_large(folder: Path) -> bool:
@@ -24,6 +24,7 @@ def remove_others(folder: Path, modules: list[str]):
     files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
 
     needed = [name for name in packages if any(re.split(r"[/.]", path)[0] in modules for path in files[name])]
+    # The list grows while we go through it, so this also finds the dependencies of dependencies.
     for name in needed:
         dependencies = map(package_name, Distribution.at(packages[name]).requires or [])
         needed.extend((set(dependencies) & packages.keys()) - set(needed))

@@ -1,4 +1,7 @@
-"""Finds packages that were installed into the project's folder, as Lambda's guide suggests."""
+"""Finds packages that were installed into the project's folder, as Lambda's guide suggests.
+
+Otherwise they would count as the handler's own code, which stays out of the snapshot.
+"""
 
 import csv
 from pathlib import Path
@@ -13,4 +16,5 @@ def recorded_files(record: Path) -> list[str]:
     """Returns the files that an installer has listed for one package."""
     with open(record, encoding="utf-8", newline="") as file:
         paths = [row[0] for row in csv.reader(file) if row]
+    # The build copies and removes these files, so a path must not lead out of the folder.
     return [path for path in paths if not path.startswith("/") and ".." not in path.split("/")]

@@ -50,6 +50,7 @@ Outcome = Union[Ack, Defer, Reject]
 
 
 def _refuse_constant(word: str):
+    """Python's decoder would accept NaN and Infinity, which aren't JSON."""
     raise ValueError(f"{word} isn't a number")
 
 
@@ -62,14 +63,23 @@ _OTHER_BYTES = bytes(byte for byte in range(256) if byte not in b'[{]}"')
 
 
 def _is_too_deep(document: bytes) -> bool:
+    """Whether JSON is nested too deeply. Uses the methods of `bytes`, because a loop over each byte would be slow."""
     if document.count(b"[") + document.count(b"{") <= _MAX_DEPTH:
         return False
+
+    # Without escaped backslashes and quotes, every quote starts or ends a string.
     if b"\\" in document:
         document = document.replace(b"\\\\", b"").replace(b'\\"', b"")
+
+    # Each bracket becomes a step of 1 or -1. Every second part between quotes is a string, whose brackets don't count.
     steps_and_quotes = document.translate(_BRACKETS_TO_STEPS, _OTHER_BYTES).replace(b'""', b"")
-    steps = b"".join(steps_and_quotes.split(b'"')[::2])  # outside of strings
-    for _ in range(3):  # joining neighbors keeps the depth, and is faster than adding up their steps
+    steps = b"".join(steps_and_quotes.split(b'"')[::2])
+
+    # Removing a step out that is followed by a step in, as in `},{`, keeps the greatest depth and leaves less to add.
+    for _ in range(3):
         steps = steps.replace(b"\xff\x01", b"")
+
+    # The running sum of the steps, as signed bytes, is the depth.
     return max(accumulate(memoryview(steps).cast("b")), default=0) > _MAX_DEPTH
 
 
@@ -130,7 +140,11 @@ def answer(handle: Callable, message: Message) -> Outcome:
         return Reject(str(error), "delivery-error")
 
 
+#: Says that the caller gave no default. None can't say that, because it is a useful default.
 _REQUIRED: Any = object()
+
+#: Longer times, such as infinity, are cut to this, so that they fit the host's integers.
+_MAX_MILLISECONDS = 2**53
 
 
 def secret(name: str, default: Any = _REQUIRED) -> str:
@@ -159,7 +173,7 @@ def hold(milliseconds: float) -> None:
     """
     if not isinstance(milliseconds, (int, float)) or not milliseconds >= 0:
         raise TypeError(f"hold() takes a number of milliseconds, 0 or more, not {milliseconds!r}")
-    _host.hold(math.ceil(min(milliseconds, 2**53)))
+    _host.hold(math.ceil(min(milliseconds, _MAX_MILLISECONDS)))
 
 
 holds_for_test: list[int] = []
@@ -220,7 +234,7 @@ def publish(
         [(_text("a header's name", name), _text(f"the header {name!r}", value)) for name, value in pairs],
         None if content_type is None else _text("content_type", content_type),
         None if ordering_key is None else _text("ordering_key", ordering_key),
-        None if delay is None else math.ceil(min(delay, 2**53)),
+        None if delay is None else math.ceil(min(delay, _MAX_MILLISECONDS)),
     )
     _host.publish(message)
 
@@ -229,7 +243,9 @@ published_for_test: list[Published] = []
 
 
 def _text(what: str, value: str) -> str:
-    """Any other value, or a lone surrogate, would crash the instance on its way to the host."""
+    """Raises unless the value is a string of valid Unicode. Anything else would crash the instance on its way to the
+    host.
+    """
     if not isinstance(value, str):
         raise TypeError(f"{what} must be str, not {type(value).__name__}")
     return value.encode().decode()
@@ -300,6 +316,8 @@ def fetch(
 
 
 class _TestHost:
+    """Serves this module's functions in tests. In a component, the runtime replaces `_host` with the real one."""
+
     is_test = True
     publish = staticmethod(published_for_test.append)
     secret = setting = staticmethod(os.getenv)

@@ -15,8 +15,14 @@ import pumphouse
 from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, aws_lambda, errors, exchange, host, snapshot
 from .errors import to_text
 
+#: The host takes a delay as an unsigned number of 64 bits.
+MAX_DELAY_MILLISECONDS = 2**64 - 1
+
 
 class IncomingHandler(wit_world.exports.IncomingHandler):
+    """The host calls `handle` for each message. componentize-py finds this class and the next by their names."""
+
+    #: The content of `ENTRY_FILE`. The first message sets it, and `function`.
     entry = None
     function = None
 
@@ -34,6 +40,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             description = errors.describe(error)
         finally:
             exchange.close_all()
+        # The host reports this as a fault. Any other exception that left this method would crash the instance.
         raise Err(description)
 
 
@@ -56,6 +63,7 @@ def start_instance() -> dict:
     snapshot.resume()
     host.connect()
 
+    # The interpreter ignores TZ, so the handler would silently compute with other times than its author expects.
     if os.environ.get("TZ", "UTC").removeprefix(":").removeprefix("Etc/") != "UTC":
         raise RuntimeError("a handler's local time is always UTC; remove the variable TZ, and use zoneinfo")
 
@@ -66,7 +74,8 @@ def start_instance() -> dict:
     with open(ENTRY_FILE, "rb", buffering=0) as file:
         entry = json.loads(file.read())
 
-    # The project's own `secrets.py` comes first, even if the snapshot has the standard one.
+    # The project's modules come first. If it has a `secrets.py`, and the snapshot has already imported the standard
+    # module of that name, `import secrets` would find the wrong one in `sys.modules`.
     sys.path[:] = ["/", STANDARD_LIBRARY, LIBRARIES]
     for name in sys.modules.keys() & entry["own_modules"]:
         for hidden in [module for module in sys.modules if module.partition(".")[0] == name]:
@@ -75,7 +84,10 @@ def start_instance() -> dict:
 
 
 def load(module: str, name: str):
-    """Imports the handler, and returns a function that takes a message."""
+    """Imports the handler, and returns a function that takes a message.
+
+    `handle(message)` is our own form. Every other function is taken for Lambda's `handler(event, context)`.
+    """
     if name != "handle":
         logging.root.setLevel(logging.WARNING)  # as on Lambda
     function = getattr(importlib.import_module(module), name)
@@ -93,10 +105,11 @@ def to_wit(outcome: pumphouse.Outcome) -> types.Outcome:
         case pumphouse.Defer(None):
             return types.Outcome_Defer(None)
         case pumphouse.Defer(milliseconds):
-            return types.Outcome_Defer(int(min(max(milliseconds, 0), 2**64 - 1)))
+            return types.Outcome_Defer(int(min(max(milliseconds, 0), MAX_DELAY_MILLISECONDS)))
         case pumphouse.Reject(description, reason):
             wit_reason = types.RejectionReason[reason.upper().replace("-", "_")]
             return types.Outcome_Reject(types.Rejection(wit_reason, to_text(description)))
 
 
+# Runs once, during the build. In an instance, this module is already imported.
 snapshot.prepare()

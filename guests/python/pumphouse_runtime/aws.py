@@ -3,10 +3,12 @@
 import contextlib
 import sys
 
+#: The kinds of JSON files with which botocore describes a service. It calls them models.
 MODELS = ["service-2", "endpoint-rule-set-1", "paginators-1", "waiters-2", "resources-1"]
 
 
 def preload(services: list[str]):
+    """`services` are the names that the build has found in the handler's code, such as "s3"."""
     if "botocore" not in sys.modules:
         return
 
@@ -15,6 +17,7 @@ def preload(services: list[str]):
         import boto3
 
         share_cache(sys.modules["botocore.loaders"].Loader)
+        # This session sends nothing, so its credentials are made up. We call it only to fill the shared cache.
         session = boto3.Session("key", "secret", region_name="us-east-1")
         session.get_available_partitions()
         for model in MODELS:
@@ -31,11 +34,16 @@ def preload(services: list[str]):
 
 
 def prepare_session(botocore):
-    """Creates the first session, which takes longer than a client. It reads its settings only when it needs them."""
+    """Puts a session into the snapshot, because creating one takes longer than creating a client.
+
+    The first caller of `get_session` gets it. It still sees the instance's variables, because a session reads its
+    settings only when it needs them.
+    """
     get_session = botocore.session.get_session
     prepared, handlers = [get_session()], list(botocore.handlers.BUILTIN_HANDLERS)
 
     def get_prepared_session(env_vars=None):
+        # A session applies these hooks when it is created. Ours would lack any that were registered after the build.
         is_same = env_vars is None and botocore.handlers.BUILTIN_HANDLERS == handlers and not botocore._INITIALIZERS
         return prepared.pop() if prepared and is_same else get_session(env_vars)
 
@@ -43,7 +51,10 @@ def prepare_session(botocore):
 
 
 def share_cache(loader_class):
-    """Lets all sessions with the default search path use the same descriptions."""
+    """Lets all sessions with the default search path use the same descriptions.
+
+    Each session normally has a separate cache, so the handler's session would find nothing of what we have loaded.
+    """
     cache, initialize = {}, loader_class.__init__
 
     def initialize_with_cache(self, *args, **kwargs):
@@ -55,7 +66,7 @@ def share_cache(loader_class):
 
 
 def remove_documentation(model: dict):
-    """It is most of a description, and only `help()` reads it."""
+    """Makes the snapshot smaller. Documentation is most of a description, and only `help()` reads it."""
     for key, value in model.items():
         if key == "documentation" and isinstance(value, str):
             model[key] = ""

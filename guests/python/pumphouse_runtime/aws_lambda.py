@@ -14,6 +14,8 @@ from pumphouse import Ack, Defer, Outcome, Reject
 
 
 class LambdaContext:
+    """The function's second argument, with the attributes that it has on Lambda."""
+
     identity = types.SimpleNamespace(cognito_identity_id=None, cognito_identity_pool_id=None)
     client_context = None
     tenant_id = None
@@ -32,7 +34,7 @@ class LambdaContext:
 
 
 def needs_context(function) -> bool:
-    """Whether the function can't be called with one argument. Some Lambda functions are named `handle`, too."""
+    """Whether the function requires two arguments, `event` and `context`. Some for Lambda are named `handle`, too."""
     if not isinstance(function, types.FunctionType):
         return False
     return function.__code__.co_argcount - len(function.__defaults__ or ()) == 2
@@ -44,6 +46,7 @@ def adapt(function):
 
     def handle(_message) -> Outcome:
         try:
+            # The host knows the current message, and writes it as an event with one record.
             event = lambda_.sqs_event()
         except Err as error:
             return Reject(error.value, "unacceptable")
@@ -53,23 +56,30 @@ def adapt(function):
 
 
 def to_outcome(result) -> Outcome:
+    """Lambda takes almost any result for success. We also check that the work has run, because an ack is final."""
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
         return to_outcome(asyncio.run(result))
     if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
         raise TypeError("the function contains `yield`, so its code didn't run")
+    # A report of failures may already be JSON. If we didn't look into it, we would acknowledge a failed message.
     if isinstance(result, (str, bytes)) and "batchItemFailures" in str(result):
         result = json.loads(result)
     if result is not None:
+        # Only a check: it raises if the result can't be converted.
         json.dumps(result, default=check_convertible)
 
-    # The event has one record. Any entry names it or is malformed, and Lambda retries in both cases.
+    # `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record
+    # or is malformed. Lambda retries in both cases.
     failures = result.get("batchItemFailures") if isinstance(result, dict) else None
     return Ack() if failures in (None, [], ()) else Defer()
 
 
 def check_convertible(value):
-    """Lambda fails if it can't convert the result to JSON. Such a result may be an error, or work that hasn't run."""
+    """Gets each value that `json` can't convert, and raises unless Lambda can.
+
+    Such a value may be an error that was returned, or work that hasn't run. It must not count as success.
+    """
     if not isinstance(value, (bytes, decimal.Decimal)):
         raise TypeError(f"the function's result must be JSON, but it has a value of the type {type(value).__name__}")

@@ -1,4 +1,7 @@
-"""Compiles modules during the build. Only the component's own interpreter writes bytecode that it can read."""
+"""Compiles modules to bytecode during the build. Otherwise every instance would compile those that the snapshot lacks.
+
+The build script can't do this: bytecode differs between versions of Python, and the build machine may have another one.
+"""
 
 import marshal
 import os
@@ -6,10 +9,11 @@ from importlib.util import MAGIC_NUMBER, cache_from_source
 
 from . import STANDARD_LIBRARY
 
-#: Says that the interpreter needn't compare the bytecode with its source (PEP 552).
+#: The start of a .pyc file (PEP 552): Python's version, flags, and a hash of the source. The flags are 1, which says
+#: that the interpreter needn't compare the bytecode with its source. So the hash can be zeros.
 HEADER = MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
 
-#: Programs with windows or terminals, and installers.
+#: Folders of the standard library that we leave out: caches, programs with windows or terminals, and installers.
 UNUSABLE = {"__pycache__", "_pyrepl", "curses", "ensurepip", "idlelib", "pydoc_data", "tkinter", "turtledemo", "venv"}
 
 
@@ -20,6 +24,7 @@ def export_standard_library(destination: str):
         for name in names:
             if name.endswith(".py"):
                 path = f"{folder}/{name}"
+                # `name.py` becomes `name.pyc`.
                 write(f"{destination}{path.removeprefix(STANDARD_LIBRARY)}c", compile_file(path))
 
 

@@ -1,6 +1,9 @@
 """Finds the libraries that read the date or the time while the build imports them.
 
-It watches calls, because the methods of `datetime` can't be replaced.
+In the snapshot, such a library would keep the time of the build forever. So each instance imports it from its files.
+
+recorder.py replaces the functions that it watches, but the methods of `datetime` are native and can't be replaced. So
+this module lets `sys.monitoring` report every call.
 """
 
 import contextlib
@@ -11,7 +14,8 @@ from types import BuiltinFunctionType
 
 from . import imports
 
-#: We see only a call's first argument, so we can't tell whether `strftime` gets a time.
+#: The functions of `time` that read the clock. `strftime` doesn't if its second argument is a time, but
+#: `sys.monitoring` shows only the first.
 FUNCTIONS = {"clock_gettime", "clock_gettime_ns", "strftime", "time", "time_ns"}
 #: These read the clock unless they get a time.
 CONVERSIONS = {"asctime", "ctime", "gmtime", "localtime"}
@@ -29,6 +33,7 @@ def watching():
 
 
 def on_call(caller, _offset, function, argument):
+    """`caller` is the code object that calls `function`. `argument` is the first one, or `MISSING`."""
     if type(function) is BuiltinFunctionType and reads_clock(function, argument) and not is_default_date_parser(caller):
         imports.depend_on_instance()
 
@@ -37,16 +42,22 @@ def reads_clock(function, argument) -> bool:
     name, owner = function.__name__, function.__self__
     if owner is time:
         return name in FUNCTIONS or (name in CONVERSIONS and (argument is None or argument is sys.monitoring.MISSING))
+    # These are class methods, so the owner is usually `date`, `datetime` or a subclass.
     return name in DATE_METHODS and (issubclass(owner, date) if isinstance(owner, type) else isinstance(owner, date))
 
 
 def is_default_date_parser(caller) -> bool:
-    """dateutil reads the current year. `resume` does that again, so that boto3 can stay in the snapshot."""
+    """Whether dateutil is creating its default parser, which reads the current year.
+
+    boto3 depends on dateutil, so counting this would make every instance import boto3 from its files. We ignore it, and
+    `resume` corrects the year.
+    """
     dateutil = imports.packages.get("dateutil")
     return caller.co_qualname == "parserinfo.__init__" and all(it is dateutil for it in imports.running_packages())
 
 
 def resume():
+    """Lets dateutil's default parser read the year again, in a new instance."""
     parser = imports.packages["dateutil"].modules.get("dateutil.parser")
     if parser:
         parser.DEFAULTPARSER.info.__init__()

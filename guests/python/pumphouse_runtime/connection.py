@@ -1,6 +1,11 @@
 """Plays the server for a library that speaks HTTP/1.1, and passes its requests to the host.
 
-The host owns the real connections. Only `close` may block: callers wait for `exchange`.
+A library writes bytes to a socket, but the host owns the real connections, and takes a request as a method, a URL,
+headers and a body. So a `Connection` parses the library's bytes into an `Exchange`, and turns the response back into
+bytes. That way, one layer serves all libraries.
+
+Only `close` may block, so that both sockets.py and the asynchronous client in patches.py can use this. If `flush` or
+`is_readable` returns False, the caller waits for `Connection.exchange` and asks again.
 """
 
 import errno
@@ -9,6 +14,8 @@ from http import HTTPStatus
 
 from .exchange import CONNECTION_HEADERS, Exchange
 
+#: "No Content" and "Not Modified".
+STATUSES_WITHOUT_BODY = (204, 304)
 STATUS_LINES = {status.value: f"HTTP/1.1 {status.value} {status.phrase}".encode() for status in HTTPStatus}
 NO_PROXIES = "a handler can't choose a proxy; the host uses the one in its own environment"
 
@@ -18,12 +25,18 @@ def unsupported(text: str) -> OSError:
 
 
 class Connection:
+    """Carries one request at a time. The *head* of a request or response is its first line and its headers."""
+
+    #: The current request. None between requests.
     exchange = None
     #: The bytes that the library hasn't read yet.
     received = b""
 
+    #: Once it is set, every later write or read raises it.
     _error = None
+    #: The start of a head, or of a line between chunks, whose end the library hasn't written yet.
     _unparsed = b""
+    #: Whether we have a request's head, and expect more of its body.
     _is_sending = False
 
     def __init__(self, host: str, port: int, connect_timeout: float | None):
@@ -44,7 +57,7 @@ class Connection:
         if self._error:
             raise self._error
         try:
-            return not self.exchange or not self._has_started or self.exchange.accept()
+            return not self.exchange or not self._is_ready_to_start or self.exchange.flush_unless_short()
         except OSError as error:
             self._fail(error)
 
@@ -63,6 +76,7 @@ class Connection:
         return bool(self.received or self._error)
 
     def take(self, max_bytes: int) -> bytes:
+        """Returns the next bytes of the response. Call it only if `is_readable`."""
         if not self.received:
             raise self._error
         data, self.received = self.received[:max_bytes], self.received[max_bytes:]
@@ -102,14 +116,17 @@ class Connection:
             if self._bytes_to_send < 0:
                 raise OSError(errno.EINVAL, "the request's body is longer than its Content-Length")
 
-        # The head waits for the start of the body. If the response has ended early, the rest isn't needed.
+        # A request with a body doesn't start before the body's first bytes, so that they can leave with the head. There
+        # is no exchange if the response has already ended. The rest of the body isn't needed then.
         if self.exchange and (data or not self._is_sending):
             self.exchange.send(data, is_last=not self._is_sending)
-            self._has_started = True
+            self._is_ready_to_start = True
 
     def _start(self, head: bytes):
+        """Creates the exchange for a request's head, and resets all that we know about the previous request."""
         first_line, *lines = head.split(b"\r\n")
         method, path, _version = first_line.decode("latin-1").split(" ")
+        # These are the two ways in which a client talks to a proxy: it asks for a tunnel, or names a whole URL.
         if method == "CONNECT" or not path.startswith("/"):
             raise unsupported(NO_PROXIES)
 
@@ -122,10 +139,13 @@ class Connection:
             raise unsupported(f"a {method} request with a body needs the header Content-Length")
 
         self.close()
-        self._method, self._has_head, self._has_started = method, False, False
+        self._method, self._has_response_head, self._is_ready_to_start = method, False, False
         self._is_sending, self._is_last_chunk = True, False
         self._is_chunked = "transfer-encoding" in by_name
+        # What is missing of the body, or of its current chunk.
         self._bytes_to_send = 0 if self._is_chunked else int(by_name.get("content-length", 0))
+        # With `Expect`, a library waits for permission to send the body. The server never sees that header, so we give
+        # it.
         self.received = b"HTTP/1.1 100 Continue\r\n\r\n" if "expect" in by_name else b""
 
         authority = self._authority(by_name.get("host"))
@@ -134,6 +154,10 @@ class Connection:
         self.exchange = Exchange(method, self.scheme, authority, path, headers, has_body, self._connect_timeout)
 
     def _authority(self, header: bytes | None) -> str:
+        """Returns the server as a URL names it: `example.com` or `[::1]:8080`.
+
+        The host sends that as the header Host. If the library's `header` differs, it would be silently ignored.
+        """
         host = f"[{self.host}]" if ":" in self.host else self.host
         with_port = f"{host}:{self._port}"
         authority = host if self._port == (443 if self.scheme == "https" else 80) else with_port
@@ -143,6 +167,11 @@ class Connection:
         return authority
 
     def _decode_chunks(self, data: bytes) -> bytes:
+        """Returns the content of a chunked body, as far as `data` has it.
+
+        A chunk is a line with its size in hexadecimal, that many bytes, and a line break. The last chunk has the size
+        0, and is followed by an empty line. Headers before that line are called trailers.
+        """
         pieces = []
         while self._is_sending:
             piece, data = data[: self._bytes_to_send], data[self._bytes_to_send :]
@@ -167,7 +196,7 @@ class Connection:
 
     def _receive(self) -> bool:
         """Returns whether the response has advanced."""
-        if not self._has_head:
+        if not self._has_response_head:
             head = self.exchange.read_head()
             if head is not None:
                 self.received = self._encode_head(*head)
@@ -178,6 +207,7 @@ class Connection:
             return False
 
         if self._bytes_to_receive is None:
+            # The length is unknown, so `_encode_head` has announced chunks. An empty one ends the body.
             self.received = b"%x\r\n%b\r\n" % (len(data), data)
             is_complete = not data
         else:
@@ -199,12 +229,12 @@ class Connection:
             if name == "content-length" and value.isdigit():
                 length = int(value)
 
-        if self._method == "HEAD" or status in (204, 304) or length == 0:
+        if self._method == "HEAD" or status in STATUSES_WITHOUT_BODY or length == 0:
             self.close()
         elif length is None:
             lines.append(b"transfer-encoding: chunked")
 
-        self._has_head, self._bytes_to_receive = True, length
+        self._has_response_head, self._bytes_to_receive = True, length
         return b"\r\n".join(lines) + b"\r\n\r\n"
 
 
@@ -215,5 +245,6 @@ def parse_header(line: bytes) -> tuple[str, bytes]:
 
 
 def normalize(host: str | bytes) -> str:
+    """Returns one spelling for each name or address, so that they can be compared: ASCII, lowercase, no brackets."""
     host = host.decode() if isinstance(host, bytes) else host
     return (host if host.isascii() else host.encode("idna").decode()).lower().strip("[]").rstrip(".")

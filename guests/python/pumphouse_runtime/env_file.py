@@ -1,10 +1,15 @@
-"""Gives python-dotenv the handler's variables in place of the file `.env`, which the build never bundles."""
+"""Gives python-dotenv the handler's variables in place of the file `.env`, which the build never bundles.
+
+Without this, code that reads its settings only with `dotenv_values()` would find none.
+"""
 
 import os
 
 
 def patch_dotenv(main):
-    """Skips the parser and `${…}`, so that no character of a value has a special meaning."""
+    """Patches the module `dotenv.main`. A generated file wouldn't do: its parser would change values that contain
+    `${…}`.
+    """
     read_values = main.DotEnv.dict
 
     def read_values_or_variables(self):

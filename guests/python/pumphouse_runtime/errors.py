@@ -7,11 +7,15 @@ import pumphouse
 
 from . import LIBRARIES, RUNTIME, STANDARD_LIBRARY, imports
 
+#: In characters. Keeps a text well below the size that one call to the host may carry.
 MAX_TEXT = 64 * 1024
+#: A text of up to this many characters comes before the error's place, and a longer one after it.
 MAX_SHORT_TEXT = 300
 MAX_FRAMES = 30
 
+#: Stack traces leave out the runtime, the generated `wit_world`, and Python's machinery for imports.
 OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
+#: Stack traces show these, but an error's place is never in them. Built-in files have names such as `<frozen os>`.
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
@@ -20,7 +24,11 @@ USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy w
 
 
 def to_text(value) -> str:
-    """Makes a string that the host accepts. Strings from JSON can contain lone surrogates."""
+    """Makes a string that the host accepts.
+
+    A string from JSON can contain a lone surrogate, half of a character in UTF-16. UTF-8 can't express that, so it
+    would crash the instance on its way to the host.
+    """
     return str(value)[:MAX_TEXT].encode(errors="backslashreplace").decode()
 
 
@@ -34,7 +42,7 @@ def describe(error: BaseException) -> str:
 
 
 def describe_lines(error: BaseException) -> list[str]:
-    error = first_member(error)
+    error = first_in_group(error)
     frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     frames = [(code, line) for code, line in reversed(frames) if not code.co_filename.startswith(OUR_FOLDERS)]
     own_frames = [(code, line) for code, line in frames if not code.co_filename.startswith(LIBRARY_FOLDERS)]
@@ -42,31 +50,34 @@ def describe_lines(error: BaseException) -> list[str]:
     kind, text = type(error).__name__, str(error) + advice(error, frames)
     where = f" ({place(*own_frames[0])})" if own_frames else ""
     if len(text) > MAX_SHORT_TEXT or "\n" in text:
-        # The host shortens the text. Cutting it here could split a secret, which the host then wouldn't recognize.
+        # The place comes first, so that it stays when the host shortens the text. We don't shorten it ourselves: that
+        # could split a secret, which the host then wouldn't recognize and hide.
         lines = [f"{kind}{where}: {text}"]
     else:
         lines = [f"{kind}: {text}{where}" if text else f"{kind}{where}"]
 
     lines += [f"{code.co_qualname} ({place(code, line)})" for code, line in frames[:MAX_FRAMES]]
-    if cause := first_cause(error):
+    if cause := root_cause(error):
         lines.insert(1, f"caused by {type(cause).__name__}: {cause}")
     return lines
 
 
-def first_member(error: BaseException) -> BaseException:
-    """Unwraps a group of errors. Powertools' batch processor has its own kind of group."""
+def first_in_group(error: BaseException) -> BaseException:
+    """Returns the first error in a group of errors, because the group's own text says nothing about the message."""
     if isinstance(error, BaseExceptionGroup):
-        return first_member(error.exceptions[0])
+        return first_in_group(error.exceptions[0])
+    # The batch processor of AWS Lambda Powertools has its own kind of group: a list of (type, error, traceback).
     match vars(error).get("child_exceptions"):
         case [(_, BaseException() as child, _), *_]:
-            return first_member(child)
+            return first_in_group(child)
     return error
 
 
-def first_cause(error: BaseException) -> BaseException | None:
-    """Libraries wrap an error several times, and often drop its text."""
+def root_cause(error: BaseException) -> BaseException | None:
+    """Returns the error that started it all. Libraries wrap an error several times, and often drop its text."""
     causes = [error]
     while (cause := causes[-1].__cause__ or causes[-1].__context__) and cause not in causes:
+        # `raise ... from None` asks to hide the cause.
         if causes[-1].__suppress_context__ and not causes[-1].__cause__:
             break
         causes.append(cause)
@@ -81,6 +92,7 @@ def advice(error: BaseException, frames) -> str:
     """Explains the errors of code that works outside of the sandbox."""
     if explanation := imports.explain_native(error):
         return f"; {explanation}"
+    # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
         return f'; add `grants.settings.{error.args[0]} = "VALUE"` to the handler\'s configuration, or a secret'
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):

@@ -1,4 +1,4 @@
-"""An event loop for tasks, timers and HTTP requests. The standard one needs sockets."""
+"""An event loop for tasks, timers and HTTP requests. The standard one needs sockets, so `asyncio.run` would fail."""
 
 import asyncio
 import time
@@ -8,9 +8,14 @@ from .connection import unsupported
 
 
 class EventLoop(asyncio.BaseEventLoop):
+    """The base class runs tasks and timers. To wait, it calls `_selector.select`, and gives the result to
+    `_process_events`. This class is its own selector, and waits for exchanges instead of sockets.
+    """
+
     def __init__(self):
         super().__init__()
         self._selector = self
+        #: For each exchange, the future that a task awaits.
         self._waiting = {}
 
     async def wait_for(self, pending: exchange.Exchange):
@@ -36,7 +41,7 @@ class EventLoop(asyncio.BaseEventLoop):
                 self._waiting[pending].set_result(None)
 
     def _write_to_self(self):
-        pass
+        """Other threads wake the loop with this, but there are none."""
 
     async def shutdown_default_executor(self, timeout=None):
         """The standard method starts a thread to wait for tasks, but ours have finished."""
@@ -48,7 +53,10 @@ class EventLoop(asyncio.BaseEventLoop):
 
 
 def install():
-    asyncio._set_running_loop(None)  # componentize_py_async_support has set a loop that needs WASI 0.3
+    # componentize-py has marked its own loop as running. That one needs WASI 0.3, and `asyncio.run` refuses to start
+    # while another loop runs.
+    asyncio._set_running_loop(None)
     asyncio.new_event_loop = asyncio.events.new_event_loop = EventLoop
     asyncio.events._get_event_loop_policy()._loop_factory = EventLoop
-    asyncio.set_event_loop(EventLoop())  # before Python 3.14, get_event_loop() created one
+    # Code for Python before 3.14 expects `get_event_loop()` to create a loop. It now raises unless one is set.
+    asyncio.set_event_loop(EventLoop())

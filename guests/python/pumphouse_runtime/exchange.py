@@ -1,4 +1,16 @@
-"""One request and its response on `wasi:http`. Only `send_and_close` blocks: callers use `wait`."""
+"""An exchange is one request and its response, on the host's interface `wasi:http`.
+
+The usual order is `send`, `flush`, `read_head`, and `read_body` until the end. These never block. If one can't continue,
+the caller uses `wait` and tries again.
+
+Some handlers send a request and don't want its response. Two rules keep such a request from getting lost:
+
+- A read timeout must prove that the request was sent, because these handlers set a tiny one and ignore the error. Only
+  the host knows when it has sent a request, so the host must measure the timeout, and needs it when the request starts.
+  But we learn it only when the library reads. So a *short* request is held back until then.
+- A library may never read. Its request is then *unread*, and may still be held back. We send it when the library closes
+  the connection or waits for another request, and at the latest before the call ends. If that fails, the call fails.
+"""
 
 import errno
 import socket
@@ -10,12 +22,15 @@ from wit_world.imports import wasi_http_types as http
 from . import tls
 
 READ_BYTES = 64 * 1024
+#: Keeps a timeout within the 64 bits that the host has for nanoseconds.
 MAX_SECONDS = 10**9
 
-#: A connection takes this much in one write. So if the host's timer for the response expires, all of it was sent.
+#: The largest body of a short request. A connection takes this much in one write. So if the host's timer for the
+#: response expires, all of it was sent.
 MAX_SHORT_BODY = 16 * 1024
+#: In seconds.
 MIN_READ_TIMEOUT = 0.001
-#: How long a request whose response nobody reads waits for an error, such as the reset of a kept connection.
+#: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
 UNREAD_TIMEOUT = 0.25
 
 #: The host sets these, and `wasi:http` refuses them.
@@ -26,19 +41,29 @@ SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
 #: False while the build makes the snapshot.
 is_host_available = False
 
-#: The errors of requests whose responses nobody reads. They fail the message.
+#: The errors of unread requests. No library will see them, so `send_unread` raises them.
 _unseen_errors: list[OSError] = []
 
-#: Nothing else drops their handles. The host requires children first.
+#: The exchanges that have handles. The garbage collector doesn't drop those (see handles.py), so `close_all` does.
 _open: set["Exchange"] = set()
 
 
 class Exchange:
-    _request = _options = _request_body = _output = _future = _response = _response_body = _input = None
+    # Handles, each None until it exists. The host takes over the first two when the request starts.
+    _request = _options = None
+    #: The request's body, and the stream that writes it. None again after the body's end.
+    _request_body = _output = None
+    #: The response that is to come.
+    _future = None
+    #: The response, its body, and the stream that reads it.
+    _response = _response_body = _input = None
+
+    #: The part of the request's body that the host hasn't taken yet.
     _unsent = b""
 
     #: Whether the library takes the request as sent, but hasn't asked for the response.
     _is_unread = False
+    #: Whether the host measures the time until the response.
     _has_read_timeout = False
 
     def __init__(self, method, scheme, authority, path, headers, has_body, connect_timeout=None):
@@ -75,11 +100,12 @@ class Exchange:
 
     def send(self, data: bytes, is_last: bool):
         """Adds a part of the body. Drops it if the request has ended early."""
+        # A memoryview lets `_write` cut off pieces without copying the rest each time.
         self._unsent = memoryview(bytes(self._unsent) + data if self._output and self._unsent else data)
         self.is_body_complete = is_last
 
-    def accept(self) -> bool:
-        """Like `flush`, but a short request doesn't start yet: the host needs its read timeout first."""
+    def flush_unless_short(self) -> bool:
+        """Like `flush`, but holds a short request back, so that `start_read` can still give it a timeout."""
         is_accepted = self._is_short_and_unstarted() or self.flush()
         self._is_unread = is_accepted and self.is_body_complete
         return is_accepted
@@ -89,7 +115,8 @@ class Exchange:
         return is_unstarted and self.is_body_complete and len(self._unsent) <= MAX_SHORT_BODY
 
     def start_read(self, timeout: float | None) -> float | None:
-        """Returns how long to `wait`. If possible, the host enforces it, because it knows when the request was sent."""
+        """Notes that the library wants the response. Returns the seconds for `wait`, or None if the host measures them.
+        """
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
             self._options = self._options or http.RequestOptions()
@@ -98,16 +125,21 @@ class Exchange:
         return None if self._has_read_timeout and not self._response else timeout
 
     def timeout_error(self) -> OSError:
-        """Returns the error for a read whose `wait` is over. Handlers take a `TimeoutError` as proof of sending."""
+        """Returns the error for a read whose `wait` has timed out.
+
+        Our own timer includes the time for connecting. So before the response, we don't know whether the request was
+        sent, and must not raise the `TimeoutError` that handlers take as proof of that.
+        """
         if self._response:
             return TimeoutError("timed out")
         problem = "timed out, and may not have been sent completely"
         return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self._server} {problem}")
 
     def send_and_close(self):
-        """Closes the exchange. As a socket would, it first sends a request whose response nobody has asked for."""
+        """Closes the exchange. As a socket would, it first sends an unread request. Only this method blocks."""
         if self._is_unread and not self._response and self in _open:
             self.start_read(UNREAD_TIMEOUT)
+            # If the host doesn't measure the time, we wait as long as the library would wait to connect.
             timeout = None if self._has_read_timeout else self._connect_timeout or None
             try:
                 while self.read_head() is None:
@@ -128,6 +160,8 @@ class Exchange:
         if self._output:
             self._write()
         if self._request:
+            # `handle` takes over both handles, even if it fails. We forget them first, so that `close` doesn't drop
+            # them.
             request, options, self._request, self._options = self._request, self._options, None, None
             try:
                 self._future = outgoing_handler.handle(request, options)
@@ -151,6 +185,7 @@ class Exchange:
         except Err as error:
             # The request has failed, or the server has answered early. The response says which.
             if isinstance(error.value, streams.StreamError_LastOperationFailed):
+                # This kind of error contains a handle.
                 drop(error.value.value)
             drop(self._output, self._request_body)
             self._output = self._request_body = None
@@ -159,6 +194,7 @@ class Exchange:
         """Returns the response's status and headers, or None if they haven't arrived."""
         if not self.flush() or (result := self._future.get()) is None:
             return None
+        # There are two results, one inside the other. The outer one fails only if we ask twice.
         if isinstance(result.value, Err):
             raise self._fail(result.value.value)
 
@@ -185,13 +221,18 @@ class Exchange:
             raise self._fail(code or http.ErrorCode_HttpResponseIncomplete()) from None
 
     def subscribe(self) -> poll.Pollable:
-        """Returns a pollable for the next step."""
+        """Returns a pollable: a handle that becomes ready when this exchange can continue.
+
+        That is when there is room for more of the request, or else when more of the response has arrived. If there is
+        nothing to wait for, it is ready immediately.
+        """
         source = self._output if self._output and self._unsent else self._input or self._future
         return source.subscribe() if source else monotonic_clock.subscribe_duration(0)
 
     def close(self):
         if self in _open:
             _open.remove(self)
+            # The order matters: the host ends the instance if a handle is dropped before those that were made from it.
             drop(self._input, self._response_body, self._response, self._future)
             drop(self._output, self._request_body, self._request, self._options)
             self._input = self._future = self._output = None
@@ -203,7 +244,8 @@ class Exchange:
 
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
-    # A handler may write several requests before it reads a response. They must run concurrently.
+    # A handler may write several requests before it reads a response. If we still held the others back, they would run
+    # one after another.
     for other in [other for other in _open.copy() if other._is_unread and other._request]:
         try:
             other.flush()
@@ -217,13 +259,15 @@ def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exc
     if seconds is not None:
         pollables.append(monotonic_clock.subscribe_duration(to_nanoseconds(seconds)))
     try:
+        # `poll` returns the indexes of those that are ready. The timer's index is after those of the exchanges.
         return [exchanges[index] for index in poll.poll(pollables) if index < len(exchanges)]
     finally:
         drop(*pollables)
 
 
 def send_unread():
-    """Sends the requests whose responses nobody has asked for. Raises if one of this message's has failed."""
+    """Sends the unread requests before the call ends. Raises if one has failed, so that the message isn't acknowledged.
+    """
     while _open:
         next(iter(_open)).send_and_close()
     if _unseen_errors:
@@ -238,6 +282,7 @@ def close_all():
 
 
 def drop(*resources):
+    """Frees handles in the given order. `finalizer` is the `Finalizer` of handles.py."""
     for resource in resources:
         if resource is not None:
             resource.finalizer()
@@ -248,7 +293,10 @@ def to_nanoseconds(seconds: float) -> int:
 
 
 def to_error(code, method: str, server: str) -> OSError:
-    """Returns the exception that a socket would raise. `is_unsent` says that the server got nothing."""
+    """Returns the exception that a socket would raise, because libraries decide by its class whether they retry.
+
+    `code` is the host's `error-code`. We add `is_unsent` for patches.py, which says that the server got nothing.
+    """
     name = type(code).__name__.removeprefix("ErrorCode_")
     kind, number, problem = ERRORS.get(name, (ConnectionError, errno.EIO, f"failed: {name}"))
     if name == "HttpRequestDenied":
@@ -274,6 +322,7 @@ def looks_private(server: str) -> bool:
         return False
 
 
+#: The host's errors from before anything was sent. Each has the exception's class, its `errno`, and its text.
 CONNECT_ERRORS = {
     "HttpRequestDenied": (PermissionError, errno.EACCES, "is not granted; `grants.http` needs a rule like"),
     "DestinationIpProhibited": (
@@ -285,7 +334,7 @@ CONNECT_ERRORS = {
     "DnsError": (socket.gaierror, socket.EAI_NONAME, "failed: the name wasn't found"),
     "DnsTimeout": (socket.gaierror, socket.EAI_AGAIN, "failed: looking up the name timed out"),
     "ConnectionRefused": (ConnectionRefusedError, errno.ECONNREFUSED, "failed: connection refused"),
-    # It arrives with the response, where libraries would turn a `TimeoutError` into a read timeout.
+    # Not a `TimeoutError`: a library gets this while it reads, and would report a read timeout.
     "ConnectionTimeout": (ConnectionError, errno.ETIMEDOUT, "timed out while connecting"),
     "DestinationUnavailable": (ConnectionError, errno.EHOSTUNREACH, "failed: the server is unreachable"),
     "DestinationIpUnroutable": (ConnectionError, errno.ENETUNREACH, "failed: the network is unreachable"),

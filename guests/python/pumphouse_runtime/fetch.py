@@ -1,4 +1,8 @@
-"""Implements `pumphouse.fetch`."""
+"""Implements `pumphouse.fetch`.
+
+The host offers HTTP in two ways. Its own `fetch` is cheaper, but has no timeout and limits the body. So requests with a
+timeout or a large body use `wasi:http`, through exchange.py.
+"""
 
 import gzip
 import re
@@ -16,7 +20,7 @@ from .exchange import Exchange, wait
 #: One call to the host may carry 1 MiB, including the URL and the headers.
 MAX_SIMPLE_BODY = 512 * 1024
 
-#: The scheme, the server, and the path with its query.
+#: The groups are the scheme, the server, and the path with its query, which is visible ASCII up to a `#`.
 URL = re.compile(r"(https?)://([\w.:\[\]-]+)([/?][!\"$-~]*)?(?:#.*)?", re.ASCII | re.IGNORECASE)
 
 #: Doesn't repeat the URL, because it may contain a password.
@@ -49,7 +53,7 @@ def send_simple(method, url, headers, body) -> Response:
 def send(method, url, headers, body, timeout) -> Response:
     if not (parts := URL.fullmatch(url)):
         raise OSError(INVALID_URL)
-    scheme, authority, path = parts.groups("/")
+    scheme, authority, path = parts.groups(default="/")
     path = path if path[0] == "/" else f"/{path}"
 
     headers.pop("content-length", None)
@@ -61,9 +65,9 @@ def send(method, url, headers, body, timeout) -> Response:
     exchange = Exchange(method, scheme.lower(), authority, path, fields, has_body=bool(body))
     try:
         exchange.send(body, is_last=True)
-        status, fields = complete(exchange.read_head, exchange, deadline)
+        status, fields = repeat_until_done(exchange.read_head, exchange, deadline)
         pieces = []
-        while piece := complete(exchange.read_body, exchange, deadline):
+        while piece := repeat_until_done(exchange.read_body, exchange, deadline):
             pieces.append(piece)
     finally:
         exchange.close()
@@ -71,7 +75,8 @@ def send(method, url, headers, body, timeout) -> Response:
     return Response(status, b"".join(pieces), [(name, value.decode(errors="replace")) for name, value in fields])
 
 
-def complete(step, exchange: Exchange, deadline: float | None):
+def repeat_until_done(step, exchange: Exchange, deadline: float | None):
+    """Repeats `step` until it returns something, and waits for the exchange in between."""
     while (result := step()) is None:
         seconds = None if deadline is None else deadline - time.monotonic()
         if (seconds is not None and seconds <= 0) or not wait([exchange], seconds):

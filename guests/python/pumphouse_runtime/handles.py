@@ -1,7 +1,8 @@
-"""Makes the host's handles cheaper. A request needs about a dozen.
+"""Makes the host's handles cheaper. This is only for speed: a request needs about a dozen.
 
-componentize-py gives each handle a `weakref.finalize`. We don't need that, because `exchange.py` drops every handle
-itself: the garbage collector would do it too late, and in an order that the host refuses.
+componentize-py gives each handle a `weakref.finalize`, so that the garbage collector drops it. We can't rely on that:
+the collector would do it too late, and in an order that the host refuses. So exchange.py drops every handle itself, and
+we let componentize-py create a simpler object instead.
 """
 
 import functools
@@ -17,6 +18,7 @@ class Finalizer(functools.partial):
     """Drops a handle when it is called."""
 
     def detach(self):
+        """Called when the handle gets another owner. Returns what `weakref.finalize.detach` does."""
         return None, self.func, self.args, None
 
 
@@ -25,10 +27,15 @@ def create_finalizer(_resource, drop, kind, handle):
 
 
 def install():
-    """Must be the last step of the build. componentize-py then looks up `weakref.finalize`, and keeps it."""
+    """Must be the last step of the build, or libraries would get our replacement too.
+
+    Right afterwards, componentize-py looks up `weakref.finalize` once, and keeps what it finds.
+    """
     weakref.finalize = create_finalizer
+    # The generated module looks it up at each use, so it needs a `weakref` that `resume` doesn't restore.
     wasi_http_types.weakref = types.SimpleNamespace(finalize=create_finalizer)
 
 
 def resume():
+    """Gives the handler and its libraries the real `weakref.finalize` back."""
     weakref.finalize = _finalize

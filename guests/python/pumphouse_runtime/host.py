@@ -14,8 +14,11 @@ from .fetch import fetch
 
 
 class Host:
+    """Becomes `pumphouse._host` in an instance. In a project's tests, that is a `_TestHost`."""
+
     is_test = False
-    #: False while the handler is imported. That may happen without a message, or for one that is then rolled back.
+    #: False while the handler is imported. Publishing and SQL are refused then: an import happens once for many
+    #: messages, so its effects would be committed or dropped with whichever came first.
     is_in_call = False
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None
@@ -54,6 +57,8 @@ class Host:
         self.is_in_call = True
         try:
             outcome = pumphouse.answer(function, message)
+            # A rollback was impossible. Even if the handler has caught that error, an ack would commit the changes that
+            # it wanted to undo.
             if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):
                 raise self.savepoints.error
             return outcome
@@ -62,10 +67,13 @@ class Host:
 
 
 class LogHandler(logging.Handler):
+    """Passes the records of `logging` to the host, with their level."""
+
     def emit(self, record):
         if not exchange.is_host_available:
             return
         try:
+            # Python's levels are 0, 10 (debug) and so on up to 50 (critical). The host's are 0 to 5.
             level = host_log.Level(min(record.levelno // 10, 5))
             host_log.log(level, "" if record.name == "root" else to_text(record.name), to_text(self.format(record)))
         except Exception:

@@ -1,7 +1,11 @@
 """Decides where a library comes from: the snapshot, or its files.
 
-The snapshot's libraries wait outside of `sys.modules`. When the handler imports one, it gets the waiting modules only
-if importing the files would give the same result.
+The snapshot's copy is fast, but it may be wrong. A library with `REGION = os.getenv("AWS_REGION")` at its top has
+stored None during the build. One that has drawn a random ID would have the same ID in all instances.
+
+So the build records what each library uses (recorder.py, clock.py), and `set_aside` then moves all libraries out of
+`sys.modules`. When the handler imports one, Python asks our `Finder`. That puts the saved modules back if importing the
+files would give the same result. Otherwise, Python imports the files as usual.
 """
 
 import copy
@@ -21,6 +25,7 @@ MAX_CAUSES = 10
 class Package:
     """What a top-level package did while the build imported it."""
 
+    #: The package and its submodules by their full names, as `set_aside` has saved them.
     modules: dict = field(default_factory=dict)
     #: The packages that it imported.
     dependencies: set[str] = field(default_factory=set)
@@ -39,12 +44,19 @@ missed_modules: list[str] = []
 
 
 class Finder:
+    """The first item of `sys.meta_path`. Python asks it about every module that isn't in `sys.modules`."""
+
     def __init__(self, patches: dict):
+        #: For a module's name, the function that changes the module after its code has run.
         self.patches = patches
 
     def find_spec(self, name, path=None, target=None):
+        """Returns how to load the module, or None to leave it to Python."""
+        # `target` is set by `importlib.reload`, which must run the files again.
         saved = packages[name].modules.get(name) if name in packages and target is None else None
-        if saved and is_current(name):
+        if saved and can_use_snapshot(name):
+            # Python creates an empty module for the loader to fill. We ignore that and replace it in `sys.modules`,
+            # from where `import` takes its result.
             spec = copy.copy(saved.__spec__)
             spec.loader = Loader(spec.loader, lambda _module: restore(name))
             return spec
@@ -61,7 +73,7 @@ class Finder:
 
 
 class Loader:
-    """A loader with another `exec_module`."""
+    """Behaves like the original loader, except for `exec_module`, the step that runs a module's code."""
 
     def __init__(self, original, exec_module):
         self._original = original
@@ -79,13 +91,15 @@ def with_dependencies(name: str) -> set[str]:
     return names
 
 
-def is_current(name: str) -> bool:
+def can_use_snapshot(name: str) -> bool:
     """Whether importing the library's files now would give what the snapshot has."""
     for member in with_dependencies(name):
         package = packages[member]
         saved = package.modules.get(member)
+        # It was already imported from files. The saved modules would refer to a second copy of it.
         if saved and sys.modules.get(member, saved) is not saved:
             return False
+        # The project has a module of this name, which the library would import instead.
         if member not in sys.modules and member not in sys.stdlib_module_names and is_in_project(member):
             return False
         if package.depends_on_instance or any(variable in os.environ for variable in package.variables):
@@ -97,10 +111,12 @@ def is_in_project(name: str) -> bool:
     """The project's modules come first, but the snapshot was made without them."""
     folders = itertools.takewhile(lambda folder: folder != STANDARD_LIBRARY, sys.path)
     spec = PathFinder.find_spec(name, list(folders))
+    # A folder without `__init__.py` has no origin, and doesn't hide a library.
     return spec is not None and spec.origin is not None
 
 
 def restore(name: str):
+    """Puts a library's saved modules back into `sys.modules`, with those of its dependencies."""
     for member in with_dependencies(name):
         if member == name or member not in sys.modules:
             sys.modules.update(packages[member].modules)
@@ -121,20 +137,27 @@ def is_library(module) -> bool:
 
 
 def running_packages() -> list[Package]:
-    """Returns the libraries that are running, from the innermost call to the module that is being imported."""
+    """Returns the libraries that may keep a value that is read right now.
+
+    They are those on the stack, up to the top-level code of the module that is being imported. If `a` calls
+    `b.region()` while it is imported, and that reads a variable, either of them may store the result.
+    """
     running, frame = [], sys._getframe()
     while frame:
         is_in_library = frame.f_code.co_filename.startswith(f"{LIBRARIES}/")
         if is_in_library:
             running.append(packages[frame.f_globals.get("__name__", "").partition(".")[0]])
+        # Top-level code. Code from `exec`, whose file is `<string>`, has that name too, but isn't a module.
         if frame.f_code.co_name == "<module>" and not frame.f_code.co_filename.startswith("<"):
-            # The standard library reads only Python's own variables, and we keep nothing that our calls return.
+            # If the module isn't a library's, it is standard or ours. Neither counts: the standard library reads only
+            # Python's own variables, and we keep nothing that our calls return.
             return running if is_in_library else []
         frame = frame.f_back
     return []
 
 
 def depend_on_instance():
+    """Notes that the running libraries have used something that differs between instances."""
     for package in running_packages():
         package.depends_on_instance = True
 

@@ -1,4 +1,5 @@
-"""Changes that libraries need in a handler, applied when they are imported."""
+"""Changes that libraries need in a handler. `imports.Finder` calls each function with its module, after importing that.
+"""
 
 import asyncio
 
@@ -8,7 +9,10 @@ from .sockets import Socket
 
 
 def patch_urllib(request):
-    """urllib turns only the errors of sending into URLError, but the host reports them with the response."""
+    """Lets `except URLError` catch a failure to connect.
+
+    urllib wraps only the errors that it gets while it sends. The host reports them later, in place of the response.
+    """
     do_open = request.AbstractHTTPHandler.do_open
 
     def open_or_wrap_error(*args, **kwargs):
@@ -23,14 +27,19 @@ def patch_urllib(request):
 
 
 def patch_httpcore(httpcore):
-    """Gives httpx.AsyncClient connections that wait in our event loop."""
+    """Gives httpx.AsyncClient connections that wait in our event loop. Its own need asyncio's sockets, which we lack.
+    """
+    # Turns the exceptions of a block into httpcore's own classes.
+    convert = httpcore._exceptions.map_exceptions
 
     class Stream(httpcore.AsyncNetworkStream):
         def __init__(self, connection: Connection):
+            # The socket exists only for `start_tls`, so that tls.py checks the same settings as for other clients.
             self.socket = Socket()
             self.connection = self.socket.connection = connection
 
-        async def complete(self, step, timeout):
+        async def repeat_until_done(self, step, timeout):
+            """Repeats `step` until it returns True. Other tasks run in between."""
             async with asyncio.timeout(timeout):
                 while not step():
                     await asyncio.get_running_loop().wait_for(self.connection.exchange)
@@ -38,7 +47,7 @@ def patch_httpcore(httpcore):
         async def read(self, max_bytes, timeout=None):
             with convert({TimeoutError: httpcore.ReadTimeout, OSError: httpcore.ReadError}):
                 try:
-                    await self.complete(self.connection.is_readable, self.connection.start_read(timeout))
+                    await self.repeat_until_done(self.connection.is_readable, self.connection.start_read(timeout))
                 except TimeoutError:
                     raise self.connection.exchange.timeout_error() from None
                 return self.connection.take(max_bytes)
@@ -48,7 +57,7 @@ def patch_httpcore(httpcore):
                 return
             with convert({TimeoutError: httpcore.WriteTimeout, OSError: httpcore.WriteError}):
                 self.connection.send(bytes(buffer))
-                await self.complete(self.connection.flush, timeout)
+                await self.repeat_until_done(self.connection.flush, timeout)
 
         async def start_tls(self, ssl_context, server_hostname=None, timeout=None):
             with convert({OSError: httpcore.ConnectError}):
@@ -66,11 +75,11 @@ def patch_httpcore(httpcore):
             raise httpcore.ConnectError("a handler can't choose its local address")
         return Stream(Connection(host, port, timeout))
 
-    convert = httpcore._exceptions.map_exceptions
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
 
 
 def patch_sqlalchemy(dialects):
+    """Without this, SQLAlchemy would find no driver for the URL `postgresql+pumphouse://`."""
     dialects.registry.register("postgresql.pumphouse", "pumphouse.sql.dialect", "Dialect")
 
 

@@ -1,4 +1,7 @@
-"""Watches what libraries use while the build imports them, so that no instance gets the result of another one."""
+"""Records what libraries use while the build imports them: variables, random numbers, open files and other libraries.
+
+Start with `recording`. The results go to `imports.packages`, and imports.py explains what they are for.
+"""
 
 import builtins
 import contextlib
@@ -12,7 +15,8 @@ import time
 
 from . import LIBRARIES, imports
 
-#: Generators of random numbers that libraries have created. Every instance seeds them again.
+#: The generators of random numbers that libraries have created without a seed. Every instance seeds them again, or all
+#: instances would draw the same numbers.
 generators: list[random.Random] = []
 
 #: Each of them with its first state, and the libraries that were running. Only the build needs this.
@@ -22,21 +26,28 @@ is_recording = False
 
 
 class Environment(type(os.environ)):
+    """The class of `os.environ` during the build. Changing the class also reaches code that already has the object."""
+
     def __getitem__(self, name):
         for package in imports.running_packages():
             package.variables.add(os.fsdecode(name))
         return super().__getitem__(name)
 
     def __setitem__(self, name, value):
+        # We store nothing. The library sets the variable again when an instance imports it.
         imports.depend_on_instance()
 
     def __iter__(self):
+        # It reads all variables, so any of them could change its result.
         imports.depend_on_instance()
         return super().__iter__()
 
 
-class StandIn:
-    """Replaces a function during the build. Libraries may keep it, so it is the original afterwards."""
+class Replacement:
+    """Replaces a function during the build, and calls the original afterwards.
+
+    Putting the original back isn't enough: after `from time import monotonic`, a library keeps the replacement.
+    """
 
     def __init__(self, original, during_build):
         self.original, self.during_build = original, during_build
@@ -46,14 +57,19 @@ class StandIn:
 
 
 class ImportWatcher:
-    """Records dependencies, and who has drawn from `random`."""
+    """Records which library imports which, and which has drawn numbers from the module `random`.
+
+    Drawing changes the state of `random`, so we compare that before and after each import.
+    """
 
     def __init__(self):
         self.random_state = random.getstate()
         self.import_statement = builtins.__import__
+        # `importlib.import_module` doesn't call `__import__`, but this.
         self.import_module = importlib._bootstrap._gcd_import
 
     def on_import_statement(self, name, globals=None, locals=None, fromlist=(), level=0):
+        # `level` counts the dots of a relative import, which stays within the importing package.
         with self.watch(name if level == 0 else globals["__package__"]):
             return self.import_statement(name, globals, locals, fromlist, level)
 
@@ -67,6 +83,7 @@ class ImportWatcher:
         for package in imports.running_packages() or calling_package():
             package.dependencies.add(name)
 
+        # A change before the import is the importer's. A change during the import is that of `name`.
         if self.has_random_changed():
             imports.depend_on_instance()
         try:
@@ -81,13 +98,17 @@ class ImportWatcher:
 
 
 def calling_package() -> list[imports.Package]:
-    """Returns the library whose function imports something, if we have called it."""
+    """Returns the innermost library on the stack, if any.
+
+    `running_packages` is empty if the runtime calls a library, as aws.py does. What that imports is still a dependency.
+    """
     frame = sys._getframe()
     while frame and not frame.f_code.co_filename.startswith(f"{LIBRARIES}/"):
         frame = frame.f_back
     return [imports.packages[frame.f_globals["__name__"].partition(".")[0]]] if frame else []
 
 
+# In these two replacements, the default of `original` keeps the function from before it was replaced.
 def urandom(size: int, original=os.urandom) -> bytes:
     imports.depend_on_instance()
     return original(size)
@@ -95,6 +116,7 @@ def urandom(size: int, original=os.urandom) -> bytes:
 
 def seed(generator, a=None, version=2, original=random.Random.seed):
     original(generator, a, version)
+    # `a` is Python's name for the seed. With a fixed one, the library wants the same numbers everywhere.
     if a is None:
         generators.append(generator)
         seedings.append((generator, random.Random.getstate(generator), imports.running_packages()))
@@ -102,6 +124,7 @@ def seed(generator, a=None, version=2, original=random.Random.seed):
 
 @contextlib.contextmanager
 def recording():
+    """Replaces the functions that we watch, until the end of the `with` block."""
     global is_recording
     watcher = ImportWatcher()
     functions = [
@@ -109,13 +132,13 @@ def recording():
         (importlib._bootstrap, "_gcd_import", watcher.on_import_module),
         (os, "urandom", urandom),
         (random, "_urandom", urandom),
-        # An instance's clock starts at zero, and must not run backwards.
-        *((time, name, float) for name in ["monotonic", "perf_counter"]),
-        *((time, name, int) for name in ["monotonic_ns", "perf_counter_ns"]),
-        # componentize-py fails if the output is long.
+        # An instance's clock starts at zero. If a library kept a later time from the build, it would seem to run backwards.
+        *((time, name, lambda: 0.0) for name in ["monotonic", "perf_counter"]),
+        *((time, name, lambda: 0) for name in ["monotonic_ns", "perf_counter_ns"]),
+        # componentize-py fails if the output is long. `len` discards the text, and reports all of it as written.
         *((stream, "write", len) for stream in [sys.stdout, sys.stderr]),
     ]
-    changes = [(owner, name, StandIn(getattr(owner, name), function)) for owner, name, function in functions]
+    changes = [(owner, name, Replacement(getattr(owner, name), function)) for owner, name, function in functions]
     changes += [(random.Random, "seed", seed), (os.environ, "__class__", Environment)]
 
     os.environ.clear()
@@ -133,7 +156,8 @@ def recording():
 
 
 def find_used_generators():
-    """A new seed doesn't change the numbers that a library has already drawn."""
+    """Finds the libraries that have already drawn from their own generator. A new seed wouldn't change those numbers.
+    """
     while seedings:
         generator, first_state, packages = seedings.pop()
         if random.Random.getstate(generator) != first_state:
@@ -142,9 +166,12 @@ def find_used_generators():
 
 
 def close_files():
-    """An open file doesn't survive the snapshot."""
+    """Finds the libraries that keep one of their files open. An instance couldn't read it: only memory is in the
+    snapshot.
+    """
     gc.collect()
     for file in gc.get_objects():
         if type(file) is io.FileIO and not file.closed and str(file.name).startswith(f"{LIBRARIES}/"):
-            imports.packages[file.name.split("/")[2].removesuffix(".py")].depends_on_instance = True
+            package = file.name.removeprefix(f"{LIBRARIES}/").partition("/")[0].removesuffix(".py")
+            imports.packages[package].depends_on_instance = True
             file.close()

@@ -1,4 +1,9 @@
-"""Lets HTTP clients skip work whose result is already known. Each function is applied when its module is imported."""
+"""Lets HTTP clients, mostly the library `requests`, skip work whose result is already known.
+
+Without these changes, everything works, but each request takes more processor time. Each handles the usual case, and
+leaves the others to the original code. `imports.Finder` calls a function with its module of `BY_MODULE`, after
+importing that.
+"""
 
 import functools
 import os
@@ -9,7 +14,10 @@ from collections.abc import ItemsView
 
 
 def skip_email_parser(client):
-    """The email parser costs more than the rest of a response. The host has checked the headers, and most of them repeat."""
+    """`http.client` reads headers with the parser for emails, which costs more than the rest of a response.
+
+    The host has already checked them, so splitting each line is enough. Most lines repeat, so we cache that.
+    """
     parse_lines = client._parse_header_lines
 
     @functools.lru_cache(64)
@@ -19,6 +27,7 @@ def skip_email_parser(client):
         return (name, value.lstrip(" \t").rstrip("\r\n")) if is_valid else None
 
     def parse_valid_lines(lines, _class=client.HTTPMessage):
+        # The last line is the empty one that ends the headers.
         headers = list(map(parse_line, lines[:-1]))
         if not all(headers):
             return parse_lines(lines, _class)
@@ -31,8 +40,9 @@ def skip_email_parser(client):
 
 
 def skip_empty_searches(utils):
-    """For each request, requests looks for ~/.netrc and for proxies."""
+    """For each request, `requests` looks for ~/.netrc and for proxies. It can't find any unless a variable is set."""
     get_netrc_auth, get_environ_proxies = utils.get_netrc_auth, utils.get_environ_proxies
+    # `_data` is the dict of bytes behind `os.environ`. Searching it avoids decoding every name.
     select_proxy, variables = utils.select_proxy, os.environ._data
 
     def find_netrc_auth(*args, **kwargs):
@@ -46,6 +56,7 @@ def skip_empty_searches(utils):
 
 
 def skip_absent_cookies(cookies):
+    """`requests` runs its code for cookies even if it has none to send, and the response sets none."""
     get_header, extract = cookies.get_cookie_header, cookies.extract_cookies_to_jar
     jar_class, message_class = cookies.RequestsCookieJar, sys.modules["http.client"].HTTPMessage
 
@@ -63,6 +74,7 @@ def skip_absent_cookies(cookies):
 
 def list_headers_directly(structures):
     """requests copies its headers several times, and looks up each name although it has stored the pairs."""
+    # Its `_store` has the pair of name and value for each lowercase name.
     header_class = structures.CaseInsensitiveDict
 
     class Items(ItemsView):
@@ -73,6 +85,7 @@ def list_headers_directly(structures):
 
 
 def skip_empty_query(models):
+    """`requests` encodes the parameters of a URL even if there are none. They are an empty OrderedDict then."""
     mixin = models.RequestEncodingMixin
     encode = mixin._encode_params
     mixin._encode_params = staticmethod(lambda data: "" if type(data) is OrderedDict and not data else encode(data))

@@ -1,4 +1,6 @@
-"""Prepares the interpreter during the build, and repairs what a new instance must not inherit."""
+"""The two sides of the snapshot: `prepare` runs just before it is taken, and `resume` in each instance that starts from
+it.
+"""
 
 import gc
 import importlib
@@ -15,7 +17,7 @@ from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host,
 from . import sockets, threads, tls
 from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
-#: Modules that the standard library imports only when it first needs them.
+#: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
 #: The same for libraries, by the library that needs them.
@@ -26,6 +28,7 @@ LATE_LIBRARY_IMPORTS = {
 
 
 def prepare():
+    """Imports the libraries that ../builder/snapshot.py asks for, and reports those that fail."""
     with open(f"{BUILD}/request.json") as file:
         request = json.load(file)
 
@@ -44,6 +47,7 @@ def prepare():
             for statement in LATE_LIBRARY_IMPORTS[library]:
                 try_import(statement)
 
+        # These steps are slow, so we skip them if the build is going to fail.
         if not any(failures[statement]["is_final"] for statement in failures.keys() & request["required"]):
             bytecode.compile_libraries(LIBRARIES)
             aws.preload(request["aws_services"])
@@ -52,10 +56,12 @@ def prepare():
         json.dump(failures, file)
 
     imports.set_aside()
+    # An instance's files are read-only, and its folders have other contents than those that Python has listed so far.
     sys.dont_write_bytecode = True
     sys.path_importer_cache.clear()
 
-    # Instances share the snapshot's memory until they write to it, as the garbage collector would.
+    # Instances share the snapshot's memory until they write to it. The garbage collector writes to every object that it
+    # visits, so each instance would get a copy of most pages. `freeze` keeps it away from the objects that exist now.
     gc.collect()
     gc.freeze()
     handles.install()
@@ -63,9 +69,11 @@ def prepare():
 
 def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["ssl"] = tls
+    # Otherwise printing a string that isn't valid Unicode would raise.
     sys.stdout.reconfigure(errors="backslashreplace")
     tempfile.tempdir = "/tmp"
-    sys.modules["pwd"] = None  # it doesn't exist, and `expanduser` would search the files for it every time
+    # `expanduser` tries to import `pwd`, which doesn't exist here. With None, that fails without searching the files.
+    sys.modules["pwd"] = None
 
     imports.native_modules.update(native_modules)
     sys.meta_path.insert(0, imports.Finder(patches.BY_MODULE | shortcuts.BY_MODULE))
@@ -74,7 +82,10 @@ def install_stand_ins(native_modules: dict[str, str]):
 
 
 def try_import(statement: str) -> dict | None:
-    """Returns why the statement failed, and whether it would fail in an instance too."""
+    """Runs an import statement. Returns None, or the failure's `text` and `is_final`.
+
+    A final failure would happen in an instance too. Others may only be due to the build, such as a missing variable.
+    """
     imports.missed_modules.clear()
     try:
         exec(statement, {})
@@ -83,7 +94,7 @@ def try_import(statement: str) -> dict | None:
         text = imports.explain_native(error)
         is_final = text is not None or isinstance(error, (ImportError, SyntaxError))
 
-        # Some libraries replace the error with their own.
+        # Some libraries catch the error about their native module, and raise another that doesn't name it.
         if is_final and not text and imports.missed_modules and not isinstance(error, ModuleNotFoundError):
             text = imports.native_modules[imports.missed_modules[-1]]
 
@@ -109,7 +120,9 @@ def describe(error: BaseException) -> str:
 
 
 def resume():
-    """componentize-py has already filled `os.environ` and seeded the module `random`."""
+    """Corrects what an instance must not inherit. componentize-py has already filled `os.environ` and seeded `random`.
+    """
+    # A log record's `relativeCreated` would count from the build.
     logging._startTime = time.time_ns()
     clock.resume()
     handles.resume()

@@ -1,4 +1,8 @@
-"""Stands in for sockets, as far as HTTP clients need them."""
+"""Stands in for sockets, as far as HTTP clients need them. The sandbox has none, so every client would fail.
+
+A `Socket` connects to nothing. It gives its bytes to a `Connection` (connection.py), and adds the blocking and the
+timeouts that clients expect.
+"""
 
 import errno
 import itertools
@@ -13,9 +17,11 @@ from .connection import Connection, normalize, unsupported
 
 ONLY_HTTP = "a handler has no sockets, only HTTP: use urllib, requests, httpx, boto3 or pumphouse.fetch; for PostgreSQL, pumphouse.sql"
 
-#: Connecting succeeds before the server is reached. That would mislead other callers, such as a check for open ports.
+#: Only these modules may connect. `connect` succeeds without reaching the server, which would mislead other callers: a
+#: check for open ports would find all of them open.
 HTTP_CLIENTS = ("http.client", "urllib3", "httpcore", "httplib2")
 
+#: Made-up file descriptors, far above those of real files. `select_sockets` finds a socket by its number.
 _numbers = itertools.count(1_000_000)
 _by_number = weakref.WeakValueDictionary()
 
@@ -28,6 +34,7 @@ class Socket:
     connection = None
 
     _number = None
+    # The standard library's `makefile` needs these two names. The first counts the socket's open files.
     _io_refs = 0
     _closed = False
 
@@ -46,6 +53,7 @@ class Socket:
         self.connection = Connection(address[0], int(address[1]), self.timeout)
 
     def start_tls(self, server_name):
+        """Called by tls.py. The host does the handshake, so this only changes the scheme of later requests."""
         if self.connection is None or self.connection.scheme == "https":
             refuse()
         if server_name and normalize(server_name) != self.connection.host:
@@ -86,7 +94,8 @@ class Socket:
             raise unsupported("a handler must send a request before it can read")
         return bool(exchange.wait([self.connection.exchange], seconds))
 
-    # A file keeps its socket open.
+    # `http.client` reads a response through a file, and may close the socket first. These methods of the real class
+    # count the files, and call `close` again after the last.
     makefile = socket.socket.makefile
     _decref_socketios = socket.socket._decref_socketios
 
@@ -129,7 +138,10 @@ class Socket:
         return self._address
 
     def getpeercert(self, binary_form=False):
-        """Returns the one fact that libraries check: the host sends nothing unless the certificate has this name."""
+        """Makes up a certificate with the server's name, because libraries check that name.
+
+        That is safe: the host checks the real certificate, and sends nothing unless it has this name.
+        """
         if binary_form:
             raise unsupported("a handler can't see the server's certificate, so it can't check a fingerprint")
         host = self._connected().host
@@ -149,6 +161,7 @@ def peek(file: socket.SocketIO, _size: int) -> bytes:
 
 
 def is_called_by_http_client() -> bool:
+    # Skips this function, our function that asks, and helpers such as `socket.create_connection`.
     frame = sys._getframe(2)
     while frame.f_globals is vars(socket):
         frame = frame.f_back
@@ -168,7 +181,10 @@ def refuse_lookup(name, *_):
 
 
 def select_sockets(readers, writers, _errors, timeout=None):
-    """Libraries ask whether an idle connection was closed, and wait for "100 Continue"."""
+    """Replaces `select.select`, which doesn't know our sockets. They are always ready for writing.
+
+    Libraries use it to ask whether an idle connection was closed, and to wait for "100 Continue".
+    """
     connections = [(_by_number.get(reader) if isinstance(reader, int) else reader) for reader in readers]
     connections = [getattr(reader, "connection", None) for reader in connections]
 
@@ -190,6 +206,7 @@ def select_sockets(readers, writers, _errors, timeout=None):
 def install():
     socket.socket = socket.SocketType = Socket
     socket.SocketIO.peek = peek
+    # Otherwise urllib3 would try to bind a socket, to find out whether IPv6 works.
     socket.has_ipv6 = False
     socket.getaddrinfo = getaddrinfo
     socket.gethostbyname = socket.gethostbyname_ex = socket.gethostbyaddr = socket.getnameinfo = refuse_lookup

@@ -1,4 +1,8 @@
-"""A handler has one thread. Executors run a task when it is submitted, and everything else fails clearly."""
+"""Stands in for threads, because Python for WebAssembly can't start any.
+
+Code that uses a `ThreadPoolExecutor`, as boto3 does for transfers, still works: each task runs when it is submitted.
+Other uses of threads raise an error that says what to do, instead of waiting forever.
+"""
 
 import asyncio
 import contextvars
@@ -8,10 +12,12 @@ from concurrent.futures import Future, ThreadPoolExecutor
 
 
 def submit(self, function, /, *args, **kwargs):
+    """Replaces `ThreadPoolExecutor.submit`. Returns a future that is already done."""
     if self._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
 
-    # Like a thread, the task sees neither the caller's event loop nor its context variables.
+    # Like a thread, the task sees neither the caller's event loop nor its context variables. Otherwise, `asyncio.run`
+    # in the task would fail because a loop is already running.
     loop = asyncio._get_running_loop()
     task = loop and asyncio.tasks._swap_current_task(loop, None)
     asyncio._set_running_loop(None)
@@ -19,7 +25,7 @@ def submit(self, function, /, *args, **kwargs):
     future = Future()
     future.set_running_or_notify_cancel()
     try:
-        future.set_result(initialize(self).run(function, *args, **kwargs))
+        future.set_result(context_for_task(self).run(function, *args, **kwargs))
     except BaseException as error:
         future.set_exception(error)
     finally:
@@ -29,7 +35,10 @@ def submit(self, function, /, *args, **kwargs):
     return future
 
 
-def initialize(executor) -> contextvars.Context:
+def context_for_task(executor) -> contextvars.Context:
+    """Returns the context variables for a task. The first call runs the executor's `initializer`, as a new thread
+    would.
+    """
     if not hasattr(executor, "_initial_context"):
         context = contextvars.Context()
         context.run(executor._create_worker_context().initialize)
@@ -42,7 +51,9 @@ def start(_thread):
 
 
 def wait(_condition, timeout=None):
-    """Events, queues, semaphores and futures all wait here."""
+    """Replaces `Condition.wait`, in which events, queues, semaphores and futures wait. No other thread can end the
+    wait.
+    """
     if timeout is None:
         raise RuntimeError("deadlock: this waits for another thread, but a handler has only one")
     time.sleep(max(timeout, 0))

@@ -1,7 +1,8 @@
-"""Stands in for the module `ssl`.
+"""Stands in for the module `ssl`, which Python for WebAssembly lacks. Without it, libraries refuse `https://` URLs.
 
-The host makes all TLS connections, with TLS 1.2 or 1.3, and always verifies the server. A setting that asks for
-something else fails, except for the choice of ciphers: libraries always set it.
+Nothing is encrypted here. The host makes all TLS connections, with TLS 1.2 or 1.3, and always verifies the server. A
+setting that asks for something else fails, so that no handler relies on one that has no effect. The choice of ciphers
+is an exception, because libraries always set it.
 """
 
 import enum
@@ -9,11 +10,12 @@ import os
 
 from . import LIBRARIES
 
-# urllib3 checks the name and the version.
+# urllib3 warns or fails at import unless these name a recent OpenSSL.
 OPENSSL_VERSION = "OpenSSL 3.0.0 (a stand-in; the host makes the connections)"
 OPENSSL_VERSION_INFO = (3, 0, 0, 0, 0)
 OPENSSL_VERSION_NUMBER = 0x30000000
 
+# The constants of the real module that libraries import.
 HAS_ALPN = HAS_ECDH = HAS_NEVER_CHECK_COMMON_NAME = HAS_SNI = HAS_TLSv1_2 = HAS_TLSv1_3 = True
 PROTOCOL_TLS = PROTOCOL_SSLv23 = 2
 PROTOCOL_TLSv1, PROTOCOL_TLSv1_1, PROTOCOL_TLSv1_2, PROTOCOL_TLS_CLIENT, PROTOCOL_TLS_SERVER = 3, 4, 5, 16, 17
@@ -72,7 +74,8 @@ class SSLContext:
         self.protocol = protocol
 
     def load_verify_locations(self, cafile=None, capath=None, cadata=None):
-        # certifi and botocore bring the public authorities, which the host trusts too.
+        # `requests` and botocore always pass a cacert.pem from a package. It has the public authorities, which the host
+        # trusts too, so we can ignore it.
         path = os.fsdecode(cafile or "")
         if capath or cadata or not (path.startswith(f"{LIBRARIES}/") and path.endswith("/cacert.pem")):
             raise SSLError("a handler can't choose certificate authorities; add yours to `host.http.ca_file`")

@@ -1,4 +1,8 @@
-"""Connections. They hold nothing of the host, so they are free to create, and work in any later call."""
+"""Connections. They hold nothing of the host, so they are free to create, and work in any later call.
+
+The host has the real connection, with one transaction for the whole call. So BEGIN, COMMIT and ROLLBACK must not reach
+the server. A connection recognizes them, and savepoints.py imitates their effect.
+"""
 
 import json
 import logging
@@ -15,7 +19,9 @@ from .savepoints import Transaction
 
 log = logging.getLogger("pumphouse.sql")
 
+#: White space and comments.
 _SPACE = r"(?:\s|--[^\n]*(?:\n|\Z)|/\*(?:(?!\*/).)*\*/)*"
+#: A plain name, or one in double quotes.
 _NAME = r'(?:\w+|"(?:[^"]|"")+")'
 
 #: The statements that we don't send, because they control a transaction. Other forms reach the host, which refuses those
@@ -31,6 +37,7 @@ CONTROL = re.compile(
     ) {_SPACE} (?:;{_SPACE})?""",
     re.IGNORECASE | re.VERBOSE | re.DOTALL,
 )
+#: The options of BEGIN that we can accept, because the call's transaction has them anyway.
 DEFAULT_MODES = re.compile(r"(?:[\s,]|ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)*", re.IGNORECASE)
 
 #: The name of the savepoint of `Connection.transaction`. No statement can name it.
@@ -111,7 +118,8 @@ class Connection:
                 raise
 
     def _undo_after_error(self, undo: Callable):
-        """Keeps the first error. If undoing fails, the host can't commit the call."""
+        """Only logs if undoing fails, so that the caller sees the original error. The host can't commit the call then.
+        """
         try:
             undo()
         except Error as error:

@@ -17,8 +17,9 @@ ISOLATION_LEVEL = "READ COMMITTED"
 
 
 class DecodedJson:
-    """SQLAlchemy encodes JSON, but our cursor decodes it."""
+    """Keeps SQLAlchemy from decoding JSON in results a second time: our cursor has already done that."""
 
+    # Adds `::JSON` or `::JSONB` to a parameter, which SQLAlchemy has encoded to a plain string.
     render_bind_cast = True
 
     def result_processor(self, dialect, coltype):
@@ -34,6 +35,10 @@ class Jsonb(DecodedJson, postgresql.JSONB):
 
 
 class Dialect(PGDialect):
+    """SQLAlchemy defines the names in this class. It normally asks the server for facts such as its version when it
+    first connects. Here, those are cached properties, which ask only if something reads them.
+    """
+
     driver = "pumphouse"
     supports_statement_cache = True
     supports_sane_multi_rowcount = True
@@ -67,6 +72,7 @@ class Dialect(PGDialect):
 
     @cached_property
     def server_version_info(self):
+        # 160004 is version 16.4.
         return divmod(int(ask("SHOW server_version_num")), 10_000)
 
     @cached_property
@@ -99,7 +105,11 @@ def ask(statement: str):
 
 
 def keep_abandoned_changes(dbapi_connection, record, _state):
-    """The pool rolls back a connection that nobody has closed. Then the garbage collector would decide what lasts."""
+    """Keeps the pool from rolling back a connection that nobody has closed.
+
+    It does that when the garbage collector finds the connection. So chance would decide whether the changes last.
+    """
+    # `fairy_ref` is the pool's weak reference to the object that it lent out. It is dead if that was collected.
     if record is not None and record.fairy_ref is not None and record.fairy_ref() is None:
         dbapi_connection._abandon()
 

@@ -1,4 +1,7 @@
-"""The exceptions of PEP 249, and subclasses for the most common SQLSTATEs. The names are those of psycopg."""
+"""The exceptions of PEP 249, and subclasses for the most common errors. The names are those of psycopg.
+
+A SQLSTATE is PostgreSQL's code for an error. It has five characters, and the first two are its category.
+"""
 
 from typing import NamedTuple, Optional
 

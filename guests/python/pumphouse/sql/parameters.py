@@ -15,6 +15,7 @@ from .errors import DataError, ProgrammingError
 #: The OID of a type, and a value as text or None for NULL.
 Parameter = tuple[int, Optional[str]]
 
+#: `%s` or `%(name)s`. The groups are the name and the letter. It matches any letter, so that we can report a wrong one.
 PLACEHOLDER = re.compile(r"%(?:\(([^)]+)\))?(.?)", re.DOTALL)
 
 
@@ -55,7 +56,7 @@ def bind(statement: str, values) -> tuple[str, list[Parameter]]:
 
 @lru_cache(maxsize=64)
 def number_placeholders(statement: str) -> tuple[str, tuple]:
-    """Also returns the name or index of each parameter."""
+    """Turns `%(a)s + %(b)s + %(a)s` into `$1 + $2 + $1`. Also returns the name or index of each parameter."""
     numbers = {}
 
     def replace(match: re.Match) -> str:
@@ -63,7 +64,9 @@ def number_placeholders(statement: str) -> tuple[str, tuple]:
             return "%"
         if match[2] != "s":
             raise ProgrammingError(f"{match[0]!r} isn't a placeholder; write %s or %(name)s, or %% for a percent sign")
-        return f"${numbers.setdefault(match[1] or len(numbers), len(numbers) + 1)}"
+        key = match[1] or len(numbers)
+        number = numbers.setdefault(key, len(numbers) + 1)
+        return f"${number}"
 
     return PLACEHOLDER.sub(replace, check_text(statement)), tuple(numbers)
 
@@ -71,7 +74,8 @@ def number_placeholders(statement: str) -> tuple[str, tuple]:
 def check_text(text: str) -> str:
     """Strings from JSON can contain lone surrogates, which the host doesn't accept."""
     try:
-        text.isascii() or text.encode()
+        if not text.isascii():
+            text.encode()
     except UnicodeEncodeError as error:
         raise DataError(f"a string isn't valid Unicode: {error.reason}") from None
     return str.__str__(text)  # a subclass, such as an enum, may have another `__str__`
@@ -87,8 +91,10 @@ def encode(value: Any) -> Parameter:
         case bool():
             return types.BOOL, "t" if value else "f"
         case int():
+            # The bits without the sign. `~` counts -2**31 as 31 bits, so that it still fits INT4.
             bits = (~value if value < 0 else value).bit_length()
-            return types.INT4 if bits < 32 else types.INT8 if bits < 64 else types.NUMERIC, int.__repr__(value)
+            oid = types.INT4 if bits < 32 else types.INT8 if bits < 64 else types.NUMERIC
+            return oid, int.__repr__(value)  # a subclass, such as an enum, may print its name
         case float():
             return types.FLOAT8, float.__repr__(value)
         case Decimal():
@@ -119,6 +125,7 @@ def encode(value: Any) -> Parameter:
 
 
 def encode_list(values: list) -> Parameter:
+    """Writes an array such as `{"1","2",NULL}`. Mixed numbers get a type that holds all of them."""
     oids = set()
 
     def write(item: Any) -> str:

@@ -10,6 +10,7 @@ from uuid import UUID
 from . import types
 from .errors import DataError
 
+#: For example, `1 year 2 mons 3 days -04:05:06.7`. Each part is optional.
 INTERVAL = re.compile(
     r"(?:([-+]?\d+) years? ?)?(?:([-+]?\d+) mons? ?)?(?:([-+]?\d+) days? ?)?(?:([-+]?)(\d+):(\d+):(\d+)(?:\.(\d+))?)?"
 )
@@ -43,6 +44,7 @@ def decoder(oid: int, json_loads: Callable[[str], Any]) -> Callable[[str], Any]:
 
 
 def decode_array(decode_item: Callable[[str], Any], text: str) -> list:
+    # The lists whose closing brace hasn't come yet, innermost last. The first only receives the result.
     open_lists = [[]]
     # An array whose indexes don't start at 1 has a prefix, such as `[0:1]=`.
     for match in ARRAY_TOKEN.finditer(text, text.index("{")):

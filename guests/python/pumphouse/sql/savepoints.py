@@ -2,6 +2,15 @@
 
 A statement runs in a segment: the work between one savepoint and the next. Each segment belongs to one transaction, so we
 know what a rollback would undo. Only opening a segment and rolling back cost a round trip; a commit costs none.
+
+    the handler        the server
+    a.execute(first)   SAVEPOINT pumphouse_0, first     a segment of a's transaction
+    a.commit()
+    b.execute(second)  SAVEPOINT pumphouse_1, second    a segment of b's transaction
+    b.rollback()       ROLLBACK TO pumphouse_1
+
+The server can only undo everything after a savepoint. If `a` rolled back after `second`, it would silently undo b's
+change too. We raise an error instead, and the call fails.
 """
 
 import re
@@ -29,7 +38,8 @@ CONFLICT = (
 class Segment:
     #: None if it is empty after a rollback. The next statement can then use it.
     owner: Optional["Transaction"]
-    #: Later segments have higher numbers.
+    #: Later segments have higher numbers. Unlike an index in `segments`, it stays valid when segments are joined or
+    #: undone.
     number: int
     has_changes: bool = False
 
@@ -45,12 +55,16 @@ class Savepoints:
         self.error: Optional[errors.Error] = None
 
     def enter(self, owner: "Transaction", min_number: int) -> Segment:
-        """Returns the last segment, after opening a new one if necessary."""
+        """Returns the segment for the owner's next statement, after opening a new one if necessary.
+
+        One below `min_number` won't do: it began before a savepoint that the handler has named, and may roll back to.
+        """
         last = self.segments[-1] if self.segments else None
         if last and last.owner is owner and last.number >= min_number:
             return last
 
         if last and last.owner is None:
+            # A rollback has left its savepoint on the server, so we use that again.
             self.segments.pop()
         else:
             self.release_unneeded()
@@ -63,13 +77,16 @@ class Savepoints:
         """Joins the last segments if every rollback would undo either all of them or none."""
         batch = self.segments[-RELEASE_BATCH:]
         if len(batch) == RELEASE_BATCH and len({it.owner.scope_of(it) for it in batch}) == 1:
+            # Releasing a savepoint also releases all later ones. Their work becomes part of the batch's first segment.
             second = len(self.segments) - RELEASE_BATCH + 1
             query(f"RELEASE pumphouse_{second}")
             batch[0].has_changes = any(it.has_changes for it in batch)
             del self.segments[second:]
 
     def roll_back(self, owner: "Transaction", min_number: int):
-        """Undoes the owner's segments from this number on. Skips those that only read, if another's follow them."""
+        """Undoes the owner's segments from this number on."""
+        # Searches backwards for the earliest segment to undo. One that only read needs no undoing, so we leave it if
+        # another transaction's segment follows. Otherwise a mere reader would cause a conflict.
         start, has_seen_other = None, False
         for index, segment in reversed(list(enumerate(self.segments))):
             if segment.number < min_number:
@@ -105,6 +122,7 @@ class Transaction:
 
     @property
     def is_open(self) -> bool:
+        """A connection may outlive its call, but its transaction doesn't: the next call has other `savepoints`."""
         return not self.has_ended and self.savepoints is pumphouse._host.savepoints
 
     @property
@@ -112,7 +130,10 @@ class Transaction:
         return any(it.owner is self and it.has_changes for it in self.savepoints.segments)
 
     def scope_of(self, segment: Segment) -> Optional[tuple]:
-        """Identifies the innermost rollback that would undo the segment."""
+        """Returns a value that is equal for segments that can only be undone together.
+
+        It is this transaction, with the count of its named savepoints before the segment. After its end, it is None.
+        """
         return None if self.has_ended else (self, sum(number <= segment.number for _, number in self.named))
 
     def run(self, statement: str, parameters: list[Parameter]):

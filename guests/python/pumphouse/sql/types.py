@@ -1,4 +1,4 @@
-"""The OIDs of PostgreSQL's built-in types."""
+"""The OIDs of PostgreSQL's built-in types. An OID is the number by which the server names a type in `pg_type`."""
 
 #: Lets the server infer the type.
 UNKNOWN = 0
@@ -11,6 +11,7 @@ DATE, TIME, TIMETZ, TIMESTAMP, TIMESTAMPTZ, INTERVAL = 1082, 1083, 1266, 1114, 1
 JSON, JSONB, UUID = 114, 3802, 2950
 CIDR, INET, MACADDR = 650, 869, 829
 
+#: For each type, the OID of an array of it.
 ARRAY_OF = {
     **{BOOL: 1000, BYTEA: 1001},
     **{INT2: 1005, INT4: 1007, INT8: 1016, OID: 1028},
