@@ -1,18 +1,34 @@
 // Builds a project for `pumphouse build`: node build.js PROJECT WORK TOOLS [ENTRY]
 //
-// The component's code is a snapshot of the runtime and the libraries. The handler's own code is a file next to it.
+// WORK is the project's folder for intermediate results, and TOOLS a folder that all projects share. ENTRY names the
+// handler's function, as in `src/index.handler`. The command joins two results into the final component:
+//
+//   WORK/component.wasm  the snapshot: the engine's memory, with our runtime and the libraries already loaded
+//   WORK/files/          files that an instance can read, among them the handler's own code
+//
+// So a change to the handler's own code needs no new snapshot. runtime/main.js describes what runs in the component.
+//
+// The steps are in build/:
+//
+//   install.js   installs our tools and the project's packages
+//   entry.js     finds the handler's function
+//   handler.js   bundles the project's own code with esbuild; refusals.js names the imports that can't work
+//   snapshot.js  bundles the runtime and the libraries, and lets componentize-qjs make the snapshot
+//
+// Both bundling steps use lowering.js, which replaces `async`, and places.js, which writes tables for stack traces.
 import { BuildError } from "./build/errors.js";
 import { installDependencies, installTools, removeIncompleteProvided } from "./build/install.js";
 
 const [project, work, tools, entry] = process.argv.slice(2);
 
 try {
-  if (parseInt(process.versions.node) < 20) throw new BuildError(`Node ${process.versions.node} is too old; install 20 or later`);
+  if (parseInt(process.versions.node) < 20)
+    throw new BuildError(`Node ${process.versions.node} is too old; install 20 or later`);
   installTools(tools);
   installDependencies(project);
   removeIncompleteProvided(work);
 
-  // These import the tools.
+  // These import esbuild, so they can't be loaded before `installTools` has run.
   const { findEntry } = await import("./build/entry.js");
   const { bundleHandler } = await import("./build/handler.js");
   const { updateSnapshot } = await import("./build/snapshot.js");

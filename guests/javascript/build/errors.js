@@ -1,3 +1,5 @@
+// The errors that a build shows to its user.
+
 /** A problem that the project's author can fix. It's printed without a stack trace. */
 export class BuildError extends Error {}
 

@@ -11,7 +11,7 @@ import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 import { refuseModule, refusePackage } from "./refusals.js";
 
-/** Resolves imports as Node does. */
+/** Options that let esbuild resolve imports as Node does. */
 export const likeNode = (project, work) => ({
   absWorkingDir: project,
   bundle: true,
@@ -24,21 +24,31 @@ export const likeNode = (project, work) => ({
   logLevel: "silent",
 });
 
-/** Returns the files of the libraries that the code imports, relative to the project. */
+/** Writes the bundle. Returns the files of the libraries that the code imports, relative to the project. */
 export async function bundleHandler(project, work, entry) {
   let imports = { libraries: new Set(), missing: new Set() };
   let bundled = await bundle(project, work, entry, imports);
   if (imports.missing.size > 0) {
+    // Lambda has the AWS SDK built in, so projects import it without listing it. The second try has no set `missing`,
+    // which makes a missing package an error.
     installProvided(work, [...imports.missing]);
     imports = { libraries: new Set() };
     bundled = await bundle(project, work, entry, imports);
   }
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
 
-  // A second step, because esbuild only accepts `await` outside of functions if it needn't lower it.
+  // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has
+  // wrapped all code in one.
+  //
+  // ES modules expect strict mode, but CommonJS files may break in it, and a bundle has only one mode.
   const isCommonJs = ([file, { format }]) => format === "cjs" && !file.startsWith("external:");
   const banner = Object.entries(bundled.metafile.inputs).some(isCommonJs) ? "" : '"use strict";';
-  const { code, map } = await transform(bundled.outputFiles[0].text, { ...LOWERING, banner, sourcemap: true, sourcesContent: false });
+  const { code, map } = await transform(bundled.outputFiles[0].text, {
+    ...LOWERING,
+    banner,
+    sourcemap: true,
+    sourcesContent: false,
+  });
 
   const folder = path.join(work, "files", ".pumphouse");
   fs.mkdirSync(folder, { recursive: true });
@@ -48,20 +58,28 @@ export async function bundleHandler(project, work, entry) {
 }
 
 /**
- * QuickJS reports an error in `const { a } = b` at the previous statement, so this puts a statement on the same line.
- * It replaces indentation to keep the columns. The source map tells code from the lines of a long string.
+ * Without this, QuickJS would report an error in `const { a } = b` at the line of the previous statement.
+ *
+ * So we put the statement `0;` on the same line. It replaces two spaces of indentation, so that the source map's
+ * columns stay right.
  */
 function markDestructuring(code, sourceMap) {
   const map = new SourceMap(JSON.parse(sourceMap));
   const mark = (text, line) => {
     const indent = /^ {2,}(?=(const|let) [[{])/.exec(text)?.[0].length;
     if (!indent) return text;
+    // A line of a long string may look the same, and must not change. Only code has an entry in the source map for the
+    // bracket after `const`.
     const { generatedLine, generatedColumn } = map.findEntry(line, indent + text.trimStart().indexOf(" ") + 1);
     return generatedLine === line && generatedColumn > indent ? `0;${text.slice(2)}` : text;
   };
   return code.split("\n").map(mark).join("\n");
 }
 
+/**
+ * The bundle is a script that passes one function to `__define_handler`. `load` in runtime/main.js calls that function,
+ * which runs the project's modules and passes the handler to `__export_handler`.
+ */
 function bundle(project, work, { file, name }, imports) {
   const contents = `import * as entry from ${JSON.stringify(`./${file}`)};
     const name = ${JSON.stringify(name)};
@@ -79,34 +97,52 @@ function bundle(project, work, { file, name }, imports) {
   }).catch(explainFailure);
 }
 
-/** Leaves libraries and Node's modules out of the bundle: the snapshot has them. */
+/**
+ * A plugin that leaves libraries and Node's modules out of the bundle, because the snapshot has them. It adds the names
+ * that it meets to `libraries` and `missing`.
+ *
+ * Each such import leads to a tiny generated module that calls the runtime's `require`, as `__require_external`. The
+ * module is in the namespace "external" for `require()`, and in "external-module" for `import`.
+ */
 const externalImports = (project, { libraries, missing }) => ({
   name: "imports",
   setup(builder) {
     const refuse = (text) => ({ errors: [{ text }] });
-    // The quotes also keep esbuild from choosing a format by the name's ending.
-    const external = (name, kind) => ({ path: JSON.stringify(name), namespace: kind === "require-call" ? "external" : "external-module" });
-
-    builder.onResolve({ filter: /^[^./]/ }, async ({ path: name, kind, importer, resolveDir, namespace, pluginData }) => {
-      if (pluginData === "inner") return undefined;
-      if (namespace === "external-module") return { path: importer, namespace: "external" };
-      if (name === "pumphouse" || name === "pg" || isBuiltin(name)) return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
-
-      const found = await builder.resolve(name, { kind, importer, resolveDir, pluginData: "inner" });
-      if (!found.path && missing && name.startsWith("@aws-sdk/")) {
-        missing.add(name.split("/", 2).join("/"));
-        return external(name, kind);
-      }
-      // An alias, a package of the same workspace, or an error.
-      if (!found.path.includes("/node_modules/")) return undefined;
-
-      const refusal = refusePackage(found.path);
-      if (refusal) return refuse(refusal);
-
-      const library = `./${path.relative(project, found.path)}`;
-      libraries.add(library);
-      return external(library, kind);
+    // The path is in quotes, ready for the generated code. Without them, esbuild would also take a name that ends in
+    // `.mjs` for an ES module.
+    const external = (name, kind) => ({
+      path: JSON.stringify(name),
+      namespace: kind === "require-call" ? "external" : "external-module",
     });
+
+    // The filter matches names of packages, and not paths.
+    builder.onResolve(
+      { filter: /^[^./]/ },
+      async ({ path: name, kind, importer, resolveDir, namespace, pluginData }) => {
+        // Our own call of `builder.resolve` below comes here again.
+        if (pluginData === "inner") return undefined;
+        // This is `export * from "exports"` below. It leads to the same library's module for `require()`.
+        if (namespace === "external-module") return { path: importer, namespace: "external" };
+        if (name === "pumphouse" || name === "pg" || isBuiltin(name))
+          return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
+
+        const found = await builder.resolve(name, { kind, importer, resolveDir, pluginData: "inner" });
+        if (!found.path && missing && name.startsWith("@aws-sdk/")) {
+          missing.add(name.split("/", 2).join("/"));
+          return external(name, kind);
+        }
+        // An alias or a package of the same workspace is the project's own code. esbuild bundles it, or reports that it
+        // is missing.
+        if (!found.path.includes("/node_modules/")) return undefined;
+
+        const refusal = refusePackage(found.path);
+        if (refusal) return refuse(refusal);
+
+        const library = `./${path.relative(project, found.path)}`;
+        libraries.add(library);
+        return external(library, kind);
+      },
+    );
 
     builder.onLoad({ filter: /./, namespace: "external" }, ({ path: name }) => ({
       contents: `module.exports = __require_external(${name});`,
@@ -119,7 +155,10 @@ const externalImports = (project, { libraries, missing }) => ({
   },
 });
 
-/** Tells each file where it is among the bundled files. */
+/**
+ * A plugin that gives each file its own `__dirname`, `__filename` and `import.meta`. A bundle has none of them, so code
+ * couldn't find the data files next to it. In an instance, the project's folder is `/`.
+ */
 const filePaths = (project) => ({
   name: "paths",
   setup(builder) {
@@ -129,7 +168,11 @@ const filePaths = (project) => ({
 
       const filename = path.join("/", path.relative(project, file));
       const dirname = path.dirname(filename);
-      const values = { __filename: filename, __dirname: dirname, "import.meta": { url: `file://${encodeURI(filename)}`, filename, dirname } };
+      const values = {
+        __filename: filename,
+        __dirname: dirname,
+        "import.meta": { url: `file://${encodeURI(filename)}`, filename, dirname },
+      };
       const define = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, JSON.stringify(value)]));
       const loader = file.endsWith("ts") ? "ts" : "js";
       const { code } = await transform(text, { define, loader, sourcefile: path.basename(file), sourcemap: "inline" });

@@ -7,13 +7,20 @@ import { fileURLToPath } from "node:url";
 
 import { BuildError } from "./errors.js";
 
+/** The folder of build.js. */
 export const SDK = fileURLToPath(new URL("..", import.meta.url));
+
+/** How much newer than the last installation a list of packages must be to count as changed. */
+const TOLERANCE_MILLISECONDS = 1000;
 
 const OTHER_MANAGERS = { "yarn.lock": "yarn", "pnpm-lock.yaml": "pnpm", "bun.lock": "bun" };
 
 function npm(folder, ...command) {
   const options = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
-  const { error, status } = spawnSync("npm", [...command, ...options], { cwd: folder, stdio: ["ignore", "ignore", "inherit"] });
+  const { error, status } = spawnSync("npm", [...command, ...options], {
+    cwd: folder,
+    stdio: ["ignore", "ignore", "inherit"],
+  });
   if (error) throw new BuildError(`can't start npm; install it: ${error.message}`);
   if (status !== 0) throw new BuildError(`\`npm ${command[0]}\` failed in ${folder}`);
 }
@@ -45,7 +52,8 @@ export function installTools(tools) {
     // Concurrent builds each fill a folder, and the first complete one gets the name.
     const draft = fs.mkdtempSync(`${folder}-`);
     try {
-      for (const name of ["package.json", "package-lock.json"]) fs.copyFileSync(path.join(SDK, name), path.join(draft, name));
+      for (const name of ["package.json", "package-lock.json"])
+        fs.copyFileSync(path.join(SDK, name), path.join(draft, name));
       npm(draft, "ci");
       fs.renameSync(draft, folder);
     } catch (error) {
@@ -87,9 +95,15 @@ export function installDependencies(project) {
   }
 
   const changedAt = (file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs;
-  const root = parents(project).find((folder) => changedAt(recordIn(folder)) && (folder === project || readManifest(folder).workspaces)) ?? project;
+  // The folder that got the last installation: the project, or a workspace around it.
+  const root =
+    parents(project).find(
+      (folder) => changedAt(recordIn(folder)) && (folder === project || readManifest(folder).workspaces),
+    ) ?? project;
   const record = recordIn(root);
-  const isStale = [path.join(project, "package.json"), path.join(root, "package-lock.json")].some((file) => changedAt(file) > changedAt(record) + 1000);
+  const isStale = [path.join(project, "package.json"), path.join(root, "package-lock.json")].some(
+    (file) => changedAt(file) > changedAt(record) + TOLERANCE_MILLISECONDS,
+  );
   if (changedAt(record) && !isStale && !names.some(isMissing)) return;
 
   console.error("installing the packages of package.json, without their install scripts");
@@ -101,20 +115,26 @@ const parents = (folder) => (folder === path.dirname(folder) ? [folder] : [folde
 /** The lock files of the project, and of a workspace around it. */
 export function lockFiles(project) {
   const names = ["package-lock.json", ...Object.keys(OTHER_MANAGERS)];
-  return parents(project).flatMap((folder) => names.map((name) => path.join(folder, name))).filter((file) => fs.existsSync(file));
+  return parents(project)
+    .flatMap((folder) => names.map((name) => path.join(folder, name)))
+    .filter((file) => fs.existsSync(file));
 }
 
 /** Where the packages are that Lambda provides, so that projects don't list them. */
 export const providedModules = (work) => path.join(work, "provided", "node_modules");
 
-/** After a failed installation, the build must find these packages missing. */
+/**
+ * Removes what a failed `installProvided` has left. Otherwise the next build would take those packages for complete.
+ */
 export function removeIncompleteProvided(work) {
   const folder = path.dirname(providedModules(work));
   if (!fs.existsSync(recordIn(folder))) fs.rmSync(folder, { recursive: true, force: true });
 }
 
 export function installProvided(work, names) {
-  console.error(`installing ${names.join(", ")}, as Lambda provides them; to choose a version, list them in package.json`);
+  console.error(
+    `installing ${names.join(", ")}, as Lambda provides them; to choose a version, list them in package.json`,
+  );
   const folder = path.dirname(providedModules(work));
   fs.mkdirSync(folder, { recursive: true });
   if (!fs.existsSync(path.join(folder, "package.json"))) fs.writeFileSync(path.join(folder, "package.json"), "{}");

@@ -1,19 +1,34 @@
-// The engine never runs the callbacks of native promises during a call. So all code gets generators instead of `async`
-// functions, and they use the runtime's Promise class.
+// Lowering is esbuild's word for rewriting syntax into older syntax. We lower everything that creates native promises.
+//
+// QuickJS never runs their callbacks during a call from the host, so a handler would stop at its first `await`.
+// Instead, each `async` function becomes a generator, which uses the class in runtime/promise.js.
 
 const FEATURES = ["async-await", "async-generator", "for-await", "dynamic-import", "using"];
 
 /** Options for esbuild. */
-export const LOWERING = { target: "es2024", supported: Object.fromEntries(FEATURES.map((feature) => [feature, false])) };
+export const LOWERING = {
+  target: "es2024",
+  supported: Object.fromEntries(FEATURES.map((feature) => [feature, false])),
+};
 
-/** Libraries find the prototype of async iterators through an empty async generator, which never runs. */
-const PROBE = /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return\s+__asyncGenerator\(\s*\w+,\s*null,\s*function\s*\*\s*\(\s*\)\s*\{\s*\}\s*\);?\s*\}/g;
+/**
+ * Matches what esbuild makes of the argument in `Object.getPrototypeOf(async function* () {})`. Libraries find the
+ * prototype of async iterators that way, and would get a plain function's. We put the original back, which is safe
+ * because it never runs.
+ */
+const EMPTY_ASYNC_GENERATOR =
+  /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return\s+__asyncGenerator\(\s*\w+,\s*null,\s*function\s*\*\s*\(\s*\)\s*\{\s*\}\s*\);?\s*\}/g;
 
-/** Adjusts esbuild's output, without moving its lines. */
+/** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
-  // Our function that runs the generators is faster, and leaves no cycles for the garbage collector. The
-  // runtime's own bundle runs this line before it defines the function.
+  // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of runtime/promise.js, which
+  // is faster and leaves no cycles for the garbage collector. The original becomes `__unused`.
+  //
+  // In the runtime's own bundle, this line runs before `__run_async` exists. The arrow function looks it up later.
   return code
-    .replace(/\bvar __async ?= ?\(/, "var __async = globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c)), __unused = (")
-    .replace(PROBE, (found) => `async function*(){${found.replace(/[^\n]/g, "")}}`);
+    .replace(
+      /\bvar __async ?= ?\(/,
+      "var __async = globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c)), __unused = (",
+    )
+    .replace(EMPTY_ASYNC_GENERATOR, (found) => `async function*(){${found.replace(/[^\n]/g, "")}}`);
 }

@@ -1,4 +1,5 @@
-// Creates the table with which runtime/stack.js translates stack traces.
+// Turns a source map into the table with which runtime/stack.js translates stack traces. An instance can search that
+// table as it is, while a source map would have to be decoded first.
 import fs from "node:fs";
 
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -12,26 +13,32 @@ export function writePlaces(name, sourceMap) {
   const rows = [];
   let [file, sourceLine] = [0, 1];
 
+  // A source map has `;` between the bundle's lines, and `,` between the segments of a line. A segment's numbers are
+  // differences from the previous segment.
   mappings.split(";").forEach((segments, line) => {
     let column = 1;
     for (const segment of segments.split(",")) {
-      const [columns = 0, files, lines] = decode(segment);
-      column += columns;
-      if (files === undefined) continue;
+      const [columnStep = 0, fileStep, lineStep] = decode(segment);
+      column += columnStep;
+      if (fileStep === undefined) continue;
 
-      file += files;
-      sourceLine += lines;
-      if (files !== 0 || lines !== 0 || rows.at(-4) !== line + 1) rows.push(line + 1, column, file, sourceLine);
+      file += fileStep;
+      sourceLine += lineStep;
+      const isFirstOfLine = rows.at(-4) !== line + 1;
+      if (fileStep !== 0 || lineStep !== 0 || isFirstOfLine) rows.push(line + 1, column, file, sourceLine);
     }
   });
 
-  // The folders above a package say something about this machine.
+  // Removes the folders above a package, so that the component doesn't reveal paths of the build machine.
   const files = sources.map((source) => source.replace(/^(?!external[:-]).*node_modules\//, "node_modules/"));
   fs.writeFileSync(`${name}.files`, JSON.stringify(files));
   fs.writeFileSync(`${name}.places`, Uint32Array.from(rows));
 }
 
-/** A source map's numbers have five bits in each digit. The sixth says that more follow, and the lowest is the sign. */
+/**
+ * Decodes a segment's numbers (Base64 VLQ). A digit carries five bits of a number, and its sixth bit says that more
+ * digits follow. The lowest bit of the whole number is its sign.
+ */
 function decode(segment) {
   const numbers = [];
   let [value, shift] = [0, 0];

@@ -24,18 +24,23 @@ const PACKAGES = {
   undici: "needs sockets; use the global fetch()",
 };
 
-/** Parts of these work, such as `net.isIP`, but a handler that imports them almost always wants the rest. */
+/**
+ * Returns the error for one of Node's modules that can't work, or undefined.
+ *
+ * This is only for the handler's own code. Libraries often import such a module without using it.
+ */
 export function refuseModule(name) {
   const advice = UNSUPPORTED[name.replace(/^node:/, "").split("/")[0]];
   return advice && `${name} isn't supported; ${advice}`;
 }
 
-/** `file` is the one that the import leads to. */
+/** Returns the error for a package that can't work, or false. `file` is the one that the import leads to. */
 export function refusePackage(file) {
   const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))/.exec(file);
   if (Object.hasOwn(PACKAGES, name)) return `${name} ${PACKAGES[name]}`;
 
   const { gypfile, napi, binary } = readManifest(folder);
-  const isNative = gypfile || napi || binary || file.endsWith(".node") || fs.existsSync(path.join(folder, "binding.gyp"));
+  const isNative =
+    gypfile || napi || binary || file.endsWith(".node") || fs.existsSync(path.join(folder, "binding.gyp"));
   return isNative && `${name} is a native addon; use a package that is written in JavaScript`;
 }

@@ -11,9 +11,12 @@ import { SDK, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 
-/** The engine keeps the text of each function, also inside that of the functions around it. */
+/**
+ * Makes the snapshot smaller. QuickJS keeps the text of each function, and again as part of every function around it.
+ */
 const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
 
+/** The module that componentize-qjs runs before it takes the snapshot. It has the exports of wit/javascript.wit. */
 const MAIN = `import { checkLoad, createHandler } from "./runtime.js";
 import libraries from "./libraries.js";
 export const incomingHandler = createHandler(libraries);
@@ -34,7 +37,13 @@ export async function updateSnapshot(project, work, libraries) {
   fs.writeFileSync(path.join(modules, "libraries.js"), code);
 
   const { componentize } = await import("componentize-qjs");
-  const options = { witPath: path.join(SDK, "wit"), jsSource: MAIN, jsPath: path.join(modules, "main.js"), moduleRoot: modules, sync: true };
+  const options = {
+    witPath: path.join(SDK, "wit"),
+    jsSource: MAIN,
+    jsPath: path.join(modules, "main.js"),
+    moduleRoot: modules,
+    sync: true,
+  };
   const built = await componentize(options).catch((error) => {
     throw new BuildError(`can't load the libraries: ${error.message.split("\n").slice(0, 8).join("\n")}`);
   });
@@ -42,14 +51,19 @@ export async function updateSnapshot(project, work, libraries) {
   fs.writeFileSync(record, JSON.stringify({ inputs, fingerprint: fingerprint(project, libraries, inputs) }));
 }
 
+/** A digest of all that affects the snapshot. `inputs` are the files that went into the libraries' bundle. */
 function fingerprint(project, libraries, inputs) {
-  const hash = createHash("sha256").update(JSON.stringify(libraries)).update(fs.readFileSync(path.join(SDK, "package-lock.json")));
+  const hash = createHash("sha256")
+    .update(JSON.stringify(libraries))
+    .update(fs.readFileSync(path.join(SDK, "package-lock.json")));
   for (const folder of ["build", "node", "runtime", "wit"]) {
-    const files = fs.readdirSync(path.join(SDK, folder), { recursive: true }).map((name) => path.join(SDK, folder, name));
+    const files = fs
+      .readdirSync(path.join(SDK, folder), { recursive: true })
+      .map((name) => path.join(SDK, folder, name));
     for (const file of files.sort()) if (fs.statSync(file).isFile()) hash.update(fs.readFileSync(file));
   }
 
-  // pnpm keeps old versions, so the last build's inputs may be unchanged after an update.
+  // pnpm installs a new version next to the old one. So after an update, only the lock file may show a change.
   for (const file of lockFiles(project)) hash.update(fs.readFileSync(file));
 
   for (const input of inputs) {
@@ -78,18 +92,29 @@ async function bundleRuntime() {
   return finishLowering(outputFiles[0].text);
 }
 
-/** The runtime's packages were made for browsers. They get our versions of what they would bring for those. */
+/**
+ * A plugin for the packages that the runtime uses. They were made for browsers, and would bring a second `process`,
+ * `AbortController` and parser for queries. They get ours instead.
+ */
 const ownModules = {
   name: "own modules",
   setup(builder) {
     const modules = { "abort-controller": "globalThis", process: "globalThis.process", stream: "{}" };
-    builder.onResolve({ filter: /^(abort-controller|process|stream)\/?$/ }, ({ path: name }) => ({ path: name.replace("/", ""), namespace: "own" }));
-    builder.onLoad({ filter: /./, namespace: "own" }, ({ path: name }) => ({ contents: `module.exports = ${modules[name]};` }));
+    builder.onResolve({ filter: /^(abort-controller|process|stream)\/?$/ }, ({ path: name }) => ({
+      path: name.replace("/", ""),
+      namespace: "own",
+    }));
+    builder.onLoad({ filter: /./, namespace: "own" }, ({ path: name }) => ({
+      contents: `module.exports = ${modules[name]};`,
+    }));
     builder.onResolve({ filter: /^qs$/ }, () => ({ path: path.join(SDK, "node/querystring.js") }));
   },
 };
 
-/** The bundle is a function. Each call returns new, not yet loaded copies of the libraries. */
+/**
+ * The bundle is a function that returns a loader for each library. Each call starts with nothing loaded, which lets
+ * runtime/libraries.js discard libraries and load them again.
+ */
 async function bundleLibraries(project, work, libraries) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
@@ -105,7 +130,11 @@ async function bundleLibraries(project, work, libraries) {
     sourcemap: "external",
     banner: { js: "export default function (require, module) {" },
     footer: { js: "return module.exports; }" },
-    define: { __dirname: '"/node_modules"', __filename: '"/node_modules/index.js"', "import.meta.url": '"file:///node_modules/index.js"' },
+    define: {
+      __dirname: '"/node_modules"',
+      __filename: '"/node_modules/index.js"',
+      "import.meta.url": '"file:///node_modules/index.js"',
+    },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
     plugins: [serviceModels(files)],
   }).catch(explainFailure);
@@ -119,11 +148,14 @@ async function bundleLibraries(project, work, libraries) {
 const serviceModels = (files) => ({
   name: "service models",
   setup(builder) {
-    builder.onLoad({ filter: /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/ }, ({ path: file }) => {
-      const name = `data/${path.basename(file)}`;
-      fs.mkdirSync(path.join(files, "data"), { recursive: true });
-      fs.writeFileSync(path.join(files, name), JSON.stringify(JSON.parse(fs.readFileSync(file, "utf8"))));
-      return { contents: `module.exports = JSON.parse(require("fs").readFileSync("/.pumphouse/${name}", "utf8"));` };
-    });
+    builder.onLoad(
+      { filter: /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/ },
+      ({ path: file }) => {
+        const name = `data/${path.basename(file)}`;
+        fs.mkdirSync(path.join(files, "data"), { recursive: true });
+        fs.writeFileSync(path.join(files, name), JSON.stringify(JSON.parse(fs.readFileSync(file, "utf8"))));
+        return { contents: `module.exports = JSON.parse(require("fs").readFileSync("/.pumphouse/${name}", "utf8"));` };
+      },
+    );
   },
 });

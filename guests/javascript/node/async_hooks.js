@@ -1,3 +1,8 @@
+// node:async_hooks, mainly AsyncLocalStorage.
+//
+// `scope.current` is a Map from each storage to its value. Promises, timers and requests remember it, and restore it
+// for their callbacks. So we always replace the Map: changing it would also affect callbacks that were registered
+// before.
 import { scope } from "../runtime/promise.js";
 import { refuse } from "./unsupported.js";
 

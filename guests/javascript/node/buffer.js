@@ -1,4 +1,4 @@
-// Buffer, from the package for browsers. Its conversions are loops in JavaScript, so native ones replace them.
+// Buffer, from the package for browsers. It converts text with slow loops in JavaScript, so we use native functions.
 import { Buffer } from "buffer";
 
 import { decode, decodeLatin1, encode } from "../runtime/text.js";
@@ -7,12 +7,17 @@ export { Buffer };
 
 const URL_SAFE = { alphabet: "base64url", omitPadding: true };
 
-/** Node skips invalid characters, and accepts both alphabets. */
+/** The native function is strict. Node skips invalid characters, and also accepts the alphabet for URLs. */
 function fromBase64(text) {
   try {
     return Uint8Array.fromBase64(text);
   } catch {
-    const digits = text.split("=", 1)[0].replaceAll("-", "+").replaceAll("_", "/").replace(/[^A-Za-z0-9+/]/g, "");
+    const digits = text
+      .split("=", 1)[0]
+      .replaceAll("-", "+")
+      .replaceAll("_", "/")
+      .replace(/[^A-Za-z0-9+/]/g, "");
+    // A single digit at the end has too few bits for a byte.
     return Uint8Array.fromBase64(digits.length % 4 === 1 ? digits.slice(0, -1) : digits);
   }
 }
@@ -26,7 +31,14 @@ function fromHex(text) {
   }
 }
 
-const ENCODERS = { __proto__: null, utf8: encode, "utf-8": encode, hex: fromHex, base64: fromBase64, base64url: fromBase64 };
+const ENCODERS = {
+  __proto__: null,
+  utf8: encode,
+  "utf-8": encode,
+  hex: fromHex,
+  base64: fromBase64,
+  base64url: fromBase64,
+};
 const DECODERS = {
   __proto__: null,
   utf8: decode,
@@ -40,7 +52,7 @@ const DECODERS = {
 
 const nameOf = (encoding) => (typeof encoding === "string" && encoding !== "" ? encoding.toLowerCase() : "utf8");
 
-/** Doesn't copy. */
+/** Turns this very Uint8Array into a Buffer, without copying it. */
 export const asBuffer = (bytes) => Object.setPrototypeOf(bytes, Buffer.prototype);
 
 const { from, byteLength, isEncoding } = Buffer;
@@ -61,9 +73,14 @@ Buffer.isEncoding = (encoding) => String(encoding).toLowerCase() === "base64url"
 Buffer.prototype.toString = Buffer.prototype.toLocaleString = function (encoding, start, end) {
   const decoder = DECODERS[nameOf(encoding)];
   if (!decoder) return toString.call(this, encoding, start, end);
-  return decoder(start === undefined && end === undefined ? this : this.subarray(Math.max(start ?? 0, 0), Math.max(end ?? this.length, 0)));
+  return decoder(
+    start === undefined && end === undefined
+      ? this
+      : this.subarray(Math.max(start ?? 0, 0), Math.max(end ?? this.length, 0)),
+  );
 };
 
+// The package doesn't know the name "base64url", but its "base64" reads both alphabets.
 Buffer.prototype.write = function (text, ...rest) {
   return write.call(this, text, ...rest.map((value) => (value === "base64url" ? "base64" : value)));
 };

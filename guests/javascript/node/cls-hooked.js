@@ -47,7 +47,10 @@ class Namespace {
   }
 
   run(callback) {
-    return this.runAndReturn((context) => (callback(context), context));
+    return this.runAndReturn((context) => {
+      callback(context);
+      return context;
+    });
   }
 }
 

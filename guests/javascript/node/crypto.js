@@ -1,9 +1,10 @@
-// node:crypto
+// node:crypto: hashes, random values, signatures and AES-GCM. It gives Node's form to the code in ../runtime/crypto/.
 import { StringDecoder } from "string_decoder";
 
 import { Hasher, hashName } from "../runtime/crypto/hash.js";
 import { KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "../runtime/crypto/keys.js";
 import * as operations from "../runtime/crypto/operations.js";
+import { TAG_BYTES } from "../runtime/crypto/operations.js";
 import { fillRandom, random } from "../runtime/random.js";
 import { concat, toBytes } from "../runtime/text.js";
 import { asBuffer } from "./buffer.js";
@@ -21,11 +22,12 @@ export const getFips = () => 0;
 
 const bytesOf = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : toBytes(data));
 const secretOf = (key) => (key instanceof KeyObject ? key.export() : bytesOf(key));
-const output = (bytes, encoding) => (encoding && encoding !== "buffer" ? asBuffer(bytes).toString(encoding) : asBuffer(bytes));
+const output = (bytes, encoding) =>
+  encoding && encoding !== "buffer" ? asBuffer(bytes).toString(encoding) : asBuffer(bytes);
 
 class Hash {
   #hasher;
-  /** A stream's end computes it, and `digest` may still ask for it. */
+  /** The digest. We keep it, because a handler may call `digest` after the end of the stream has already done so. */
   #result;
 
   constructor(hasher) {
@@ -47,12 +49,16 @@ class Hash {
   }
 }
 
-// Few hashes are used as streams, and setting one up takes longer than hashing. So that waits for its first use.
+// In Node, a hash is also a stream. Few are used as one, and setting a stream up takes longer than hashing. So Hash
+// inherits the methods, but the stream's constructor runs only when one of these is first called.
 Object.setPrototypeOf(Hash.prototype, Stream.Transform.prototype);
 for (const name of ["on", "once", "pipe", "write", "end", "setEncoding"]) {
   Hash.prototype[name] = function (...values) {
     if (!Object.hasOwn(this, "_transform")) {
-      this._transform = (chunk, _, done) => (this.update(chunk), done());
+      this._transform = (chunk, _, done) => {
+        this.update(chunk);
+        done();
+      };
       Stream.Transform.call(this, { flush: (done) => done(null, this.digest()) });
     }
     return Stream.Transform.prototype[name].apply(this, values);
@@ -64,26 +70,33 @@ export const createHmac = (algorithm, key) => new Hash(new Hasher(hashName(algor
 export const hash = (algorithm, data, encoding = "hex") => createHash(algorithm).update(data).digest(encoding);
 
 /** Returns the value, or passes it to the callback if there is one. */
-const deliver = (value, done) => (typeof done === "function" ? process.nextTick(done, null, value) : value);
+const returnOrCallBack = (value, done) => (typeof done === "function" ? process.nextTick(done, null, value) : value);
 
-export const randomBytes = (size, done) => deliver(fillRandom(Buffer.alloc(size)), done);
+export const randomBytes = (size, done) => returnOrCallBack(fillRandom(Buffer.alloc(size)), done);
 
 export function randomFillSync(target, offset = 0, size) {
   const unit = target.BYTES_PER_ELEMENT ?? 1;
-  fillRandom(toBytes(target).subarray(offset * unit).subarray(0, size === undefined ? undefined : size * unit));
+  fillRandom(
+    toBytes(target)
+      .subarray(offset * unit)
+      .subarray(0, size === undefined ? undefined : size * unit),
+  );
   return target;
 }
 
 export function randomInt(...values) {
   const done = typeof values.at(-1) === "function" ? values.pop() : undefined;
   const [min, max] = values.length === 1 ? [0, values[0]] : values;
-  if (!Number.isSafeInteger(min) || !Number.isSafeInteger(max) || max <= min || max - min >= 2 ** 48) throw new RangeError("invalid range for randomInt()");
+  if (!Number.isSafeInteger(min) || !Number.isSafeInteger(max) || max <= min || max - min >= 2 ** 48)
+    throw new RangeError("invalid range for randomInt()");
 
-  // Drawing again keeps all results equally likely.
+  // `limit` is a multiple of the range. Numbers from there on would make small results more likely, so we draw again.
   const limit = 2 ** 53 - (2 ** 53 % (max - min));
   let drawn;
-  while ((drawn = random() * 2 ** 53) >= limit);
-  return deliver(min + (drawn % (max - min)), done);
+  do {
+    drawn = random() * 2 ** 53;
+  } while (drawn >= limit);
+  return returnOrCallBack(min + (drawn % (max - min)), done);
 }
 
 export function timingSafeEqual(a, b) {
@@ -93,22 +106,32 @@ export function timingSafeEqual(a, b) {
 
 function signingOptions(algorithm, key) {
   const isPss = key.padding === constants.RSA_PKCS1_PSS_PADDING;
-  if (isPss && key.saltLength !== constants.RSA_PSS_SALTLEN_DIGEST) throw new TypeError("PSS needs `saltLength: constants.RSA_PSS_SALTLEN_DIGEST`");
+  if (isPss && key.saltLength !== constants.RSA_PSS_SALTLEN_DIGEST)
+    throw new TypeError("PSS needs `saltLength: constants.RSA_PSS_SALTLEN_DIGEST`");
   return { hash: hashName(algorithm), isPss, isDer: key.dsaEncoding !== "ieee-p1363" };
 }
 
 export function sign(algorithm, data, key, done) {
-  return deliver(asBuffer(operations.sign(createPrivateKey(key), signingOptions(algorithm, key), bytesOf(data))), done);
+  return returnOrCallBack(
+    asBuffer(operations.sign(createPrivateKey(key), signingOptions(algorithm, key), bytesOf(data))),
+    done,
+  );
 }
 
 export function verify(algorithm, data, key, signature, done) {
-  return deliver(operations.verify(createPublicKey(key), signingOptions(algorithm, key), bytesOf(data), toBytes(signature)), done);
+  return returnOrCallBack(
+    operations.verify(createPublicKey(key), signingOptions(algorithm, key), bytesOf(data), toBytes(signature)),
+    done,
+  );
 }
 
 export function createSign(algorithm) {
   const parts = [];
   const signer = {
-    update: (data, encoding) => (parts.push(Buffer.from(bytesOf(data, encoding))), signer),
+    update: (data, encoding) => {
+      parts.push(Buffer.from(bytesOf(data, encoding)));
+      return signer;
+    },
     write: (data, encoding) => Boolean(signer.update(data, encoding)),
     end: (data, encoding) => signer.update(data ?? "", encoding),
     sign: (key, encoding) => output(sign(algorithm, concat(parts), key), encoding),
@@ -133,31 +156,46 @@ function createOutput() {
 }
 
 /**
- * The host only converts whole messages. But GCM combines each byte with a key stream, the same in both directions. So
- * `update` encrypts everything so far and returns the new part, and `final` computes or checks the tag.
+ * Node's `update` returns its part of the output immediately, but the host only encrypts or decrypts complete data.
+ *
+ * GCM combines each byte with a byte that depends only on the key, the IV and the position, by XOR. So encrypting also
+ * decrypts, and later input doesn't change earlier output. `update` therefore encrypts everything so far, in both
+ * directions, and returns the new part. `final` computes or checks the tag, which proves that nothing was changed.
  */
 function createCipher(isEncrypting, algorithm, key, iv, options) {
   const secret = secretOf(key);
-  if (algorithm.toLowerCase() !== `aes-${secret.length * 8}-gcm` || (options?.authTagLength ?? 16) !== 16) {
+  if (
+    algorithm.toLowerCase() !== `aes-${secret.length * 8}-gcm` ||
+    (options?.authTagLength ?? TAG_BYTES) !== TAG_BYTES
+  ) {
     throw new TypeError(`${algorithm} with this key isn't supported; use aes-128-gcm or aes-256-gcm`);
   }
 
   const [parts, nextOutput] = [[], createOutput()];
-  let [associated, tag] = [new Uint8Array()];
+  // Data that the tag covers, but that isn't encrypted. Node calls it AAD.
+  let associated = new Uint8Array();
+  let tag;
   const cipher = {
-    setAAD: (data) => ((associated = bytesOf(data)), cipher),
-    setAuthTag: (data, encoding) => ((tag = bytesOf(data, encoding)), cipher),
+    setAAD: (data) => {
+      associated = bytesOf(data);
+      return cipher;
+    },
+    setAuthTag: (data, encoding) => {
+      tag = bytesOf(data, encoding);
+      return cipher;
+    },
     getAuthTag: () => tag,
     update(data, encoding, outputEncoding) {
       const part = Buffer.from(bytesOf(data, encoding));
       const converted = operations.encrypt(secret, bytesOf(iv), new Uint8Array(), concat([...parts, part]));
       parts.push(part);
-      return nextOutput(converted.slice(-16 - part.length, -16), outputEncoding);
+      return nextOutput(converted.slice(-TAG_BYTES - part.length, -TAG_BYTES), outputEncoding);
     },
     final(encoding) {
-      if (!isEncrypting && tag?.length !== 16) throw new Error("call setAuthTag() with 16 bytes before final()");
+      if (!isEncrypting && tag?.length !== TAG_BYTES) throw new Error("call setAuthTag() with 16 bytes before final()");
 
-      if (isEncrypting) tag = asBuffer(operations.encrypt(secret, bytesOf(iv), associated, concat(parts)).slice(-16));
+      if (isEncrypting)
+        tag = asBuffer(operations.encrypt(secret, bytesOf(iv), associated, concat(parts)).slice(-TAG_BYTES));
       else operations.decrypt(secret, bytesOf(iv), associated, concat([...parts, tag]));
       return nextOutput(new Uint8Array(), encoding, true);
     },
@@ -168,7 +206,12 @@ function createCipher(isEncrypting, algorithm, key, iv, options) {
 export const createCipheriv = (...values) => createCipher(true, ...values);
 export const createDecipheriv = (...values) => createCipher(false, ...values);
 
-// Libraries pass these to `promisify` while they load.
+// Libraries pass these to `promisify` while they load, which would throw if they were undefined.
 const unsupported = refuse("this function of node:crypto", "use a package such as @noble/hashes or @noble/curves");
-export { unsupported as generateKeyPair, unsupported as generateKeyPairSync, unsupported as diffieHellman, unsupported as hkdf };
+export {
+  unsupported as generateKeyPair,
+  unsupported as generateKeyPairSync,
+  unsupported as diffieHellman,
+  unsupported as hkdf,
+};
 export { unsupported as pbkdf2, unsupported as pbkdf2Sync, unsupported as scrypt, unsupported as scryptSync };

@@ -1,4 +1,5 @@
-// Libraries publish here. Tracing isn't supported, so tracing channels never have subscribers.
+// node:diagnostics_channel, where libraries report what they do. Tracing isn't supported, so tracing channels never
+// have subscribers.
 import { refuse } from "./unsupported.js";
 
 class Channel {
@@ -34,4 +35,9 @@ export const unsubscribe = (name, callback) => channel(name).unsubscribe(callbac
 
 const untraced = (callback, _, receiver, ...values) => callback.apply(receiver, values);
 
-export const tracingChannel = () => ({ hasSubscribers: false, subscribe: refuse("tracing"), traceSync: untraced, tracePromise: untraced });
+export const tracingChannel = () => ({
+  hasSubscribers: false,
+  subscribe: refuse("tracing"),
+  traceSync: untraced,
+  tracePromise: untraced,
+});

@@ -1,10 +1,13 @@
-// The package `events`, and what Node has added since.
+// node:events: the package `events`, and what Node has added since.
 import EventEmitter from "events";
 
 const { once } = EventEmitter;
 
 export function abortError(signal) {
-  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
+  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), {
+    name: "AbortError",
+    code: "ABORT_ERR",
+  });
 }
 
 export default Object.assign(EventEmitter, {
@@ -21,6 +24,7 @@ export default Object.assign(EventEmitter, {
     });
   },
 
+  /** Returns an async iterator of events. A stream serves as the queue for those that nobody has read yet. */
   on(emitter, name, { signal, close = [] } = {}) {
     const listeners = [];
     const start = (stream) => {

@@ -7,13 +7,16 @@ const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4, COPYFILE_EXCL: 1 };
 const promises = { constants };
 const fs = { ...sync, constants, promises };
 
+// For example, `readFileSync` gives `fs.promises.readFile`, and `fs.readFile` with a callback.
 for (const [syncName, action] of Object.entries(sync)) {
   const name = syncName.replace(/Sync$/, "");
   promises[name] = async (...values) => action(...values);
   fs[name] = (...values) => {
     const done = typeof values.at(-1) === "function" ? values.pop() : () => {};
     try {
-      process.nextTick(done, null, action(...values), ...(name === "read" || name === "write" ? [values[1]] : []));
+      // The callbacks of `read` and `write` also get the buffer.
+      const extra = name === "read" || name === "write" ? [values[1]] : [];
+      process.nextTick(done, null, action(...values), ...extra);
     } catch (error) {
       process.nextTick(done, error);
     }
@@ -23,7 +26,7 @@ for (const [syncName, action] of Object.entries(sync)) {
 fs.exists = (path, done) => process.nextTick(done, sync.existsSync(path));
 promises.open = refuse("fs.promises.open()", "use readFile(), writeFile() or a stream");
 
-/** Opens the stream's file, and closes it at the end. */
+/** Returns the options with which a stream opens its file, and closes it at the end. */
 function lifecycle(path, flags, descriptor) {
   return {
     construct(done) {

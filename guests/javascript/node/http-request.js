@@ -10,23 +10,43 @@ import { asBuffer } from "./buffer.js";
 import { abortError } from "./events.js";
 import Stream from "./stream.js";
 
-/** The host connects and checks certificates. Ignoring these would connect in another way than the handler asked for. */
-const HOSTS_OPTIONS = ["ca", "cert", "key", "pfx", "crl", "ciphers", "secureContext", "secureProtocol", "socketPath", "localAddress", "lookup", "createConnection"];
+/**
+ * Options that we refuse, because the host connects and checks certificates. If we ignored them, the connection would
+ * silently differ from what the handler asked for.
+ */
+const CONNECTION_OPTIONS = [
+  "ca",
+  "cert",
+  "key",
+  "pfx",
+  "crl",
+  "ciphers",
+  "secureContext",
+  "secureProtocol",
+  "socketPath",
+  "localAddress",
+  "lookup",
+  "createConnection",
+];
 
 function checkConnection({ agent, ...own }) {
   const options = { ...agent?.options, ...own };
   const isSet = (name) => (own[name] ?? agent?.options?.[name]) != null;
-  const refused = HOSTS_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");
+  const refused = CONNECTION_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");
+  // An agent with a method `connect` wants to make the connection itself, usually to a proxy.
   const name = refused || (options.minVersion === "TLSv1.3" && "minVersion") || (agent?.connect && "agent");
   if (name) {
-    const advice = "the host makes the connections; it has `host.http.ca_file` for a private authority, and HTTPS_PROXY";
+    const advice =
+      "the host makes the connections; it has `host.http.ca_file` for a private authority, and HTTPS_PROXY";
     throw Object.assign(new Error(`the option \`${name}\` isn't supported: ${advice}`), { code: "ERR_NOT_SUPPORTED" });
   }
 }
 
-const reset = (text) => Object.assign(new Error(text), { code: "ECONNRESET" });
+const connectionReset = (text) => Object.assign(new Error(text), { code: "ECONNRESET" });
 
-/** Clients listen to the socket and set its options. This one seems connected, and has no data. */
+/**
+ * There is no real socket, but clients listen to one and set its options. This one seems connected, and has no data.
+ */
 class Socket extends EventEmitter {
   connecting = false;
   writable = true;
@@ -45,8 +65,10 @@ class Socket extends EventEmitter {
   }
 }
 
-/** Node keeps only the first of these. */
-const SINGLE = new Set("age authorization content-length content-type etag expires last-modified location retry-after server".split(" "));
+/** If one of these headers is repeated, Node keeps the first value. It joins those of other headers. */
+const SINGLE_VALUE_HEADERS = new Set(
+  "age authorization content-length content-type etag expires last-modified location retry-after server".split(" "),
+);
 
 export class IncomingMessage extends Stream.Readable {
   httpVersion = "1.1";
@@ -62,7 +84,7 @@ export class IncomingMessage extends Stream.Readable {
     this.rawHeaders.push(name, value);
     if (name === "set-cookie") this.headers[name] = [...(known ?? []), value];
     else if (known === undefined) this.headers[name] = value;
-    else if (!SINGLE.has(name)) this.headers[name] = `${known}, ${value}`;
+    else if (!SINGLE_VALUE_HEADERS.has(name)) this.headers[name] = `${known}, ${value}`;
   }
 
   setTimeout(...values) {
@@ -82,6 +104,7 @@ export class ClientRequest extends Stream {
 
   /** By lowercase name: the value as it was given, and as checked texts. */
   #headers = new Map();
+  /** The server as a URL names it, such as `example.com:8080`. */
   #authority;
   #exchange;
   #timeout;
@@ -92,20 +115,34 @@ export class ClientRequest extends Stream {
     checkConnection(options);
     const { protocol, agent, headers, auth, signal, timeout = agent?.options?.timeout } = options;
     const host = options.hostname || options.host || "localhost";
-    Object.assign(this, { protocol, agent, host, method: (options.method || "GET").toUpperCase(), path: options.path || "/" });
-    if (/[^!-\xff]/.test(this.path + host)) throw Object.assign(new TypeError("Request path contains unescaped characters"), { code: "ERR_UNESCAPED_CHARACTERS" });
+    Object.assign(this, {
+      protocol,
+      agent,
+      host,
+      method: (options.method || "GET").toUpperCase(),
+      path: options.path || "/",
+    });
+    if (/[^!-\xff]/.test(this.path + host))
+      throw Object.assign(new TypeError("Request path contains unescaped characters"), {
+        code: "ERR_UNESCAPED_CHARACTERS",
+      });
 
-    this.#authority = this.#withoutDefaultPort((/^[^[].*:.*:|^::/.test(host) ? `[${host}]` : host) + (options.port ? `:${options.port}` : ""));
+    const isBareIPv6 = /^[^[].*:.*:|^::/.test(host);
+    this.#authority = this.#withoutDefaultPort(
+      (isBareIPv6 ? `[${host}]` : host) + (options.port ? `:${options.port}` : ""),
+    );
     if (Array.isArray(headers)) throw new TypeError("headers in an array aren't supported; use an object");
     for (const name of Object.keys(headers ?? {})) this.setHeader(name, headers[name]);
-    if (auth && !this.hasHeader("authorization")) this.setHeader("authorization", `Basic ${Buffer.from(auth).toString("base64")}`);
+    if (auth && !this.hasHeader("authorization"))
+      this.setHeader("authorization", `Basic ${Buffer.from(auth).toString("base64")}`);
 
     this.socket = this.connection = new Socket(this);
     if (timeout) this.setTimeout(timeout);
     if (signal) this.#watchSignal(signal);
     process.nextTick(() => {
       if (!this.destroyed) this.emit("socket", this.socket);
-      // The host removes `expect`, so no server will answer it.
+      // With `expect`, a client waits for permission to send the body. The server never sees that header, so we give
+      // it.
       if (!this.destroyed && this.hasHeader("expect")) this.emit("continue");
     });
   }
@@ -122,8 +159,12 @@ export class ClientRequest extends Stream {
   }
 
   setHeader(name, value) {
-    if (this.headersSent) throw Object.assign(new Error("Cannot set headers after they are sent"), { code: "ERR_HTTP_HEADERS_SENT" });
-    if (value === undefined) throw Object.assign(new TypeError(`Invalid value "undefined" for header "${name}"`), { code: "ERR_HTTP_INVALID_HEADER_VALUE" });
+    if (this.headersSent)
+      throw Object.assign(new Error("Cannot set headers after they are sent"), { code: "ERR_HTTP_HEADERS_SENT" });
+    if (value === undefined)
+      throw Object.assign(new TypeError(`Invalid value "undefined" for header "${name}"`), {
+        code: "ERR_HTTP_INVALID_HEADER_VALUE",
+      });
     if (checkName(name) === "host") checkHost(String(value), this.protocol, this.#authority);
 
     const texts = Array.isArray(value) ? value.map((item) => checkValue(name, item)) : [checkValue(name, value)];
@@ -167,7 +208,7 @@ export class ClientRequest extends Stream {
 
   setSocketKeepAlive() {}
 
-  /** Reports that nothing has happened for this long. */
+  /** Emits "timeout" if nothing happens for this long. As in Node, that doesn't end the request. */
   setTimeout(milliseconds, callback) {
     if (callback) this.once("timeout", callback);
     this.#timeout?.close();
@@ -188,6 +229,7 @@ export class ClientRequest extends Stream {
       done?.();
       this.emit("drain");
     });
+    // Asks the writer to wait for "drain", so that a large upload doesn't pile up in memory.
     return false;
   }
 
@@ -196,12 +238,16 @@ export class ClientRequest extends Stream {
     if (this.writableEnded || this.destroyed) return this;
 
     const bytes = typeof values[0] === "string" ? Buffer.from(values[0], values[1]) : (values[0] ?? new Uint8Array());
-    if (bytes.length > 0 && !this.headersSent && !this.hasHeader("content-length")) this.setHeader("content-length", bytes.length);
+    if (bytes.length > 0 && !this.headersSent && !this.hasHeader("content-length"))
+      this.setHeader("content-length", bytes.length);
     this.#checkBody(bytes);
     this.writableEnded = true;
     this.#open(bytes.length > 0);
 
-    const finish = () => ((this.writableFinished = true), this.emit("finish"));
+    const finish = () => {
+      this.writableFinished = true;
+      this.emit("finish");
+    };
     if (bytes.length > 0) this.#exchange.write(bytes, finish);
     else process.nextTick(finish);
     this.#exchange.end();
@@ -211,7 +257,9 @@ export class ClientRequest extends Stream {
   /** The host would drop the body of a GET without a length. */
   #checkBody(chunk) {
     if ((this.method === "GET" || this.method === "HEAD") && chunk.length > 0 && !this.hasHeader("content-length")) {
-      throw new TypeError(`a ${this.method} request with a streamed body isn't supported; set the header \`content-length\``);
+      throw new TypeError(
+        `a ${this.method} request with a streamed body isn't supported; set the header \`content-length\``,
+      );
     }
   }
 
@@ -252,11 +300,18 @@ export class ClientRequest extends Stream {
         done(response.listenerCount("error") > 0 ? error : null);
       },
     });
-    Object.assign(response, { statusCode, statusMessage: STATUS_CODES[statusCode] ?? "", req: this, socket: this.socket, connection: this.socket });
+    Object.assign(response, {
+      statusCode,
+      statusMessage: STATUS_CODES[statusCode] ?? "",
+      req: this,
+      socket: this.socket,
+      connection: this.socket,
+    });
     for (const [name, bytes] of headers) response.addHeader(name, decodeLatin1(bytes));
 
     this.res = response;
     this.#timeout?.refresh();
+    // Without a listener, we discard the body, or the request would never end.
     if (!this.emit("response", response)) response.resume();
   }
 
@@ -268,8 +323,8 @@ export class ClientRequest extends Stream {
 
   destroy(error) {
     if (this.destroyed) return this;
-    if (!this.res) process.nextTick(() => this.emit("error", error ?? reset("socket hang up")));
-    else if (!this.res.complete) this.res.destroy(error ?? reset("aborted"));
+    if (!this.res) process.nextTick(() => this.emit("error", error ?? connectionReset("socket hang up")));
+    else if (!this.res.complete) this.res.destroy(error ?? connectionReset("aborted"));
     this.#close();
     return this;
   }

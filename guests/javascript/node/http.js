@@ -9,7 +9,10 @@ import { refuse } from "./unsupported.js";
 const METHODS = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT", "TRACE"];
 
 export function createModule(protocol) {
-  /** The host keeps the connections, so an agent only holds options. It isn't a class, because old libraries call it. */
+  /**
+   * The host keeps the connections, so an agent only holds options. Old libraries inherit with `Agent.call(this)`,
+   * which would throw for a class.
+   */
   function Agent(options = {}) {
     EventEmitter.call(this);
     const { keepAlive = false, maxSockets = Infinity } = options;
@@ -24,7 +27,9 @@ export function createModule(protocol) {
     const fromUrl = isUrl ? require("./url.js").urlToHttpOptions(new URL(values.shift())) : {};
     const options = { ...fromUrl, ...values[0] };
     if ((options.protocol ??= protocol) !== protocol) {
-      throw Object.assign(new TypeError(`Protocol "${options.protocol}" not supported. Expected "${protocol}"`), { code: "ERR_INVALID_PROTOCOL" });
+      throw Object.assign(new TypeError(`Protocol "${options.protocol}" not supported. Expected "${protocol}"`), {
+        code: "ERR_INVALID_PROTOCOL",
+      });
     }
 
     const request = new ClientRequest({ ...options, agent: options.agent ?? module.globalAgent });

@@ -1,4 +1,7 @@
-// Node's modules. Each is loaded when it's first imported.
+// The modules that the runtime provides: Node's, "pumphouse", and replacements for the packages pg and cls-hooked. Each
+// is loaded when it's first imported.
+//
+// In this folder, a name such as "buffer" or "events" means the package for browsers in ../package.json.
 import lambda from "pumphouse:handler/lambda@1.0.0";
 
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../runtime/pumphouse.js";
@@ -26,7 +29,12 @@ const MODULES = {
   assert: () => require("assert"),
   "assert/strict": () => load("assert").strict,
   async_hooks: () => require("./async_hooks.js"),
-  buffer: () => ({ ...require("buffer"), ...globals("Blob", "File", "atob", "btoa"), Buffer, constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 } }),
+  buffer: () => ({
+    ...require("buffer"),
+    ...globals("Blob", "File", "atob", "btoa"),
+    Buffer,
+    constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 },
+  }),
   "cls-hooked": () => require("./cls-hooked.js"),
   "cls-hooked/context": () => load("cls-hooked"),
   console: () => console,
@@ -39,7 +47,8 @@ const MODULES = {
   "fs/promises": () => load("fs").promises,
   http: () => require("./http.js").createModule("http:"),
   https: () => require("./http.js").createModule("https:"),
-  module: () => refuseOthers("module", { createRequire: () => __require_external, builtinModules: Object.keys(MODULES) }),
+  module: () =>
+    refuseOthers("module", { createRequire: () => __require_external, builtinModules: Object.keys(MODULES) }),
   net: () => refuseOthers("net", require("./net.js")),
   os: () => refuseOthers("os", require("./os.js")),
   path: () => require("./path.js").default,
@@ -55,7 +64,10 @@ const MODULES = {
   "stream/promises": () => load("stream").promises,
   "stream/web": () => require("../runtime/streams.js"),
   string_decoder: () => require("string_decoder"),
-  timers: () => ({ ...globals("setTimeout", "setInterval", "setImmediate", "clearTimeout", "clearInterval", "clearImmediate"), promises: load("timers/promises") }),
+  timers: () => ({
+    ...globals("setTimeout", "setInterval", "setImmediate", "clearTimeout", "clearInterval", "clearImmediate"),
+    promises: load("timers/promises"),
+  }),
   "timers/promises": () => require("./timers.js"),
   tls: () => refuseOthers("tls", { TLSSocket }),
   tty: () => refuseOthers("tty", { isatty: () => false }),
@@ -63,19 +75,25 @@ const MODULES = {
   util: () => require("./util.js").default,
   "util/types": () => load("util").types,
   v8: () => refuseOthers("v8", { getHeapStatistics }),
-  worker_threads: () => refuseOthers("worker_threads", { isMainThread: true, parentPort: null, threadId: 0, workerData: null }),
+  worker_threads: () =>
+    refuseOthers("worker_threads", { isMainThread: true, parentPort: null, threadId: 0, workerData: null }),
   zlib: () => require("./zlib.js"),
 };
 
-const OTHERS = "child_process cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
+/** Modules that libraries can import, but of which nothing works. */
+const EMPTY_MODULES =
+  "child_process cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
 
-/** The package `got` creates one while it loads, only to find a class. */
+/**
+ * The package `got` creates one while it loads, to find a class in `_handle`. If that threw, `got` couldn't be
+ * imported.
+ */
 function TLSSocket() {
   this._handle = { _parentWrap: { constructor: refuse("tls.TLSSocket") } };
   this.write = this.connect = this.on = refuse("tls.TLSSocket");
 }
 
-/** Clients limit the size of responses with it. */
+/** Clients limit the size of responses by the size of the heap. The host gives its limit in MiB. */
 function getHeapStatistics() {
   throwIfBuilding();
   return { heap_size_limit: lambda.getContext().memoryLimit * 2 ** 20 };
@@ -88,13 +106,14 @@ export function requireBuiltin(specifier) {
   if (loaded.has(name)) return loaded.get(name);
 
   const isKnown = Object.hasOwn(MODULES, name);
-  if (!isKnown && !OTHERS.includes(name)) {
+  if (!isKnown && !EMPTY_MODULES.includes(name)) {
     const reason = name.endsWith(".node") ? "native addons can't run" : "the build didn't bundle it";
     throw Object.assign(new Error(`Cannot find module '${specifier}': ${reason}`), { code: "MODULE_NOT_FOUND" });
   }
 
   const module = isKnown ? MODULES[name]() : refuseOthers(name);
-  // A plain copy is its own default export, and libraries can patch it.
+  // Our files are ES modules, whose exports are read-only. With a plain copy, libraries can patch them, and
+  // `import crypto from "crypto"` gets the whole module, as in Node.
   loaded.set(name, module.__esModule ? { ...module } : module);
   return loaded.get(name);
 }

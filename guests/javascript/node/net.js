@@ -1,5 +1,8 @@
 // The part of node:net that needs no sockets.
 
+/** Four numbers from 0 to 255, with dots between them. */
 export const isIPv4 = (text) => /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/.test(text);
-export const isIPv6 = (text) => /^[\da-f.]*:[\da-f:.]+(%[\w.-]+)?$/i.test(text) && URL.canParse(`http://[${text.split("%")[0]}]`);
+/** Leaves the details to the parser for URLs, which doesn't accept a zone such as `%eth0`. */
+export const isIPv6 = (text) =>
+  /^[\da-f.]*:[\da-f:.]+(%[\w.-]+)?$/i.test(text) && URL.canParse(`http://[${text.split("%")[0]}]`);
 export const isIP = (text) => (isIPv4(text) ? 4 : isIPv6(text) ? 6 : 0);

@@ -1,4 +1,4 @@
-// Describes the sandbox, never the host's machine.
+// node:os. It describes the sandbox, never the host's machine.
 
 export const EOL = "\n";
 export const constants = { signals: {}, errno: {} };

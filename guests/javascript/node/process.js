@@ -16,12 +16,28 @@ function noteRead(name) {
   if (snapshot.isBuilding && typeof name === "string") snapshot.variables.add(name);
 }
 
-/** Libraries keep this object, so it records during the build and has the real values later. */
+/**
+ * `process.env`. During the build, it records what libraries read: see ../runtime/libraries.js. It can't be swapped for
+ * a plain object later, because libraries keep a reference to it.
+ */
 const env = new Proxy(variables, {
-  get: (_, name) => (noteRead(name), variables[name]),
-  has: (_, name) => (noteRead(name), name in variables),
-  getOwnPropertyDescriptor: (_, name) => (noteRead(name), Reflect.getOwnPropertyDescriptor(variables, name)),
-  ownKeys: () => (throwIfBuilding(), Reflect.ownKeys(variables)),
+  get(_, name) {
+    noteRead(name);
+    return variables[name];
+  },
+  has(_, name) {
+    noteRead(name);
+    return name in variables;
+  },
+  getOwnPropertyDescriptor(_, name) {
+    noteRead(name);
+    return Reflect.getOwnPropertyDescriptor(variables, name);
+  },
+  ownKeys() {
+    // A library that lists the variables may depend on any of them.
+    throwIfBuilding();
+    return Reflect.ownKeys(variables);
+  },
   set(_, name, value) {
     throwIfBuilding();
     if (snapshot.variables.has(name)) snapshot.isOutdated = true;
@@ -33,11 +49,16 @@ const env = new Proxy(variables, {
 export function startProcess() {
   startedAt ??= now();
   for (const [name, value] of environment.getEnvironment()) variables[name] = value;
-  if (variables.TZ && !/^:?(Etc\/)?(UTC|GMT)$/.test(variables.TZ)) throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
+  if (variables.TZ && !/^:?(Etc\/)?(UTC|GMT)$/.test(variables.TZ))
+    throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
   return Object.keys(variables);
 }
 
-const elapsed = () => (throwIfBuilding(), now() - startedAt);
+/** Milliseconds since the instance started. */
+const elapsed = () => {
+  throwIfBuilding();
+  return now() - startedAt;
+};
 
 export const performance = {
   now: elapsed,
@@ -52,6 +73,7 @@ function hrtime([seconds, nanoseconds] = [0, 0]) {
 }
 hrtime.bigint = () => BigInt(Math.round(elapsed() * 1e6));
 
+/** Creates `stdout` or `stderr`. Its lines go to the host's log, with this level. */
 function output(fd, level) {
   function write(chunk, ...rest) {
     printOutput(level, typeof chunk === "string" ? chunk : Buffer.from(chunk).toString());
@@ -61,7 +83,7 @@ function output(fd, level) {
   return Object.assign(new EventEmitter(), { fd, write, writable: true, isTTY: false });
 }
 
-// Libraries choose their code by the version.
+// The version of Node that we claim to be, because libraries choose their code by it.
 const VERSION = "22.22.0";
 
 export const process = Object.assign(new EventEmitter(), {
@@ -84,6 +106,7 @@ export const process = Object.assign(new EventEmitter(), {
   emitWarning: (warning) => console.warn(warning),
   exit: refuse("process.exit()", "return or throw"),
   memoryUsage() {
+    // componentize-qjs provides this global.
     const { mallocSize, memoryUsedSize } = __cqjs.getMemoryUsage();
     return { rss: mallocSize, heapTotal: mallocSize, heapUsed: memoryUsedSize, external: 0, arrayBuffers: 0 };
   },

@@ -1,3 +1,4 @@
+// node:querystring. The package `url` also gets it, in place of its dependency `qs`.
 import { percentDecode } from "../runtime/url.js";
 
 export const escape = (text) => encodeURIComponent(text);
@@ -16,7 +17,8 @@ export function parse(text, separator, equals) {
 
 export function stringify(fields, separator, equals, options) {
   const encode = options?.encodeURIComponent ?? escape;
-  const show = (value) => (["string", "boolean", "bigint"].includes(typeof value) || Number.isFinite(value) ? encode(String(value)) : "");
+  const show = (value) =>
+    ["string", "boolean", "bigint"].includes(typeof value) || Number.isFinite(value) ? encode(String(value)) : "";
   const pairs = Object.entries(Object(fields) === fields ? fields : {}).flatMap(([name, values]) =>
     [values].flat().map((value) => encode(name) + (equals || "=") + show(value)),
   );

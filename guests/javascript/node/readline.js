@@ -1,10 +1,11 @@
-// Reads a stream line by line.
+// The part of node:readline that reads a stream line by line.
 import Stream from "./stream.js";
 
 export function createInterface(options) {
   const input = options.input ?? options;
   const lines = Stream.Readable.from(split(input));
   lines.close = () => void lines.destroy();
+  // Listening for "data" starts the stream. That must wait for a listener for "line", or `for await` would miss lines.
   lines.on("newListener", function start(name) {
     if (name === "line") lines.off("newListener", start).on("data", (line) => lines.emit("line", line));
   });
@@ -16,7 +17,9 @@ async function* split(input) {
   let rest = "";
   for await (const chunk of input) {
     // A carriage return at the end may be the first half of a line break.
-    const lines = (rest + (typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true }))).split(/\r\n|\n|\r(?!$)/);
+    const lines = (rest + (typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true }))).split(
+      /\r\n|\n|\r(?!$)/,
+    );
     rest = lines.pop();
     yield* lines;
   }

@@ -1,4 +1,5 @@
-// Node's modules that can't work. Libraries may import them, but using them throws.
+// Replacements for the parts of Node that can't work in the sandbox. They throw when they are used, and not when they
+// are imported. Otherwise a library couldn't load just because one of its optional features needs sockets.
 
 const NO_SOCKETS = "handlers have no sockets, so use fetch()";
 const NO_THREADS = "handlers have no threads or processes, so use a package that does the work in JavaScript";
@@ -18,18 +19,26 @@ export const UNSUPPORTED = {
   vm: NO_ENGINE,
 };
 
-/** Returns a function that throws. Classes can extend it. */
+/** Returns a function that throws. It isn't an arrow function, so that a library's class can extend it. */
 export function refuse(what, advice) {
   return function () {
-    throw Object.assign(new Error(`${what} isn't supported${advice ? `; ${advice}` : ""}`), { code: "ERR_NOT_SUPPORTED" });
+    throw Object.assign(new Error(`${what} isn't supported${advice ? `; ${advice}` : ""}`), {
+      code: "ERR_NOT_SUPPORTED",
+    });
   };
 }
 
 /** Returns a module with the given members, whose other members throw when they are called. */
 export function refuseOthers(name, members = {}) {
   const advice = name === "net" ? NO_SOCKETS : UNSUPPORTED[name];
+  // `await` and bundlers look at these to find out what an object is. With a `then`, the module would pass for a
+  // promise.
   const isProbe = (key) => typeof key === "symbol" || ["then", "default", "__esModule"].includes(key);
-  const others = new Proxy({}, { get: (known, key) => (key in known || isProbe(key) ? known[key] : (known[key] = refuse(`${name}.${key}`, advice))) });
-  // As a prototype, it survives the copies that bundlers make.
+  const get = (known, key) => {
+    if (!(key in known) && !isProbe(key)) known[key] = refuse(`${name}.${key}`, advice);
+    return known[key];
+  };
+  const others = new Proxy({}, { get });
+  // For `import`, esbuild copies a module's own properties and keeps its prototype. So the proxy must be the prototype.
   return Object.setPrototypeOf({ ...members }, others);
 }

@@ -1,3 +1,4 @@
+// node:url. Its old functions, such as `parse`, come from the package for browsers.
 import legacy from "url";
 
 export const { Url, parse, resolve } = legacy;
@@ -5,7 +6,13 @@ export const { URL, URLSearchParams } = globalThis;
 
 export function format(url, { auth = true, fragment = true, search = true } = {}) {
   if (!(url instanceof URL)) return legacy.format(url);
-  return Object.assign(new URL(url), auth || { username: "", password: "" }, fragment || { hash: "" }, search || { search: "" }).href;
+  // Clears the parts whose option is false. `Object.assign` skips an argument that is `true`.
+  return Object.assign(
+    new URL(url),
+    auth || { username: "", password: "" },
+    fragment || { hash: "" },
+    search || { search: "" },
+  ).href;
 }
 
 export function fileURLToPath(url) {
@@ -17,7 +24,15 @@ export function fileURLToPath(url) {
 export const pathToFileURL = (path) => new URL(path.replace(/[%?#\\\s]/g, encodeURIComponent), "file:///");
 
 export function urlToHttpOptions({ protocol, hostname, port, pathname, search, hash, href, username, password }) {
-  const options = { protocol, hostname: hostname.replace(/^\[|\]$/g, ""), hash, search, pathname, path: pathname + search, href };
+  const options = {
+    protocol,
+    hostname: hostname.replace(/^\[|\]$/g, ""),
+    hash,
+    search,
+    pathname,
+    path: pathname + search,
+    href,
+  };
   if (port !== "") options.port = Number(port);
   if (username || password) options.auth = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
   return options;

@@ -1,4 +1,5 @@
-// The package `util`, and what Node has added since. Formatting is Node's own code.
+// node:util: the package `util`, and what Node has added since. `inspect` and `format` come from another package, which
+// has Node's own code.
 import util from "util";
 
 import { isProxy } from "../runtime/proxies.js";
@@ -7,24 +8,31 @@ const CUSTOM = Symbol.for("nodejs.util.promisify.custom");
 
 let loaded;
 
-/** It's large, and many libraries import these functions without calling them. */
+/** Loads that package at its first use. It's large, and many libraries import its functions without calling them. */
 function formatter() {
   if (loaded) return loaded;
-  // It copies all of the language's objects while it loads, and the engine lacks this one.
+  // It reads all of the language's globals while it loads, and would throw because QuickJS lacks this one.
   globalThis.Atomics = {};
   loaded = require("node-inspect-extracted");
   delete globalThis.Atomics;
   return loaded;
 }
 
-const inspect = Object.assign((...values) => formatter().inspect(...values), { custom: Symbol.for("nodejs.util.inspect.custom"), defaultOptions: {} });
+const inspect = Object.assign((...values) => formatter().inspect(...values), {
+  custom: Symbol.for("nodejs.util.inspect.custom"),
+  defaultOptions: {},
+});
 
 function promisify(original) {
   if (typeof original !== "function") throw new TypeError("promisify() takes a function");
-  if (original === setTimeout || original === setImmediate) return require("./timers.js")[original === setTimeout ? "setTimeout" : "setImmediate"];
+  // These take their callback first, and not last.
+  if (original === setTimeout || original === setImmediate)
+    return require("./timers.js")[original === setTimeout ? "setTimeout" : "setImmediate"];
 
   function promising(...values) {
-    return new Promise((resolve, reject) => original.call(this, ...values, (error, value) => (error ? reject(error) : resolve(value))));
+    return new Promise((resolve, reject) =>
+      original.call(this, ...values, (error, value) => (error ? reject(error) : resolve(value))),
+    );
   }
   return original[CUSTOM] ?? promising;
 }

@@ -1,4 +1,4 @@
-// gzip and deflate, from pako, a port of the library that Node uses.
+// node:zlib. gzip and deflate come from pako, a port of the library that Node uses.
 import host from "pumphouse:native/hashes@1.0.0";
 
 import { throwIfBuilding } from "../runtime/snapshot.js";
@@ -18,23 +18,38 @@ export const constants = {
 };
 export const { Z_SYNC_FLUSH } = constants;
 
+// Values for zlib's option `windowBits`. All ask for the largest window, 15 bits, but they also select the format.
+const DEFLATE = 15;
+const RAW_DEFLATE = -15;
+const GZIP = 31;
+const GZIP_OR_DEFLATE = 47;
+
+const FIRST_BYTE_OF_GZIP = 0x1f;
+
 const bytesOf = (data) => (typeof data === "string" ? Buffer.from(data) : toBytes(data));
 
 /** Returns the functions `write` and `end`, which pass their output to `emit`. */
 function createCodec(isPacking, windowBits, options, emit) {
   const { level = -1, dictionary, finishFlush, maxOutputLength = Infinity } = options ?? {};
   const { Deflate, Inflate } = require("pako");
-  const codec = isPacking ? new Deflate({ windowBits, level, dictionary }) : new Inflate({ windowBits, ...(dictionary && { dictionary }) });
+  const codec = isPacking
+    ? new Deflate({ windowBits, level, dictionary })
+    : new Inflate({ windowBits, ...(dictionary && { dictionary }) });
 
   let length = 0;
   codec.onData = (bytes) => {
-    if ((length += bytes.length) > maxOutputLength) throw Object.assign(new RangeError("the output is larger than `maxOutputLength`"), { code: "ERR_BUFFER_TOO_LARGE" });
+    if ((length += bytes.length) > maxOutputLength)
+      throw Object.assign(new RangeError("the output is larger than `maxOutputLength`"), {
+        code: "ERR_BUFFER_TOO_LARGE",
+      });
     emit(asBuffer(bytes.subarray()));
   };
 
   function push(bytes, isLast) {
-    // pako stops if a member of a gzip file ends together with the input, but another member may follow.
-    if (codec.ended && !isPacking && windowBits > 15 && bytes[0] === 0x1f) Object.assign(codec, new Inflate({ windowBits }));
+    // A gzip file may consist of several, one after another. If one ends exactly with a chunk of input, pako takes that
+    // for the end, and would drop the rest. So we reset it.
+    const readsGzip = !isPacking && (windowBits === GZIP || windowBits === GZIP_OR_DEFLATE);
+    if (codec.ended && readsGzip && bytes[0] === FIRST_BYTE_OF_GZIP) Object.assign(codec, new Inflate({ windowBits }));
     codec.push(bytes, isLast);
     if (codec.err) throw Object.assign(new Error(codec.msg || "invalid compressed data"), { code: "Z_DATA_ERROR" });
   }
@@ -44,12 +59,20 @@ function createCodec(isPacking, windowBits, options, emit) {
     end() {
       if (isPacking) return push(new Uint8Array(), true);
       if (codec.ended) return;
-      if (finishFlush !== constants.Z_SYNC_FLUSH) throw Object.assign(new Error("unexpected end of file"), { code: "Z_BUF_ERROR" });
-      if (codec.strm.next_out > 0 && codec.strm.avail_out > 0) codec.onData(codec.strm.output.subarray(0, codec.strm.next_out));
+      if (finishFlush !== constants.Z_SYNC_FLUSH)
+        throw Object.assign(new Error("unexpected end of file"), { code: "Z_BUF_ERROR" });
+      // With Z_SYNC_FLUSH, the caller accepts incomplete input. pako still holds the output that didn't fill its
+      // buffer.
+      if (codec.strm.next_out > 0 && codec.strm.avail_out > 0)
+        codec.onData(codec.strm.output.subarray(0, codec.strm.next_out));
     },
   };
 }
 
+/**
+ * Passes the result or the error to `done`. The last call is outside of `try`, or an error in `done` would call it
+ * twice.
+ */
 function attempt(action, done) {
   let result;
   try {
@@ -72,30 +95,41 @@ function format(isPacking, windowBits) {
 
   function createStream(options) {
     const codec = createCodec(isPacking, windowBits, options, (chunk) => stream.push(chunk));
-    const stream = new Stream.Transform({ transform: (chunk, _, done) => attempt(() => codec.write(chunk), done), flush: (done) => attempt(codec.end, done) });
+    const stream = new Stream.Transform({
+      transform: (chunk, _, done) => attempt(() => codec.write(chunk), done),
+      flush: (done) => attempt(codec.end, done),
+    });
     return Object.assign(stream, { close: () => stream.destroy() });
   }
 
-  const callBack = (data, options, done) => process.nextTick(attempt, () => convert(data, done && options), done ?? options);
+  // Without options, the callback is the second argument.
+  const callBack = (data, options, done) =>
+    process.nextTick(attempt, () => convert(data, done && options), done ?? options);
   return [convert, callBack, createStream];
 }
 
-// zlib's window size also selects the format.
-export const [gzipSync, gzip, createGzip] = format(true, 31);
-export const [deflateSync, deflate, createDeflate] = format(true, 15);
-export const [deflateRawSync, deflateRaw, createDeflateRaw] = format(true, -15);
-export const [gunzipSync, gunzip, createGunzip] = format(false, 31);
-export const [inflateSync, inflate, createInflate] = format(false, 15);
-export const [inflateRawSync, inflateRaw, createInflateRaw] = format(false, -15);
-export const [unzipSync, unzip, createUnzip] = format(false, 47);
+export const [gzipSync, gzip, createGzip] = format(true, GZIP);
+export const [deflateSync, deflate, createDeflate] = format(true, DEFLATE);
+export const [deflateRawSync, deflateRaw, createDeflateRaw] = format(true, RAW_DEFLATE);
+export const [gunzipSync, gunzip, createGunzip] = format(false, GZIP);
+export const [inflateSync, inflate, createInflate] = format(false, DEFLATE);
+export const [inflateRawSync, inflateRaw, createInflateRaw] = format(false, RAW_DEFLATE);
+export const [unzipSync, unzip, createUnzip] = format(false, GZIP_OR_DEFLATE);
 
 // `createBrotliDecompress` stays undefined: HTTP clients would ask servers for Brotli if it existed.
 export const brotliCompressSync = refuse("Brotli", "use gzip");
-export { brotliCompressSync as brotliCompress, brotliCompressSync as brotliDecompress, brotliCompressSync as brotliDecompressSync };
+export {
+  brotliCompressSync as brotliCompress,
+  brotliCompressSync as brotliDecompress,
+  brotliCompressSync as brotliDecompressSync,
+};
 
 export function crc32(data, checksum = 0) {
   throwIfBuilding();
   const bytes = bytesOf(data);
-  for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES) checksum = host.crc32(checksum | 0, bytes.subarray(at, at + MAX_NATIVE_BYTES));
+  // The host's checksum is signed (`| 0`), because componentize-qjs would clamp a large unsigned one. Node's is
+  // unsigned.
+  for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES)
+    checksum = host.crc32(checksum | 0, bytes.subarray(at, at + MAX_NATIVE_BYTES));
   return checksum >>> 0;
 }

@@ -1,4 +1,4 @@
-// Turns values and errors into text, and prints them.
+// The global `console`, which writes to the host's log, and the text with which the host gets a handler's error.
 import logging from "wasi:logging/logging@0.1.0-draft";
 
 import { addAdvice } from "./advice.js";
@@ -8,8 +8,9 @@ import { translateStack } from "./stack.js";
 const MAX_CAUSES = 20;
 const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
+/** A message of up to this many characters comes before the error's place, and a longer one after it. */
 const MAX_SHORT_TEXT = 300;
-/** More than the host keeps, and less than it refuses. */
+/** More than the host keeps of a text, so it decides where to cut. But less than it refuses in one call. */
 const MAX_LENGTH = 100_000;
 
 const forHost = (text) => text.slice(0, MAX_LENGTH).toWellFormed();
@@ -24,18 +25,26 @@ export function describeError(error, parents = []) {
     if (cause == null || chain.includes(cause)) break;
     chain.push(cause);
   }
-  const describe = (value) => (value instanceof Error ? describeWithoutCause(value) : inspect(value, [...parents, error]));
+  const describe = (value) =>
+    value instanceof Error ? describeWithoutCause(value) : inspect(value, [...parents, error]);
   return forHost(chain.map(describe).join("\ncaused by "));
 }
 
-/** Powertools' batch processor has its causes in `recordErrors`. */
+/**
+ * The batch processor of AWS Lambda Powertools has its causes in `recordErrors`. Its own text says nothing about them.
+ */
 function causeOf(error) {
   if (!(error instanceof Error)) return undefined;
   return error.cause ?? (error instanceof AggregateError ? error.errors : error.recordErrors)?.[0];
 }
 
 function describeWithoutCause(error) {
-  const stack = translateStack(String(error.stack ?? "")).match(/\n {4}at .*/g)?.join("") ?? "";
+  // A line of the stack is `at price (handler.js:17)` or `at handler.js:17`. The error's place is the innermost one in
+  // the project's own code.
+  const stack =
+    translateStack(String(error.stack ?? ""))
+      .match(/\n {4}at .*/g)
+      ?.join("") ?? "";
   const places = Array.from(stack.matchAll(/^ {4}at (?:.* \()?(.+:\d+)\)?$/gm), (found) => found[1]);
   const place = places.find((place) => !place.includes("node_modules/")) ?? places[0];
   const [text, where] = [addAdvice(String(error.message)), place ? ` (${place})` : ""];
@@ -44,8 +53,9 @@ function describeWithoutCause(error) {
   return (isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack;
 }
 
+/** Turns any value into text. `parents` are the objects around it, by which we notice a cycle. */
 function inspect(value, parents = []) {
-  // Strings aren't escaped, because the host wouldn't recognize an escaped secret.
+  // Strings aren't escaped. The host hides secrets in the log, and wouldn't recognize an escaped one.
   if (typeof value === "string") return parents.length === 0 ? value : `'${value}'`;
   if (typeof value === "function") return `[Function ${value.name}]`;
   if (typeof value !== "object" || value === null || value instanceof RegExp) return String(value);
@@ -63,11 +73,16 @@ function inspect(value, parents = []) {
 function list(items, show) {
   const shown = [];
   for (const item of items) {
-    if (shown.push(shown.length < MAX_ITEMS ? show(item) : "…") > MAX_ITEMS) break;
+    if (shown.length === MAX_ITEMS) {
+      shown.push("…");
+      break;
+    }
+    shown.push(show(item));
   }
   return shown.length > 0 ? ` ${shown.join(", ")} ` : "";
 }
 
+/** As in Node, placeholders such as `%s` in the first value use up the next values. The rest is appended. */
 function format(values) {
   if (typeof values[0] === "string" && values.length > 1) {
     const show = (found, value) => (found === "%j" ? JSON.stringify(value) : inspect(value));
@@ -98,6 +113,7 @@ export function flushOutput() {
   unfinished.clear();
 }
 
+/** When `console.time` was called, by label. */
 const started = new Map();
 
 export const console = {
@@ -122,7 +138,9 @@ export const console = {
 /** Loggers create one for `process.stdout`. Other streams aren't supported. */
 console.Console = function Console(options) {
   const stream = options?.stdout ?? options;
-  if (stream !== process.stdout && stream !== process.stderr) throw new TypeError("a Console can only write to process.stdout");
+  if (stream !== process.stdout && stream !== process.stderr)
+    throw new TypeError("a Console can only write to process.stdout");
   Object.assign(this, original);
 };
+/** The methods from before any library has replaced them. */
 const original = { ...console };

@@ -1,41 +1,59 @@
-// Runs timers, and waits for the host.
+// The event loop, and timers such as `setTimeout`. QuickJS has neither. Start with `runUntil`.
+//
+// Unlike Node's loop, this one runs only during a call from the host, and one instance handles many messages. So each
+// timer remembers the message that started it, and `endMessage` removes what must not disturb the next one.
+//
+// A pollable is a handle that becomes ready when something has happened in the host, such as the arrival of a response.
 import clock from "wasi:clocks/monotonic-clock@0.2.12";
 import io from "wasi:io/poll@0.2.12";
 
 import { dropMicrotasks, runMicrotasks, scope, unhandled } from "./promise.js";
 import { throwIfBuilding } from "./snapshot.js";
 
-/** Milliseconds since some moment. */
+/** The engine's clock, in milliseconds. We keep it here, because globals.js replaces `performance`. */
 export const now = performance.now.bind(performance);
+
+/** The value of `currentMessage` while the handler's modules load. */
+const LOADING = 0;
+/** Limits `runShortTimers`, because each timer may start another. */
+const MAX_SHORT_TIMER_ROUNDS = 20;
 
 /** Sorted by the time when they are due. */
 let timers = [];
-let lastTimer = 0;
+let lastTimerId = 0;
 /** The host's pollables, each with the function to call when it's ready. */
 const watchers = new Map();
-/** Objects with a method `start`, which is called before the loop waits. It's told whether it may block. */
+/**
+ * The requests that could use http/shortcut.js, which blocks. They wait here until the handler's code has nothing more
+ * to run, because only then do we know whether blocking would delay anything. The loop calls their `start(mayBlock)`.
+ */
 export const unsentRequests = [];
 /**
- * Objects with a method `close`, whose handles or state must not outlive the message. The session of SQL also has
- * `failWaiting` and `checkAck`.
+ * Objects whose handles or state must not outlive the message. `endMessage` calls their `close`. The session of
+ * sql/session.js also has `failWaiting` and `checkAck`.
  */
 export const openResources = new Set();
 
-/** Counts the messages. It's 0 while the handler's modules load. */
-let currentMessage = 0;
+let messageCount = 0;
+/** The number of the message that is being handled, from 1 on. */
+let currentMessage = LOADING;
 
-export const isLoading = () => currentMessage === 0;
+export const isLoading = () => currentMessage === LOADING;
 
-/** Modules load once for many messages, so their effects would belong to a random one. */
+/**
+ * Guards publishing and SQL. Modules load once for many messages, so their effects would be committed or dropped with
+ * whichever came first.
+ */
 export function throwIfLoading(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
 }
 
+/** Like Node's `Timeout`. After `unref()`, a timer still fires, but doesn't count as unfinished work. */
 export class Timer {
   constructor(callback, delay, values, repeats) {
     if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
     throwIfBuilding();
-    this.id = ++lastTimer;
+    this.id = ++lastTimerId;
     this.callback = callback;
     this.delay = delay;
     this.values = values;
@@ -86,21 +104,27 @@ export class Timer {
   }
 }
 
+/** As in Node, an invalid or huge delay becomes 1 ms. */
 const toDelay = (delay) => (delay >= 1 && delay < 2 ** 31 ? Math.trunc(delay) : 1);
 
 export const setTimeout = (callback, delay, ...values) => new Timer(callback, toDelay(delay), values, false);
 export const setInterval = (callback, delay, ...values) => new Timer(callback, toDelay(delay), values, true);
 export const setImmediate = (callback, ...values) => new Timer(callback, 0, values, false);
-export const clearTimeout = (timer) => void (timer instanceof Timer ? timer : timers.find(({ id }) => id === Number(timer)))?.close();
 
-/** A timer for a timeout. It ends with the message, and nothing waits for it. */
+/** Takes a timer or its ID. */
+export const clearTimeout = (timer) => {
+  const found = timer instanceof Timer ? timer : timers.find(({ id }) => id === Number(timer));
+  found?.close();
+};
+
+/** A timer for a request's timeout. Nothing waits for it, but unlike other such timers, it ends with the message. */
 export function startTimeout(callback, delay) {
   const timer = setTimeout(callback, delay).unref();
   timer.isTimeout = true;
   return timer;
 }
 
-/** Calls back once. The caller owns the pollable, and must `unwatch` it before it drops it. */
+/** Calls back once, when the pollable is ready. The caller must `unwatch` it before dropping it. */
 export const watch = (pollable, callback) => void watchers.set(pollable, callback);
 export const unwatch = (pollable) => void watchers.delete(pollable);
 
@@ -109,14 +133,18 @@ const belongsToMessage = (timer) => timer.isReferenced && timer.message === curr
 export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
 
 /** Whether a module waits for a timer that it started while it loaded. */
-export const hasModuleTimers = () => timers.some((timer) => timer.message === 0 && timer.isReferenced && !timer.repeats);
+export const hasModuleTimers = () =>
+  timers.some((timer) => timer.message === LOADING && timer.isReferenced && !timer.repeats);
 
 const hasRequests = () => watchers.size > 0 || unsentRequests.length > 0;
 
 /** Whether the message has nothing left to wait for. */
 export const isIdle = () => !hasRequests() && !hasTimers();
 
-/** Returns false if nothing is left that could make `isDone` true. Throws errors that nothing has caught. */
+/**
+ * Runs the loop until `isDone()`, and returns true. Returns false if nothing is left that could make it so. Throws
+ * errors that nothing has caught, also those of promises.
+ */
 export function runUntil(isDone) {
   for (;;) {
     runMicrotasks();
@@ -125,12 +153,17 @@ export function runUntil(isDone) {
 
     if (unsentRequests.length > 0) sendNextRequest();
     else if (breakDeadlock()) continue;
-    else if (timers.length > 0 || watchers.size > 0) step();
+    else if (timers.length > 0 || watchers.size > 0) runNextEvent();
     else return false;
   }
 }
 
-const breakDeadlock = () => openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
+/**
+ * If nothing else can happen, SQL statements that wait for another client's transaction would wait forever. This makes
+ * them fail with an explanation, and returns whether there were any.
+ */
+const breakDeadlock = () =>
+  openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
 
 function sendNextRequest() {
   const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);
@@ -138,28 +171,35 @@ function sendNextRequest() {
   unsentRequests.shift().start(mayBlock);
 }
 
-function step() {
+/** Waits until a pollable is ready or the first timer is due, and runs the callbacks. */
+function runNextEvent() {
   if (timers.length === 0) return poll();
 
   const timer = timers[0];
   const wait = Math.max(Math.ceil(timer.due - now()), 0);
   if (wait > 0 || watchers.size > 0) {
-    // Requests also get their turn if timers are always due.
+    // We ask the host even if the timer is already due. Otherwise a busy interval would keep responses from arriving.
     poll(clock.subscribeDuration(BigInt(wait) * 1_000_000n));
     runMicrotasks();
   }
+  // A callback may have cleared the timer, or started an earlier one.
   if (timers[0] === timer && timer.due <= now()) fire(timers.shift());
 }
 
+/** Blocks until a watched pollable is ready, or `alarm`, which is an optional one for a timer. */
 function poll(alarm) {
   const pollables = [...watchers.keys()];
   if (alarm) pollables.push(alarm);
-  const ready = pollables.length === 1 ? (pollables[0].block(), [0]) : io.poll(pollables);
+  // The indexes of those that are ready.
+  let ready = [0];
+  if (pollables.length === 1) pollables[0].block();
+  else ready = io.poll(pollables);
   alarm?.[Symbol.dispose]();
 
   for (let at = 0; at < ready.length; at++) {
     const pollable = pollables[ready[at]];
     const callback = watchers.get(pollable);
+    // It isn't there if it is the alarm, or if an earlier callback has unwatched it.
     if (watchers.delete(pollable)) callback();
   }
 }
@@ -170,42 +210,53 @@ function fire(timer) {
   try {
     timer.callback(...timer.values);
   } catch (error) {
-    // Another message's timer says nothing about this one.
+    // The current message must not fail because of a timer that it didn't start.
     if (timer.message === currentMessage) throw error;
     console.error(error);
   }
 }
 
-let messages = 0;
-
 export function startLoading() {
   timers = [];
-  currentMessage = 0;
+  currentMessage = LOADING;
 }
 
+/** Nothing runs between calls. So this fires the timers that became due, or the handler could see expired cache entries. */
 export function startMessage() {
-  currentMessage = ++messages;
-  if (timers.length > 0) for (const start = now(); timers[0]?.due <= start; ) fire(timers.shift());
+  currentMessage = ++messageCount;
+  if (timers.length > 0) {
+    const start = now();
+    while (timers[0]?.due <= start) fire(timers.shift());
+  }
   scope.current = undefined;
 }
 
-/** Libraries often release a lock in a timer without a delay, which must run before the next message needs the lock. */
+/**
+ * Runs the message's timers that have no real delay, after the handler has answered. Libraries often release a lock in
+ * one. If `endMessage` removed it, the next message would wait for that lock forever.
+ */
 export function runShortTimers() {
   if (timers.length === 0) return;
 
-  let rounds = 20;
+  let rounds = MAX_SHORT_TIMER_ROUNDS;
   const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
   runUntil(() => rounds-- === 0 || !timers.some(isShort));
 }
 
 /** Completes the requests that nothing awaits, and those that follow from them. */
 export function finishRequests() {
-  for (runShortTimers(); hasRequests(); runShortTimers()) runUntil(() => !hasRequests());
+  runShortTimers();
+  while (hasRequests()) {
+    runUntil(() => !hasRequests());
+    runShortTimers();
+  }
 }
 
 /**
- * Ends the message's requests and timers. Timers with `unref()` and those of modules stay, because caches expire
- * entries with them.
+ * Ends the message's requests and timers, so that their callbacks don't run during another message.
+ *
+ * Timers with `unref()` stay, and so do those that modules started while they loaded. Caches expire their entries with
+ * such timers, and would otherwise keep them forever.
  */
 export function endMessage() {
   if (openResources.size > 0) for (const resource of openResources) resource.close();

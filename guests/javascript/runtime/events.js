@@ -1,4 +1,4 @@
-// Events without a tree of targets, and signals that abort.
+// The globals Event, EventTarget, AbortSignal and AbortController. As in Node, events don't bubble to other targets.
 import { startTimeout } from "./event-loop.js";
 import { nextTick } from "./promise.js";
 
@@ -46,6 +46,7 @@ export class EventTarget {
         if (typeof callback === "function") callback.call(this, event);
         else callback.handleEvent(event);
       } catch (error) {
+        // As in Node, the other listeners still run, and the error then counts as uncaught.
         nextTick(() => {
           throw error;
         });
@@ -70,7 +71,10 @@ export class AbortSignal extends EventTarget {
 
   static timeout(milliseconds) {
     const signal = new AbortSignal();
-    startTimeout(() => abort(signal, new DOMException("The operation was aborted due to timeout", "TimeoutError")), milliseconds);
+    startTimeout(
+      () => abort(signal, new DOMException("The operation was aborted due to timeout", "TimeoutError")),
+      milliseconds,
+    );
     return signal;
   }
 

@@ -23,17 +23,24 @@ export function fileError(reason, path) {
   return Object.assign(new Error(`${text}, '${path}'`), { code: text.split(":")[0], path });
 }
 
+/**
+ * Pairs of a handle and a path, for the folders that the host offers. The longest is first, so `/tmp` wins over `/`.
+ */
 let folders;
 
-/** Calls `action` with the host's folder that contains an absolute, normalized path, and with the rest of the path. */
-export function at(path, action) {
+/**
+ * WASI has no absolute paths, only paths inside an open folder. So this takes an absolute, normalized path, and calls
+ * `action` with the host's folder that contains it, and with the rest of the path.
+ */
+export function withFolder(path, action) {
   throwIfBuilding();
   folders ??= preopens.getDirectories().sort(([, a], [, b]) => b.length - a.length);
   const [folder, name] = folders.find(([, name]) => name === "/" || path === name || path.startsWith(`${name}/`));
-  return explained(path, () => action(folder, path.slice(name.length).replace(/^\//, "").toWellFormed() || "."));
+  return withNodeErrors(path, () => action(folder, path.slice(name.length).replace(/^\//, "").toWellFormed() || "."));
 }
 
-export function explained(path, action) {
+/** Runs `action`, and turns the host's errors into Node's. */
+export function withNodeErrors(path, action) {
   try {
     return action();
   } catch (error) {
@@ -43,7 +50,7 @@ export function explained(path, action) {
 
 /** Opens a file for the duration of `action`. */
 export function withFile(path, openFlags, flags, action) {
-  return at(path, (folder, name) => {
+  return withFolder(path, (folder, name) => {
     const file = folder.openAt({}, name, openFlags, flags);
     try {
       return action(file);
@@ -53,7 +60,7 @@ export function withFile(path, openFlags, flags, action) {
   });
 }
 
-/** Returns the number of bytes, which is less than fit only at the end of the file. */
+/** Fills `target`, unless the file ends first. Returns the number of bytes. */
 export function readAt(file, target, position) {
   let length = 0;
   while (length < target.length) {
@@ -66,7 +73,8 @@ export function readAt(file, target, position) {
 }
 
 export function writeAt(file, bytes, position) {
-  for (let done = 0; done < bytes.length; ) done += Number(file.write(bytes.subarray(done, done + CHUNK), BigInt(position + done)));
+  for (let done = 0; done < bytes.length;)
+    done += Number(file.write(bytes.subarray(done, done + CHUNK), BigInt(position + done)));
 }
 
 export function readFile(path) {

@@ -1,4 +1,7 @@
-// Calls a function that was written for the SQS trigger of AWS Lambda.
+// Calls a function that was written for the SQS trigger of AWS Lambda: `handler(event, context, callback)`.
+//
+// It can answer in three ways: with a promise, through the callback, or by running out of work. Where Lambda would
+// ignore a sign of failure, we don't, because an ack removes the message.
 import host from "pumphouse:handler/lambda@1.0.0";
 
 import { finishRequests, hasModuleTimers, isIdle, runUntil } from "./event-loop.js";
@@ -7,6 +10,7 @@ import { randomUUID } from "./random.js";
 
 /** `wait` runs the event loop until a promise has its value. */
 export function callLambda(handler, wait) {
+  // `answer` wraps its value, because `undefined` is an answer too.
   let answer, failure;
   function callback(error, value) {
     answer ??= { value };
@@ -17,31 +21,35 @@ export function callLambda(handler, wait) {
   const context = createContext(callback);
   const returned = handler(readEvent(), context, callback);
   if (typeof returned?.then === "function") {
-    // An async function that calls back before it returns has answered.
+    // If an async function has also called back, that came first and counts.
     const value = wait(returned);
     answer ??= { value };
   } else {
+    // As on Lambda, we wait until all work is done, even after the callback. An error or the context's flag ends that.
     runUntil(() => {
       if (!answer) return isIdle() && !hasModuleTimers();
       return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
-    // Lambda ignores what a plain function returns, but that could lose a message.
+    // Lambda ignores what a plain function returns, but it may be a report of failures.
     answer ??= { value: returned };
   }
 
   if (failure != null) throw failure;
 
-  // Lambda would continue them during the next call, so many functions get by without an `await`.
+  // Many functions don't await their requests, and get by because Lambda continues them during the next call. We end
+  // requests with their message, so they must finish now. Their callbacks may still report a failure.
   finishRequests();
   if (failure != null) throw failure;
   return toOutcome(answer.value);
 }
 
 function toOutcome(value) {
+  // The result of our own defer() or reject().
   if ((value?.tag === "defer" || value?.tag === "reject") && "val" in value) return value;
 
   const isGenerator = typeof value?.next === "function" && (value[Symbol.iterator] || value[Symbol.asyncIterator]);
-  if (isGenerator) throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
+  if (isGenerator)
+    throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
   return hasFailed(value) ? defer() : ack();
 }
 
@@ -55,7 +63,10 @@ function readEvent() {
   return JSON.parse(text);
 }
 
-/** With one record, every entry means failure: it names the record, or it's malformed, which fails the whole batch. */
+/**
+ * `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record or
+ * is malformed. Lambda retries in both cases.
+ */
 function hasFailed(response) {
   const isJson = typeof response === "string" && response.includes("batchItemFailures");
   const failures = (isJson ? JSON.parse(response) : response)?.batchItemFailures;
@@ -81,6 +92,7 @@ function createContext(callback) {
   }
 
   const context = { ...constants, awsRequestId: randomUUID() };
+  // Lambda's older ways to answer. They don't wait for other work.
   context.done = function (error, value) {
     context.callbackWaitsForEmptyEventLoop = false;
     callback(error, value);

@@ -1,17 +1,25 @@
-// The packages that the handler imports.
+// Loads the packages that the handler imports, and decides whether an instance may use the snapshot's copies.
 //
-// The build loads them, so that instances start quickly. But a library may remember the time, random numbers, files or
-// environment variables. Such a library stays in the snapshot as compiled code, and each instance loads it.
+// The build loads them, so that instances start quickly. But a library that stores something while it loads could then
+// have a wrong value in every instance. snapshot.js records two cases:
+//
+// - It uses the time, random numbers, a file or the host. Then the snapshot has only its compiled code, and each
+//   instance loads it.
+// - It reads an environment variable, which is undefined during the build. Then it stays loaded, but an instance that
+//   has this variable loads all libraries again.
 import { requireBuiltin } from "../node/modules.js";
 import { needsEnvFile, withEnvFile } from "./env-file.js";
 import { runMicrotasks, unhandled } from "./promise.js";
 import { snapshot, throwIfBuilding } from "./snapshot.js";
 
+/** The function from `bundleLibraries` in ../build/snapshot.js. Each call returns new `loaders`. */
 let bundle;
 /** A function for each library, which loads it at its first call. */
 let loaders;
+/** The names of the globals from before any library was loaded. */
 let ownGlobals;
 
+/** The `require` of the handler and the libraries. `name` is a library's file, or one of Node's modules. */
 export function require(name) {
   if (snapshot.isOutdated) forgetLoaded();
   if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
@@ -19,7 +27,13 @@ export function require(name) {
   const library = loaders[name]();
   return needsEnvFile(name, Object.keys(loaders)) ? withEnvFile(library) : library;
 }
-Object.assign(require, { cache: {}, resolve: (name) => (requireBuiltin(name), name) });
+Object.assign(require, {
+  cache: {},
+  resolve: (name) => {
+    requireBuiltin(name); // throws if there is no such module
+    return name;
+  },
+});
 
 /** Forgets all loaded libraries, and the globals that they have added. */
 export function unloadLibraries() {
@@ -33,6 +47,7 @@ function forgetLoaded() {
   snapshot.isOutdated = false;
 }
 
+/** Runs during the build. Leaves those libraries loaded that all instances can share. */
 export function preloadLibraries(libraries) {
   bundle = libraries;
   ownGlobals = new Set(Reflect.ownKeys(globalThis));
@@ -40,11 +55,18 @@ export function preloadLibraries(libraries) {
 
   unloadLibraries();
   const names = new Set(Object.keys(loaders));
-  // A failed library may leave shared modules half loaded, so the others start again.
-  for (let failed; (failed = [...names].find((name) => !preload(name))); unloadLibraries()) names.delete(failed);
+  for (;;) {
+    const failed = [...names].find((name) => !preload(name));
+    if (!failed) break;
+
+    // It may have left modules half loaded that it shares with the others, so they start again without it.
+    names.delete(failed);
+    unloadLibraries();
+  }
   restoreDate();
 }
 
+/** Loads a library, and returns whether it may stay loaded. */
 function preload(name) {
   snapshot.needsInstance = false;
   try {
@@ -52,19 +74,30 @@ function preload(name) {
     runMicrotasks();
     return !snapshot.needsInstance && unhandled.size === 0;
   } catch {
-    // If the error remains, the instance reports it.
+    // The instance will load it, and reports the error if it happens there too.
     return false;
   } finally {
+    // Leaves no callbacks or errors behind, which would be blamed on the next library.
     runMicrotasks(() => {});
     unhandled.clear();
   }
 }
 
+/**
+ * Makes `Date.now()`, `Date()` and `new Date()` throw during the build. Returns a function that undoes this. A library
+ * may keep the replacements, so they also work afterwards.
+ */
 function watchDate() {
   const [original, now] = [Date, Date.now];
-  Date.now = () => (throwIfBuilding(), now());
+  Date.now = () => {
+    throwIfBuilding();
+    return now();
+  };
   globalThis.Date = new Proxy(original, {
-    apply: () => (throwIfBuilding(), original()),
+    apply() {
+      throwIfBuilding();
+      return original();
+    },
     construct(_, values, kind) {
       if (values.length === 0) throwIfBuilding();
       return Reflect.construct(original, values, kind);

@@ -1,13 +1,19 @@
-// The engine has no locales or time zones, and ignores the arguments that ask for them. These functions give Node's
-// result for English and UTC, and throw for everything else.
+// Replaces `toLocaleString` and its relatives, and adds a minimal `Intl`.
+//
+// QuickJS has no locales or time zones, and ignores the arguments that ask for them. So a handler would silently get
+// other results than in Node. These functions give Node's result for English and UTC, and throw for everything else.
 
 function unsupported(what) {
-  throw new RangeError(`${what} isn't supported: handlers have no locales or time zones; use toISOString(), toFixed() or a package with its own data`);
+  throw new RangeError(
+    `${what} isn't supported: handlers have no locales or time zones; use toISOString(), toFixed() or a package with its own data`,
+  );
 }
 
 function requireDefault(name, locale, options) {
   const isEnglish = [locale ?? []].flat().every((name) => name === "en" || name === "en-US");
-  const isPlain = Object.entries(options ?? {}).every(([key, value]) => value === undefined || (key === "timeZone" && value === "UTC"));
+  const isPlain = Object.entries(options ?? {}).every(
+    ([key, value]) => value === undefined || (key === "timeZone" && value === "UTC"),
+  );
   if (!isEnglish || !isPlain) unsupported(`${name}() with this locale or these options`);
 }
 
@@ -26,21 +32,29 @@ const ifValid = (show) => (date) => (Number.isNaN(date.getTime()) ? "Invalid Dat
 
 replace(Date, "toLocaleDateString", ifValid(day));
 replace(Date, "toLocaleTimeString", ifValid(time));
-replace(Date, "toLocaleString", ifValid((date) => `${day(date)}, ${time(date)}`));
+replace(
+  Date,
+  "toLocaleString",
+  ifValid((date) => `${day(date)}, ${time(date)}`),
+);
 replace(String, "toLocaleLowerCase", (text) => String(text).toLowerCase());
 replace(String, "toLocaleUpperCase", (text) => String(text).toUpperCase());
 replace(Number, "toLocaleString", formatNumber);
 replace(BigInt, "toLocaleString", formatNumber);
 
+/** Turns 1234.5678 into "1,234.568": commas between thousands, and at most three decimals. */
 function formatNumber(number) {
-  const [, sign, whole, fraction = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(String(number)) ?? unsupported(`toLocaleString() for ${number}`);
+  const [, sign, whole, fraction = ""] =
+    /^(-?)(\d+)(?:\.(\d+))?$/.exec(String(number)) ?? unsupported(`toLocaleString() for ${number}`);
   // Rounds the decimal digits, as Node does. toFixed() would round the binary value.
   const thousandths = BigInt(whole + fraction.padEnd(3, "0").slice(0, 3)) + (fraction[3] >= "5" ? 1n : 0n);
   const rest = `.${String(thousandths % 1000n).padStart(3, "0")}`.replace(/\.?0*$/, "");
   return sign + String(thousandths / 1000n).replace(/\B(?=(\d{3})+$)/g, ",") + rest;
 }
 
-/** The order of ASCII in Unicode's collation. */
+/**
+ * The order in which Node sorts the characters of ASCII. It is Unicode's collation, and not the order of their codes.
+ */
 const ORDER = "\t\n\v\f\r _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
 String.prototype.localeCompare = function (other, locale, options) {
@@ -71,7 +85,7 @@ function DateTimeFormat(locale, options) {
 
 globalThis.Intl = { DateTimeFormat };
 
-// Libraries create these while they load, often only for an error's text.
+// Libraries create these while they load, often only for an error's text. So creating works, and only using throws.
 for (const name of ["Collator", "ListFormat", "NumberFormat"]) {
   const refuse = () => unsupported(`Intl.${name}`);
   Intl[name] = function () {

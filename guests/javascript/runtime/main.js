@@ -1,9 +1,52 @@
-// Connects the handler's function to the host.
+// The runtime: the part of a component that connects a handler in JavaScript to the host. Start reading at `handle`.
+//
+// The engine is QuickJS, which has only the language. The runtime adds what handlers expect from Node. It runs at two
+// times:
+//
+// 1. During the build (../build.js), `createHandler` loads the handler's libraries. The engine's memory is then stored
+//    in the component. That is the snapshot. There is no host yet, and the handler's variables aren't set.
+// 2. Every instance starts as a copy of the snapshot. It loads the handler's own code from a file, and then handles one
+//    message after another.
+//
+// The map:
+//
+//   a call          main.js, lambda.js, message.js
+//   "pumphouse"     pumphouse.js, publish.js, sql/ (which also replaces the package pg)
+//   the snapshot    libraries.js, snapshot.js, env-file.js
+//   waiting         promise.js, event-loop.js
+//   errors and log  console.js, stack.js, advice.js
+//   globals         globals.js installs them, from http/, crypto/ and most other files here
+//   Node's modules  ../node/, where modules.js lists them
+//
+// Imports from "wasi:…" and "pumphouse:…" call the host, as ../wit/javascript.wit declares. In all files:
+//
+// - If such a function fails, it throws an error with the host's value in `payload`. Errors without one are our own.
+// - A value with several cases, such as an outcome, is `{ tag, val }`. A number of 64 bits is a BigInt.
+// - A string for the host goes through `toWellFormed()`, because UTF-8 can't express half of a surrogate pair.
+// - A handle refers to an object in the host. We must drop it, with `[Symbol.dispose]()`, to free that object.
+//
+// Three more habits:
+//
+// - QuickJS is an interpreter, so every call and every new object costs time. That is why code that runs for each
+//   message has loops with an index, checks for empty lists first, and keeps its last result.
+// - `require("./file.js")` inside a function delays loading that file until it is needed.
+// - A `let` before a class, set in its `static` block, is a function with access to private fields. Unlike a method,
+//   it is invisible to handlers.
 import "./globals.js";
 
 import { startProcess } from "../node/process.js";
 import { describeError, flushOutput } from "./console.js";
-import { endMessage, hasTimers, isIdle, openResources, runShortTimers, runUntil, startLoading, startMessage, unsentRequests } from "./event-loop.js";
+import {
+  endMessage,
+  hasTimers,
+  isIdle,
+  openResources,
+  runShortTimers,
+  runUntil,
+  startLoading,
+  startMessage,
+  unsentRequests,
+} from "./event-loop.js";
 import { readFile } from "./files.js";
 import { countUnanswered } from "./http/exchange.js";
 import { callLambda } from "./lambda.js";
@@ -14,20 +57,21 @@ import { DeliveryError, Unacceptable } from "./pumphouse.js";
 import { snapshot } from "./snapshot.js";
 import { decode } from "./text.js";
 
-/** Takes a message's fields, and returns the outcome. Undefined until the handler's code has run. */
-let call;
-let hasWarned = false;
-let defined;
+/** Takes a message's fields, and returns the outcome. While it is undefined, the next message loads the handler. */
+let callHandler;
+let hasWarnedAboutUnfinishedWork = false;
+/** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
+let runModules;
 
 /** Called during the build. */
 export function createHandler(libraries) {
   // The handler's bundle calls these.
-  Object.assign(globalThis, { __require_external: require, __define_handler: (run) => (defined = run) });
+  Object.assign(globalThis, { __require_external: require, __define_handler: (run) => (runModules = run) });
   preloadLibraries(libraries);
   return { handle };
 }
 
-/** Checks that the handler's modules run. This instance gets no messages. */
+/** The host calls this to check that a new version's modules run. This instance gets no messages. */
 export function checkLoad() {
   try {
     load();
@@ -38,16 +82,20 @@ export function checkLoad() {
   }
 }
 
+/** The host calls this for each message. It is synchronous: the event loop runs inside it. */
 function handle(fields) {
   try {
-    call ??= load();
+    callHandler ??= load();
     startMessage();
-    const outcome = call(fields);
+    const outcome = callHandler(fields);
     runShortTimers();
+    // An ack commits the call's SQL. So this throws if the handler has left a transaction unfinished.
     if (openResources.size > 0 && outcome.tag === "ack") for (const resource of openResources) resource.checkAck?.();
-    if (!hasWarned && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
-      hasWarned = true;
-      console.warn("the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?");
+    if (!hasWarnedAboutUnfinishedWork && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
+      hasWarnedAboutUnfinishedWork = true;
+      console.warn(
+        "the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?",
+      );
     }
     return outcome;
   } catch (error) {
@@ -60,47 +108,60 @@ function handle(fields) {
   }
 }
 
-/** Runs the handler's modules. If that fails, the next message tries again. */
+/** Runs the handler's modules, and returns a value for `callHandler`. If that fails, the next message tries again. */
 function load() {
+  // The flag is still set in a new instance, because that is a copy of the build's memory.
   const isFirstTry = snapshot.isBuilding;
   snapshot.isBuilding = false;
   const variables = startProcess();
+  // The libraries are unusable if an earlier try has left state in them, or if they have missed one of the variables.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
   startLoading();
 
   let name, handler;
   try {
+    // Sets `runModules`. Calling `eval` indirectly runs the code in the global scope, where it can't see our variables.
     (0, eval)(decode(readFile("/.pumphouse/handler.js")));
-    wait(defined(require, (...exported) => ([name, handler] = exported)));
+    const exportHandler = (...exported) => ([name, handler] = exported);
+    wait(runModules(require, exportHandler));
   } catch (error) {
-    // Even `Unacceptable` says nothing about the message here.
-    throw error instanceof Unacceptable || error instanceof DeliveryError ? new Error(error.message, { cause: error }) : error;
+    // These two errors would reject the message, but the handler hasn't even seen it.
+    throw error instanceof Unacceptable || error instanceof DeliveryError
+      ? new Error(error.message, { cause: error })
+      : error;
   }
   if (typeof handler !== "function") throw new TypeError(`the export "${name}" isn't a function`);
 
-  return name === "handle" ? (fields) => checkOutcome(wait(handler(new Message(fields)))) : () => callOrUnload(handler);
+  // `handle(message)` is our own form. Every other function is taken for Lambda's.
+  if (name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
+  return () => callOrUnload(handler);
 }
 
 /**
- * A failure ends requests and timers that a module may keep a promise for. A later call that waits for this promise
- * without returning it would seem to have finished, so the modules must load again.
+ * Calls a function for Lambda. If it fails with unfinished work, the next message loads the modules again.
+ *
+ * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
+ * The promise then stays pending forever. The next call runs `token.then(work)` and has nothing left to wait for, which
+ * counts as success for such a function. We would acknowledge the message, although `work` never ran.
  */
 function callOrUnload(handler) {
   try {
     return callLambda(handler, wait);
   } catch (error) {
-    if (!isIdle() || hasMicrotasks()) call = undefined;
+    if (!isIdle() || hasMicrotasks()) callHandler = undefined;
     throw error;
   }
 }
 
+/** Like `await`, but blocks. If the promise is rejected, `runUntil` throws its error as an uncaught one. */
 function wait(result) {
   let finished;
   Promise.resolve(result).then((value) => void (finished = { value }));
   if (runUntil(() => finished)) return finished.value;
 
-  // The promise may be an earlier message's, whose request or timer has ended. It would block all further messages.
-  call = undefined;
+  // A module may have kept this promise from an earlier message, whose request or timer has ended. All further messages
+  // would fail in the same way, unless the modules load again.
+  callHandler = undefined;
   throw new Error("the handler waits for a promise that nothing will resolve");
 }
 

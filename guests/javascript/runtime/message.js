@@ -1,7 +1,9 @@
+// The argument of `handle(message)`. ../pumphouse.d.ts documents it.
 import { Unacceptable } from "./pumphouse.js";
 import { decode } from "./text.js";
 
-// JSON.parse recurses without a limit, and a stack overflow can't be caught.
+// JSON.parse recurses without a limit. Deeper JSON could overflow the stack, which ends the instance and can't be
+// caught.
 const MAX_DEPTH = 1000;
 
 export class Message {
@@ -13,7 +15,8 @@ export class Message {
     this.contentType = fields.contentType;
     this.orderingKey = fields.orderingKey;
     this.publishedAt = fields.publishedAt == null ? null : Number(fields.publishedAt);
-    // The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy.
+    // This copies the bytes. The garbage collector starts when enough memory was allocated, but doesn't count bytes
+    // from the host. Without a copy, which it does count, old bodies could fill the memory first.
     this.body = new Body(fields.body);
   }
 
@@ -56,6 +59,7 @@ const NOT_BRACKETS = /(?:[^"[\]{}]|"[^]*?"){1,256}/g;
 
 function isTooDeep(text, bytes) {
   if (count(bytes, "[") + count(bytes, "{") <= MAX_DEPTH) return false;
+  // Without escaped backslashes and quotes, every quote starts or ends a string.
   const brackets = text.replaceAll("\\\\", "").replaceAll('\\"', "").replace(NOT_BRACKETS, "");
   let depth = 0;
   for (const bracket of brackets) {
@@ -65,9 +69,10 @@ function isTooDeep(text, bytes) {
   return false;
 }
 
+/** Counts a character, but stops above `MAX_DEPTH`. */
 function count(bytes, character) {
   const byte = character.charCodeAt(0);
   let found = 0;
-  for (let at = -1; found <= MAX_DEPTH && (at = bytes.indexOf(byte, at + 1)) >= 0; ) found++;
+  for (let at = -1; found <= MAX_DEPTH && (at = bytes.indexOf(byte, at + 1)) >= 0;) found++;
   return found;
 }

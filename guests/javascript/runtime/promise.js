@@ -1,7 +1,19 @@
-// Promises.
+// Replaces the global `Promise`.
 //
-// QuickJS never runs the callbacks of native promises during a synchronous call. So the build turns `async` functions
-// into generators, which `runAsync` drives with the class below.
+// The host's call is synchronous, and QuickJS never runs the callbacks of its native promises during one. A handler
+// would stop at its first `await`. So we keep our own queue of callbacks, which event-loop.js runs. And because `async`
+// functions always use native promises, the build turns them into generators, which `runAsync` drives.
+//
+// A task is an object in that queue: a Call, Reaction, Adoption or AsyncCall. It has a method `run`. If it has waited
+// for a promise, it finds the result in its fields `isRejected` and `value`.
+//
+// Libraries such as the AWS SDK spend much of their time here, so this file creates as few objects and closures as it
+// can.
+
+// The states of a promise.
+const PENDING = 0;
+const FULFILLED = 1;
+const REJECTED = 2;
 
 /** The values of AsyncLocalStorage. A callback runs with those that were current when it was registered. */
 export const scope = { current: undefined };
@@ -9,12 +21,17 @@ export const scope = { current: undefined };
 /** Rejected promises that nothing waits for, with their errors. */
 export const unhandled = new Map();
 
-/** Objects with a method `run` and a `scope`. The array keeps its length during a message, because changing it is slow. */
+/**
+ * The queue of tasks, from `nextMicrotask` up to `microtaskCount`. We move these indexes, because changing an array's
+ * length is slow.
+ */
 const microtasks = [];
 let nextMicrotask = 0;
 let microtaskCount = 0;
+/** The tasks of `process.nextTick`. As in Node, they run before the others. */
 const ticks = [];
 
+/** The task that calls a function. */
 class Call {
   constructor(callback, values) {
     if (typeof callback !== "function") throw new TypeError("the callback must be a function");
@@ -63,41 +80,43 @@ export function dropMicrotasks() {
   unhandled.clear();
 }
 
-/** Stands in for an executor, to create a pending promise without closures. */
-const PENDING = () => {};
+/** Tells the constructor not to create the functions `resolve` and `reject`. */
+const NO_EXECUTOR = () => {};
 
-/** Passes a promise's result to a task, through its fields `isRejected` and `value`, and then runs it. */
+/** `subscribe(promise, task)` queues the task as soon as the promise has a result. */
 let subscribe;
-/** Does the same with any value, as `await` does. */
+/** `wait(value, task)` does the same for any value, as `await` does. */
 let wait;
+/** `settle(promise, state, value)` sets the result, unless the promise has one. */
 let settle;
+/** Whether a value is a promise of our class. */
 let isOwn;
 
-export const pending = () => new Promise(PENDING);
+/** Returns a promise to settle with `fulfill` or `fail`. It is cheaper than one with an executor. */
+export const pending = () => new Promise(NO_EXECUTOR);
 
 export class Promise {
-  /** 0 while it's pending, 1 when it's fulfilled and 2 when it's rejected. */
-  #state = 0;
+  #state = PENDING;
   /** The result. Before that, the task that waits for it, or an array of several. */
   #value;
 
   constructor(executor) {
-    if (executor === PENDING) return;
+    if (executor === NO_EXECUTOR) return;
     if (typeof executor !== "function") throw new TypeError("a promise's executor must be a function");
-    follow(this, executor);
+    runExecutor(this, executor);
   }
 
   static resolve(value) {
     if (isOwn(value) && value.constructor === this) return value;
     if (this !== Promise) return new this((resolve) => resolve(value));
 
-    const promise = new Promise(PENDING);
+    const promise = new Promise(NO_EXECUTOR);
     fulfill(promise, value);
     return promise;
   }
 
   then(onValue, onError) {
-    const next = new Promise(PENDING);
+    const next = new Promise(NO_EXECUTOR);
     subscribe(this, new Reaction(next, onValue, onError));
     return next;
   }
@@ -108,30 +127,34 @@ export class Promise {
     subscribe = (promise, task) => {
       const state = promise.#state;
       const value = promise.#value;
-      if (state === 0) {
+      if (state === PENDING) {
+        // So far, there is no waiting task, one, or an array of them.
         if (value === undefined) promise.#value = task;
         else if (value.run) promise.#value = [value, task];
         else value.push(task);
         return;
       }
 
-      if ((task.isRejected = state === 2)) unhandled.delete(promise);
+      task.isRejected = state === REJECTED;
+      if (state === REJECTED) unhandled.delete(promise);
       task.value = value;
       microtasks[microtaskCount++] = task;
     };
 
     settle = (promise, state, value) => {
-      if (promise.#state !== 0) return;
+      if (promise.#state !== PENDING) return;
       const waiting = promise.#value;
       promise.#state = state;
       promise.#value = value;
+      // Now that there is a result, subscribing again queues the tasks.
       if (waiting?.run) subscribe(promise, waiting);
       else if (waiting) for (let at = 0; at < waiting.length; at++) subscribe(promise, waiting[at]);
-      else if (state === 2) unhandled.set(promise, value);
+      else if (state === REJECTED) unhandled.set(promise, value);
     };
 
     wait = (value, task) => {
       task.scope = scope.current;
+      // Only objects and functions can have a method `then`. Other values need no promise.
       if (typeof value === "object" ? value !== null : typeof value === "function") {
         return subscribe(#state in value && value.constructor === Promise ? value : Promise.resolve(value), task);
       }
@@ -145,17 +168,22 @@ export class Promise {
 
 const ownThen = Promise.prototype.then;
 
-export const fail = (promise, error) => settle(promise, 2, error);
+export const fail = (promise, error) => settle(promise, REJECTED, error);
 
+/** Like an executor's `resolve`: if the value has a method `then`, the promise gets its result instead. */
 export function fulfill(promise, value) {
   try {
     const then = typeof value === "object" || typeof value === "function" ? value?.then : undefined;
-    if (typeof then !== "function") return settle(promise, 1, value);
+    if (typeof then !== "function") return settle(promise, FULFILLED, value);
 
     if (value === promise) throw new TypeError("a promise can't wait for itself");
-    enqueue(then === ownThen && isOwn(value) ? new Adoption(promise, value) : new Call(follow, [promise, then.bind(value)]));
+    enqueue(
+      then === ownThen && isOwn(value)
+        ? new Adoption(promise, value)
+        : new Call(runExecutor, [promise, then.bind(value)]),
+    );
   } catch (error) {
-    settle(promise, 2, error);
+    settle(promise, REJECTED, error);
   }
 }
 
@@ -163,7 +191,8 @@ export function fulfill(promise, value) {
 Object.setPrototypeOf(Promise, globalThis.Promise);
 Object.setPrototypeOf(Promise.prototype, globalThis.Promise.prototype);
 
-function follow(promise, executor) {
+/** Calls `executor(resolve, reject)` for a promise. The method `then` of a foreign promise has the same form. */
+function runExecutor(promise, executor) {
   let calls = 0; // only the first counts
   const reject = (error) => void (calls++ === 0 && fail(promise, error));
   try {
@@ -173,6 +202,7 @@ function follow(promise, executor) {
   }
 }
 
+/** The task of `then`: it calls one of the callbacks, and settles `next`, the promise that `then` has returned. */
 class Reaction {
   constructor(next, onValue, onError) {
     this.next = next;
@@ -192,7 +222,10 @@ class Reaction {
   }
 }
 
-/** Gives a promise the result of another one. It takes two microtasks, as it would with `then`. */
+/**
+ * The task that gives a promise the result of another one. It runs twice: first to subscribe to the other promise, and
+ * then with its result. Skipping the first run would call callbacks in another order than in Node.
+ */
 class Adoption {
   constructor(promise, value) {
     this.promise = promise;
@@ -201,10 +234,11 @@ class Adoption {
 
   run() {
     if (this.isRejected === undefined) subscribe(this.value, this);
-    else settle(this.promise, this.isRejected ? 2 : 1, this.value);
+    else settle(this.promise, this.isRejected ? REJECTED : FULFILLED, this.value);
   }
 }
 
+/** The task that continues an `async` function after an `await`. All of a call's `await`s use the same one. */
 class AsyncCall {
   constructor(generator, result) {
     this.generator = generator;
@@ -222,8 +256,12 @@ class AsyncCall {
   }
 }
 
+/**
+ * Calls an `async` function, with `receiver` as `this` and `values` as its arguments. `body` is the generator function
+ * that esbuild has made of it, in which each `await` is a `yield`.
+ */
 export function runAsync(receiver, values, body) {
-  const result = new Promise(PENDING);
+  const result = new Promise(NO_EXECUTOR);
   try {
     const generator = body.apply(receiver, values);
     const step = generator.next();

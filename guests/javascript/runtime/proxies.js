@@ -4,14 +4,19 @@ const proxies = new WeakSet();
 
 export const isProxy = (value) => proxies.has(value);
 
-const remember = (proxy) => (proxies.add(proxy), proxy);
+function remember(proxy) {
+  proxies.add(proxy);
+  return proxy;
+}
 
 export function trackProxies() {
-  const [original, { revocable }] = [Proxy, Proxy];
+  const original = Proxy;
+  const { revocable } = Proxy;
   original.revocable = (target, handler) => {
     const created = revocable(target, handler);
     remember(created.proxy);
     return created;
   };
+  // A proxy around the class Proxy itself, which sees every `new Proxy(target, handler)`.
   globalThis.Proxy = new original(original, { construct: (_, values) => remember(new original(values[0], values[1])) });
 }

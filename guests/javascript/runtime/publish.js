@@ -2,7 +2,7 @@
 import host from "pumphouse:handler/publisher@1.0.0";
 
 import { throwIfLoading } from "./event-loop.js";
-import { toWhole } from "./pumphouse.js";
+import { toWholeMilliseconds } from "./pumphouse.js";
 import { encode, toBytes } from "./text.js";
 
 const toText = (value) => (value == null ? null : String(value).toWellFormed());
@@ -10,7 +10,8 @@ const toText = (value) => (value == null ? null : String(value).toWellFormed());
 export function publish(destination, body, { headers, contentType, orderingKey, delay, ...others } = {}) {
   throwIfLoading("publish()");
   const [unknown] = Object.keys(others);
-  if (unknown) throw new TypeError(`publish() has no option "${unknown}"; expected headers, contentType, orderingKey or delay`);
+  if (unknown)
+    throw new TypeError(`publish() has no option "${unknown}"; expected headers, contentType, orderingKey or delay`);
 
   const isBytes = ArrayBuffer.isView(body) || body instanceof ArrayBuffer;
   const isJson = !isBytes && typeof body !== "string";
@@ -19,7 +20,7 @@ export function publish(destination, body, { headers, contentType, orderingKey, 
     headers: toPairs(headers ?? []),
     contentType: toText(contentType ?? (isJson ? "application/json" : null)),
     orderingKey: toText(orderingKey),
-    delay: delay == null ? null : toWhole(delay, "the option delay"),
+    delay: delay == null ? null : toWholeMilliseconds(delay, "the option delay"),
   };
 
   try {
@@ -33,11 +34,14 @@ function toJson(body) {
   // A promise, a Map or a Blob would become `{}`.
   const kind = body?.toJSON ? undefined : body?.[Symbol.toStringTag];
   const json = kind ? undefined : JSON.stringify(body);
-  if (json === undefined) throw new TypeError(`publish() takes text, bytes or a value for JSON as the body, not ${kind ?? typeof body}`);
+  if (json === undefined)
+    throw new TypeError(`publish() takes text, bytes or a value for JSON as the body, not ${kind ?? typeof body}`);
   return json;
 }
 
 function toPairs(headers) {
   const pairs = Symbol.iterator in headers ? Array.from(headers) : Object.entries(headers);
-  return pairs.filter(([, value]) => value != null).map(([name, value]) => [String(name).toWellFormed(), toText(value)]);
+  return pairs
+    .filter(([, value]) => value != null)
+    .map(([name, value]) => [String(name).toWellFormed(), toText(value)]);
 }

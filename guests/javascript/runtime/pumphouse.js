@@ -11,15 +11,16 @@ export class DeliveryError extends Error {}
 export const ack = () => ({ tag: "ack" });
 
 export function defer(milliseconds = null) {
-  return { tag: "defer", val: milliseconds === null ? null : toWhole(milliseconds, "defer()") };
+  return { tag: "defer", val: milliseconds === null ? null : toWholeMilliseconds(milliseconds, "defer()") };
 }
 
 export function hold(milliseconds) {
   throwIfBuilding();
-  subscription.hold(toWhole(milliseconds, "hold()"));
+  subscription.hold(toWholeMilliseconds(milliseconds, "hold()"));
 }
 
-export function toWhole(milliseconds, caller) {
+/** Checks a number of milliseconds, and rounds it up to the host's integer. `caller` is for the error. */
+export function toWholeMilliseconds(milliseconds, caller) {
   if (typeof milliseconds !== "number" || !(milliseconds >= 0)) {
     throw new TypeError(`${caller} takes a number of milliseconds, 0 or more`);
   }

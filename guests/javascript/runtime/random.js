@@ -5,17 +5,20 @@ import { throwIfBuilding } from "./snapshot.js";
 import { toBytes } from "./text.js";
 
 const MAX_BYTES = 65536;
+/** Random bits for `Math.random`, so that it needn't call the host each time. `used` counts the words that are gone. */
 const words = new Uint32Array(256);
 let used = words.length;
 
 export function fillRandom(bytes) {
   throwIfBuilding();
-  for (let at = 0; at < bytes.length; at += MAX_BYTES) bytes.set(host.getRandomBytes(BigInt(Math.min(bytes.length - at, MAX_BYTES))), at);
+  for (let at = 0; at < bytes.length; at += MAX_BYTES)
+    bytes.set(host.getRandomBytes(BigInt(Math.min(bytes.length - at, MAX_BYTES))), at);
   return bytes;
 }
 
 export function getRandomValues(array) {
-  if (array.byteLength > MAX_BYTES) throw new DOMException(`at most ${MAX_BYTES} bytes can be filled`, "QuotaExceededError");
+  if (array.byteLength > MAX_BYTES)
+    throw new DOMException(`at most ${MAX_BYTES} bytes can be filled`, "QuotaExceededError");
   fillRandom(toBytes(array));
   return array;
 }
@@ -25,6 +28,7 @@ export function random() {
     getRandomValues(words);
     used = 0;
   }
+  // A number has 53 bits of precision: 21 from one word, and 32 from the next.
   return ((words[used++] >>> 11) * 2 ** 32 + words[used++]) / 2 ** 53;
 }
 
@@ -39,7 +43,10 @@ export function randomUUID() {
   return uuids.pop();
 }
 
-/** Version 4, variant 1. */
+/**
+ * Formats 32 random digits. A random UUID has the version 4 in its 13th digit, and the bits 10 at the start of its
+ * 17th.
+ */
 function toUuid(hex) {
   const variant = "89ab"[parseInt(hex[16], 16) & 3];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20, 32)}`;

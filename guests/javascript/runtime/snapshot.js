@@ -7,14 +7,17 @@ export const snapshot = {
   needsInstance: false,
   /** The environment variables that libraries have read. They were all undefined. */
   variables: new Set(),
-  /** Whether the handler's code has just set one of them. */
+  /** Whether the handler's code has just set one of them, as dotenv does. The next `require` loads libraries again. */
   isOutdated: false,
 };
 
-/** Call this before using the host, the time or random numbers. */
+/**
+ * Call this before using the host, the time or random numbers. During the build, it stops the library that is loading,
+ * so that each instance loads it instead.
+ */
 export function throwIfBuilding() {
   if (!snapshot.isBuilding) return;
-  // The library may catch the error.
+  // The error alone isn't enough, because the library may catch it.
   snapshot.needsInstance = true;
   throw new Error("this isn't available during the build");
 }

@@ -3,8 +3,19 @@ import { readFile } from "./files.js";
 import { snapshot } from "./snapshot.js";
 import { decode } from "./text.js";
 
-const FRAME = /(?:^|\n) {4}at (?:(.*) \((<input>|\/?(?:runtime|libraries|main)\.js):(\d+):(\d+)\)|.* \(native\)|<input>.*)/g;
+/**
+ * A line of the engine's stack trace. For `at price (libraries.js:12:34)`, the groups are the function, the script, the
+ * line and the column. `<input>` is the engine's name for code from `eval`, which is the handler's bundle. Lines
+ * without a place, such as `at map (native)`, match without groups.
+ */
+const FRAME =
+  /(?:^|\n) {4}at (?:(.*) \((<input>|\/?(?:runtime|libraries|main)\.js):(\d+):(\d+)\)|.* \(native\)|<input>.*)/g;
 
+/** A row of a table has four numbers: a position in the bundle, and where that came from. Rows are sorted by position. */
+const ROW_LENGTH = 4;
+const [LINE, COLUMN, SOURCE_FILE, SOURCE_LINE] = [0, 1, 2, 3];
+
+/** By bundle. Each is read when it is first needed. */
 const tables = {};
 
 /** Also removes the frames of the engine and of this runtime. */
@@ -15,6 +26,7 @@ export function translateStack(text) {
     const bundle = script === "<input>" ? "handler" : script?.endsWith("libraries.js") && "libraries";
     const place = bundle && findPlace((tables[bundle] ??= readTable(bundle)), Number(line), Number(column));
     if (!place) return "";
+    // esbuild wraps a module in a function that is named after its path. That name would only repeat the place.
     return `\n    at ${caller === "<anonymous>" || caller.includes("/") ? place : `${caller} (${place})`}`;
   });
 }
@@ -24,29 +36,38 @@ function readTable(bundle) {
   return { files, rows: new Uint32Array(readFile(`/.pumphouse/${bundle}.places`).buffer) };
 }
 
+/** Returns a place such as `handler.js:17`, unless the position is in code that the build has generated. */
 function findPlace({ files, rows }, line, column) {
-  // Finds the first row after the position.
-  let [low, high] = [0, rows.length / 4];
+  const cell = (row, field) => rows[row * ROW_LENGTH + field];
+
+  // A binary search for the first row after the position.
+  let [low, high] = [0, rows.length / ROW_LENGTH];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((rows[middle * 4] - line || rows[middle * 4 + 1] - column) <= 0) low = middle + 1;
+    const order = cell(middle, LINE) - line || cell(middle, COLUMN) - column;
+    if (order <= 0) low = middle + 1;
     else high = middle;
   }
 
-  const row = [low - 1, low].find((row) => rows[row * 4] === line);
-  const file = files[rows[row * 4 + 2]];
-  return file && !/^(<stdin>|external[:-])/.test(file) && `${file}:${rows[row * 4 + 3]}`;
+  // The row before that one covers the position, unless the position comes before the first row of its line.
+  const row = [low - 1, low].find((row) => cell(row, LINE) === line);
+  const file = files[cell(row, SOURCE_FILE)];
+  return file && !/^(<stdin>|external[:-])/.test(file) && `${file}:${cell(row, SOURCE_LINE)}`;
 }
 
-/** Loggers read `error.stack` themselves. Translating only then keeps errors cheap that are just caught. */
+/**
+ * Translates `error.stack`, because loggers read that themselves. It happens in a getter, so an error that is only
+ * caught costs nothing extra.
+ */
 export function translateStackProperty() {
   const { get, set } = Object.getOwnPropertyDescriptor(Error.prototype, "stack");
   Object.defineProperty(Error.prototype, "stack", {
     set,
     get() {
       const stack = get.call(this);
-      const isEngines = typeof stack === "string" && (stack === "" || stack.startsWith("    at "));
-      return isEngines ? Error.prototype.toString.call(this) + translateStack(stack).trimEnd() : stack;
+      // The engine's text lacks Node's first line, `TypeError: …`. A text that a library has assigned stays as it is.
+      const isFromEngine = typeof stack === "string" && (stack === "" || stack.startsWith("    at "));
+      return isFromEngine ? Error.prototype.toString.call(this) + translateStack(stack).trimEnd() : stack;
     },
   });
 }

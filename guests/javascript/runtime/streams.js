@@ -1,4 +1,4 @@
-// Web streams.
+// ReadableStream and the other web streams. They come from a package, which lacks the two for text.
 import { TransformStream } from "web-streams-polyfill";
 
 export * from "web-streams-polyfill";
@@ -16,7 +16,7 @@ export class TextDecoderStream extends TransformStream {
 
 export class TextEncoderStream extends TransformStream {
   constructor() {
-    // The first half of a character.
+    // A chunk may end with the first half of a surrogate pair. It waits here, because alone it would become U+FFFD.
     let rest = "";
     const emit = (text, output) => void (text !== "" && output.enqueue(new TextEncoder().encode(text)));
     super({

@@ -5,21 +5,23 @@ import { snapshot, throwIfBuilding } from "./snapshot.js";
 
 /** The most that a function of `pumphouse:native` accepts. */
 export const MAX_NATIVE_BYTES = 256 * 1024;
-/** A character needs up to three bytes. */
+/** A string of this length always fits, because each of its units needs at most three bytes. */
 const MAX_CHARACTERS = 64 * 1024;
 
-/** One byte for each character. Throws if one is above U+00FF. */
+/** One byte for each character. Throws if one is above U+00FF. The way through Base64 uses only native functions. */
 export const encodeLatin1 = (text) => Uint8Array.fromBase64(btoa(text));
 export const decodeLatin1 = (bytes) => atob(bytes.toBase64());
 
 export function encode(text) {
   text = text.toWellFormed();
+  // The build has no host. `encodeURI` writes the bytes of UTF-8 as `%C3%A9`, and `unescape` makes each a character.
   if (snapshot.isBuilding) return encodeLatin1(unescape(encodeURI(text)));
   if (text.length <= MAX_CHARACTERS) return host.encode(text);
 
   const parts = [];
   for (let start = 0, end; start < text.length; start = end) {
     end = start + MAX_CHARACTERS;
+    // Keeps the two halves of a surrogate pair together.
     if (text.codePointAt(end - 1) > 0xffff) end--;
     parts.push(host.encode(text.slice(start, end)));
   }
@@ -33,12 +35,13 @@ export function decode(bytes, isStrict = false) {
 
   const parts = [];
   for (let start = 0, end; start < bytes.length; start = end) {
-    end = start + MAX_NATIVE_BYTES < bytes.length ? boundary(bytes, start + MAX_NATIVE_BYTES) : bytes.length;
+    end = start + MAX_NATIVE_BYTES < bytes.length ? characterBoundary(bytes, start + MAX_NATIVE_BYTES) : bytes.length;
     parts.push(host.decode(bytes.subarray(start, end), isStrict) ?? null);
   }
   return parts.includes(null) ? null : parts.join("");
 }
 
+/** The reverse of the trick in `encode`. It can't replace invalid bytes, so it leaves those to an instance. */
 function decodeWithoutHost(bytes) {
   try {
     return decodeURIComponent(escape(decodeLatin1(bytes)));
@@ -47,10 +50,15 @@ function decodeWithoutHost(bytes) {
   }
 }
 
-/** Moves `end` back if it would split a character. */
-function boundary(bytes, end) {
+/**
+ * Returns `end`, or the start of the character that `end` would split. In UTF-8, a character of several bytes starts
+ * with a byte from 0xc0 on, which tells its length. Its other bytes are between 0x80 and 0xbf.
+ */
+function characterBoundary(bytes, end) {
   for (let at = end - 1; at >= end - 3 && bytes[at] >= 0x80; at--) {
-    if (bytes[at] >= 0xc0) return at + (bytes[at] >= 0xf0 ? 4 : bytes[at] >= 0xe0 ? 3 : 2) > end ? at : end;
+    if (bytes[at] < 0xc0) continue;
+    const length = bytes[at] >= 0xf0 ? 4 : bytes[at] >= 0xe0 ? 3 : 2;
+    return at + length > end ? at : end;
   }
   return end;
 }
@@ -60,7 +68,10 @@ export function concat(parts) {
   if (parts.length === 1) return parts[0];
 
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  parts.reduce((at, part) => (bytes.set(part, at), at + part.length), 0);
+  for (let index = 0, at = 0; index < parts.length; index++) {
+    bytes.set(parts[index], at);
+    at += parts[index].length;
+  }
   return bytes;
 }
 
@@ -80,7 +91,7 @@ export class TextEncoder {
 
   encodeInto(text, target) {
     const bytes = encode(text);
-    const written = bytes.length <= target.length ? bytes.length : boundary(bytes, target.length);
+    const written = bytes.length <= target.length ? bytes.length : characterBoundary(bytes, target.length);
     target.set(bytes.subarray(0, written));
     return { read: written === bytes.length ? text.length : decode(bytes.subarray(0, written)).length, written };
   }
@@ -88,7 +99,9 @@ export class TextEncoder {
 
 export class TextDecoder {
   encoding = "utf-8";
+  /** The first bytes of a character that the next chunk completes. */
   #incomplete = [];
+  /** A byte order mark (BOM) is removed only at the start of a stream. */
   #isAtStart = true;
 
   constructor(encoding = "utf-8", { fatal = false, ignoreBOM = false } = {}) {
@@ -98,7 +111,7 @@ export class TextDecoder {
 
   decode(data = new Uint8Array(), { stream = false } = {}) {
     const bytes = this.#incomplete.length > 0 ? concat([this.#incomplete, toBytes(data)]) : toBytes(data);
-    const end = stream ? boundary(bytes, bytes.length) : bytes.length;
+    const end = stream ? characterBoundary(bytes, bytes.length) : bytes.length;
     const skipsBOM = this.#isAtStart && !this.ignoreBOM;
     this.#incomplete = bytes.slice(end);
     this.#isAtStart = !stream || (this.#isAtStart && end === 0);

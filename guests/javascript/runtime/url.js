@@ -1,17 +1,43 @@
-// URL and URLSearchParams. The host parses.
+// The globals URL and URLSearchParams. The host parses URLs, because that is too slow in an interpreter.
 import host from "pumphouse:native/urls@1.0.0";
 
 import { throwIfBuilding } from "./snapshot.js";
 import { decode, encodeLatin1 } from "./text.js";
 
 /** In the order in which the host returns them. */
-const PARTS = ["href", "origin", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search", "hash"];
+const PARTS = [
+  "href",
+  "origin",
+  "protocol",
+  "username",
+  "password",
+  "host",
+  "hostname",
+  "port",
+  "pathname",
+  "search",
+  "hash",
+];
+// Indexes into `PARTS`. `fetch` uses the plain array from `parseUrl`, without creating a URL.
+export const HREF = 0;
+export const ORIGIN = 1;
+export const PROTOCOL = 2;
+export const USERNAME = 3;
+export const PASSWORD = 4;
+export const HOST = 5;
+export const PATHNAME = 8;
+export const SEARCH = 9;
+export const HASH = 10;
+
+/** For a longer URL, the host would end the instance. */
 const MAX_BYTES = 32 * 1024;
 
 function forHost(value) {
   throwIfBuilding();
   const text = String(value).toWellFormed();
-  if (text.length * 3 > MAX_BYTES && Buffer.byteLength(text) > MAX_BYTES) throw new RangeError("a URL may have at most 32 KiB");
+  // A unit of a string needs at most three bytes, so short texts needn't be encoded to find out.
+  if (text.length * 3 > MAX_BYTES && Buffer.byteLength(text) > MAX_BYTES)
+    throw new RangeError("a URL may have at most 32 KiB");
   return text;
 }
 
@@ -35,7 +61,7 @@ export function parseUrl(url, base) {
   return parts;
 }
 
-/** Makes parameters part of a URL, or gives them the URL's new query. */
+/** `attach(parameters, url)` fills the parameters from the URL's query. From then on, changing them changes the URL. */
 let attach;
 
 export class URL {
@@ -54,11 +80,11 @@ export class URL {
   }
 
   toString() {
-    return this.#parts[0];
+    return this.#parts[HREF];
   }
 
   toJSON() {
-    return this.#parts[0];
+    return this.#parts[HREF];
   }
 
   static {
@@ -67,21 +93,32 @@ export class URL {
         return this.#parts[index];
       }
       function set(value) {
-        this.#parts = name === "href" ? parseUrl(value) : host.set(forHost(this.href), name, forHost(value)).split("\n");
+        this.#parts =
+          name === "href" ? parseUrl(value) : host.set(forHost(this.href), name, forHost(value)).split("\n");
         if (this.#parameters) attach(this.#parameters, this);
       }
-      Object.defineProperty(this.prototype, name, { get, set: name === "origin" ? undefined : set, enumerable: true, configurable: true });
+      Object.defineProperty(this.prototype, name, {
+        get,
+        set: name === "origin" ? undefined : set,
+        enumerable: true,
+        configurable: true,
+      });
     });
   }
 }
 
 /** Invalid escapes stay as they are. */
 export function percentDecode(text) {
-  return text.includes("%") ? text.replace(/(?:%[\da-f]{2})+/gi, (found) => decode(encodeLatin1(unescape(found)))) : text;
+  return text.includes("%")
+    ? text.replace(/(?:%[\da-f]{2})+/gi, (found) => decode(encodeLatin1(unescape(found))))
+    : text;
 }
 
+/** Forms differ from `encodeURIComponent`: a space is `+`, and five more characters are escaped. */
 const escapeField = (text) =>
-  encodeURIComponent(text).replace(/%20|[!'()~]/g, (found) => (found === "%20" ? "+" : `%${found.charCodeAt(0).toString(16).toUpperCase()}`));
+  encodeURIComponent(text).replace(/%20|[!'()~]/g, (found) =>
+    found === "%20" ? "+" : `%${found.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 
 export function parseQuery(query) {
   if (query === "") return [];
@@ -98,7 +135,11 @@ export class URLSearchParams {
   constructor(fields = "") {
     if (fields === "") this.#pairs = [];
     else if (Object(fields) !== fields) this.#pairs = parseQuery(toText(fields).replace(/^\?/, ""));
-    else this.#pairs = Array.from(Symbol.iterator in fields ? fields : Object.entries(fields), ([name, value]) => [toText(name), toText(value)]);
+    else
+      this.#pairs = Array.from(Symbol.iterator in fields ? fields : Object.entries(fields), ([name, value]) => [
+        toText(name),
+        toText(value),
+      ]);
   }
 
   static {
@@ -124,7 +165,9 @@ export class URLSearchParams {
   }
 
   delete(name, value) {
-    this.#change(this.#pairs.filter((pair) => pair[0] !== toText(name) || (value !== undefined && pair[1] !== toText(value))));
+    this.#change(
+      this.#pairs.filter((pair) => pair[0] !== toText(name) || (value !== undefined && pair[1] !== toText(value))),
+    );
   }
 
   set(name, value) {
@@ -165,7 +208,7 @@ export class URLSearchParams {
 
 /** Adds the methods that follow from `entries`, and the class's name. */
 export function makeIterable({ prototype }, name) {
-  // Not `this.entries`: a subclass may build its own on the other methods.
+  // Not `this.entries`: if a subclass builds its own on `keys`, the two would call each other forever.
   const { entries } = prototype;
   const methods = {
     [Symbol.iterator]: entries,
@@ -180,7 +223,8 @@ export function makeIterable({ prototype }, name) {
     },
     [Symbol.toStringTag]: name,
   };
-  for (const key of Reflect.ownKeys(methods)) Object.defineProperty(prototype, key, { value: methods[key], writable: true, configurable: true });
+  for (const key of Reflect.ownKeys(methods))
+    Object.defineProperty(prototype, key, { value: methods[key], writable: true, configurable: true });
 }
 
 makeIterable(URLSearchParams, "URLSearchParams");

@@ -9,15 +9,25 @@ const NAMES = ["md5", "sha1", "sha256", "sha384", "sha512"];
 
 /** Returns the host's name for one such as "SHA-256" or "RSA-SHA256". */
 export function hashName(algorithm) {
-  const name = NAMES.includes(algorithm) ? algorithm : String(algorithm).toLowerCase().replace("rsa-", "").replace("-", "");
-  if (!NAMES.includes(name)) throw new DOMException(`the hash ${algorithm} isn't supported; use one of ${NAMES.join(", ")}`, "NotSupportedError");
+  const name = NAMES.includes(algorithm)
+    ? algorithm
+    : String(algorithm).toLowerCase().replace("rsa-", "").replace("-", "");
+  if (!NAMES.includes(name))
+    throw new DOMException(
+      `the hash ${algorithm} isn't supported; use one of ${NAMES.join(", ")}`,
+      "NotSupportedError",
+    );
   return name;
 }
 
-/** Collects short input, which then needs one call and no handle. */
+/**
+ * Collects its input. Most is short, and then needs only one call to the host, in `digest`. Longer input goes to a
+ * hasher in the host, piece by piece.
+ */
 export class Hasher {
   #parts = [];
   #length = 0;
+  /** The host's hasher. Undefined while the input is short, and null after `close`. */
   #handle;
 
   /** With a key that isn't null, it computes an HMAC. */
@@ -61,12 +71,14 @@ export class Hasher {
 
   #flush() {
     throwIfBuilding();
-    if (this.#handle === null) throw new Error("a hash of more than 256 KiB can't continue after its message has ended");
+    if (this.#handle === null)
+      throw new Error("a hash of more than 256 KiB can't continue after its message has ended");
     this.#handle ??= host.Hasher.start(this.name, this.key);
     openResources.add(this);
 
     const bytes = concat(this.#parts.splice(0));
     this.#length = 0;
-    for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES) this.#handle.update(bytes.subarray(at, at + MAX_NATIVE_BYTES));
+    for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES)
+      this.#handle.update(bytes.subarray(at, at + MAX_NATIVE_BYTES));
   }
 }

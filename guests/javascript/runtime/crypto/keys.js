@@ -1,9 +1,37 @@
-// Keys in PEM, DER and JWK. Inside, an RSA or EC key is the numbers of its JWK.
+// Reads and writes keys. Handlers have them in many formats, and the host takes only one for each algorithm.
+//
+//   JWK    JSON with the key's numbers. We use its names for them: `n`, `e`, `d` and so on
+//   DER    binary (der.js), with one of these structures:
+//     pkcs1  an RSA key
+//     sec1   a private key on an elliptic curve (EC)
+//     spki   the name of an algorithm, and a public key
+//     pkcs8  the name of an algorithm, and a private key as pkcs1 or sec1
+//   PEM    DER in Base64, after a line `-----BEGIN …` whose label names the structure
 import { concat, toBytes } from "../text.js";
-import { BITS, IDENTIFIER, INTEGER, OCTETS, SEQUENCE, readSequence, readValues, withoutZeros, write, writeNumbers } from "./der.js";
+import {
+  BITS,
+  IDENTIFIER,
+  INTEGER,
+  OCTETS,
+  SEQUENCE,
+  readSequence,
+  readValues,
+  withoutLeadingZeros,
+  write,
+  writeNumbers,
+} from "./der.js";
 
+/** Starts a point on a curve that is written as both `x` and `y`. */
+const UNCOMPRESSED = 4;
+/** The tags of the optional fields in sec1, and of the one that starts a certificate. */
+const [CURVE_FIELD, PUBLIC_KEY_FIELD, VERSION_FIELD] = [0xa0, 0xa1, 0xa0];
+const DER_NULL = [5, 0];
+
+/** The identifiers by which DER names the algorithms, in hexadecimal. */
 const [RSA, EC] = ["2a864886f70d010101", "2a8648ce3d0201"];
+/** In the order of pkcs1. A public key has only the first two. */
 const RSA_NUMBERS = ["n", "e", "d", "p", "q", "dp", "dq", "qi"];
+/** `size` is the length of a coordinate in bytes. `hash` is the only one that the host combines with the curve. */
 export const CURVES = {
   __proto__: null,
   "P-256": { identifier: "2a8648ce3d030107", name: "prime256v1", size: 32, hash: "sha256" },
@@ -11,10 +39,14 @@ export const CURVES = {
 };
 
 function unsupported(what = "this kind of key") {
-  throw new DOMException(`${what} isn't supported; use an unencrypted key for RSA, P-256 or P-384`, "NotSupportedError");
+  throw new DOMException(
+    `${what} isn't supported; use an unencrypted key for RSA, P-256 or P-384`,
+    "NotSupportedError",
+  );
 }
 
-const mapValues = (object, change) => Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value)]));
+const mapValues = (object, change) =>
+  Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value)]));
 
 export let numbersOf;
 
@@ -32,7 +64,10 @@ export class KeyObject {
     }
 
     this.asymmetricKeyType = curve ? "ec" : "rsa";
-    this.asymmetricKeyDetails = curve ? { namedCurve: CURVES[curve].name } : { modulusLength: numbers.n.length * 8 - (Math.clz32(numbers.n[0]) - 24) };
+    // The length of `n` in bits, without the leading zeros of its first byte. `clz32` counts 24 more than a byte has.
+    this.asymmetricKeyDetails = curve
+      ? { namedCurve: CURVES[curve].name }
+      : { modulusLength: numbers.n.length * 8 - (Math.clz32(numbers.n[0]) - 24) };
   }
 
   static {
@@ -46,9 +81,13 @@ export class KeyObject {
     }
     if (this.type === "secret") return Buffer.from(this.#numbers.k);
 
-    const label = { "public spki": "PUBLIC KEY", "private pkcs8": "PRIVATE KEY" }[`${this.type} ${type}`] ?? unsupported(`exporting ${type}`);
+    const label =
+      { "public spki": "PUBLIC KEY", "private pkcs8": "PRIVATE KEY" }[`${this.type} ${type}`] ??
+      unsupported(`exporting ${type}`);
     const der = Buffer.from(this.type === "public" ? writeSpki(this) : writePkcs8(this));
-    return format === "der" ? der : `-----BEGIN ${label}-----\n${der.toString("base64").replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
+    return format === "der"
+      ? der
+      : `-----BEGIN ${label}-----\n${der.toString("base64").replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
   }
 
   get [Symbol.toStringTag]() {
@@ -56,30 +95,42 @@ export class KeyObject {
   }
 }
 
-/** In the forms that the host takes. */
+/** This and `privateBytes` return the forms that the host takes: pkcs1 for RSA, and a point or a number on a curve. */
 export function publicBytes(key) {
   const { n, e, x, y } = numbersOf(key);
-  return key.curve ? concat([[4], x, y]) : writeNumbers([n, e]);
+  return key.curve ? concat([[UNCOMPRESSED], x, y]) : writeNumbers([n, e]);
 }
 
 export function privateBytes(key) {
   const numbers = numbersOf(key);
+  // The first number is the version of pkcs1, 0.
   return key.curve ? numbers.d : writeNumbers([new Uint8Array(1), ...RSA_NUMBERS.map((name) => numbers[name])]);
 }
 
 function writeAlgorithm({ curve }) {
   const identifier = (hex) => write(IDENTIFIER, Uint8Array.fromHex(hex));
-  return curve ? write(SEQUENCE, identifier(EC), identifier(CURVES[curve].identifier)) : write(SEQUENCE, identifier(RSA), [5, 0]);
+  return curve
+    ? write(SEQUENCE, identifier(EC), identifier(CURVES[curve].identifier))
+    : write(SEQUENCE, identifier(RSA), DER_NULL);
 }
 
 const writeSpki = (key) => write(SEQUENCE, writeAlgorithm(key), write(BITS, [0], publicBytes(key)));
 
 function writePkcs8(key) {
-  const inner = key.curve ? write(SEQUENCE, write(INTEGER, [1]), write(OCTETS, privateBytes(key)), write(0xa1, write(BITS, [0], publicBytes(key)))) : privateBytes(key);
+  // Each structure starts with its version: 1 for sec1, and 0 for pkcs8.
+  const inner = key.curve
+    ? write(
+        SEQUENCE,
+        write(INTEGER, [1]),
+        write(OCTETS, privateBytes(key)),
+        write(PUBLIC_KEY_FIELD, write(BITS, [0], publicBytes(key))),
+      )
+    : privateBytes(key);
   return write(SEQUENCE, write(INTEGER, [0]), writeAlgorithm(key), write(OCTETS, inner));
 }
 
-const findCurve = (identifier) => Object.keys(CURVES).find((name) => CURVES[name].identifier === identifier?.content.toHex()) ?? unsupported();
+const findCurve = (identifier) =>
+  Object.keys(CURVES).find((name) => CURVES[name].identifier === identifier?.content.toHex()) ?? unsupported();
 
 /** Returns the curve, or undefined for RSA. */
 function readAlgorithm({ content }) {
@@ -89,21 +140,26 @@ function readAlgorithm({ content }) {
 
 export function fromPoint(point, curve, secret) {
   const { size } = CURVES[curve] ?? unsupported();
-  if (point?.[0] !== 4 || point.length !== 1 + 2 * size) unsupported("a key without an uncompressed public point");
+  if (point?.[0] !== UNCOMPRESSED || point.length !== 1 + 2 * size)
+    unsupported("a key without an uncompressed public point");
   return new KeyObject({ x: point.subarray(1, 1 + size), y: point.subarray(1 + size), ...secret }, curve);
 }
 
 function readPkcs1(bytes) {
   const values = readSequence(bytes);
-  // A private key starts with a version.
+  // A public key has two numbers. A private key has a version, and then all eight.
   const numbers = values.length === 2 ? values : values.length === 9 ? values.slice(1) : unsupported();
-  return new KeyObject(Object.fromEntries(numbers.map(({ content }, at) => [RSA_NUMBERS[at], withoutZeros(content)])));
+  return new KeyObject(
+    Object.fromEntries(numbers.map(({ content }, at) => [RSA_NUMBERS[at], withoutLeadingZeros(content)])),
+  );
 }
 
 function readSec1(bytes, curve) {
   const [, secret, ...optional] = readSequence(bytes);
   const find = (tag) => optional.filter((value) => value.tag === tag).flatMap(({ content }) => readValues(content))[0];
-  return fromPoint(find(0xa1)?.content.subarray(1), curve ?? findCurve(find(0xa0)), { d: secret.content });
+  return fromPoint(find(PUBLIC_KEY_FIELD)?.content.subarray(1), curve ?? findCurve(find(CURVE_FIELD)), {
+    d: secret.content,
+  });
 }
 
 function readPublic([algorithm, { content }]) {
@@ -122,19 +178,33 @@ const READERS = {
   },
   certificate(bytes) {
     // The version is optional. The key follows the serial number, algorithm, issuer, validity and subject.
-    const fields = readValues(readSequence(bytes)[0].content).filter(({ tag }) => tag !== 0xa0);
+    const fields = readValues(readSequence(bytes)[0].content).filter(({ tag }) => tag !== VERSION_FIELD);
     return readPublic(readValues(fields[5].content));
   },
 };
 
-const LABELS = { "RSA PRIVATE KEY": "pkcs1", "RSA PUBLIC KEY": "pkcs1", "EC PRIVATE KEY": "sec1", "PRIVATE KEY": "pkcs8", "PUBLIC KEY": "spki", CERTIFICATE: "certificate" };
+const LABELS = {
+  "RSA PRIVATE KEY": "pkcs1",
+  "RSA PUBLIC KEY": "pkcs1",
+  "EC PRIVATE KEY": "sec1",
+  "PRIVATE KEY": "pkcs8",
+  "PUBLIC KEY": "spki",
+  CERTIFICATE: "certificate",
+};
 
 export function fromJwk(jwk) {
   const names = { oct: ["k"], RSA: RSA_NUMBERS, EC: ["x", "y", "d"] }[jwk.kty] ?? unsupported();
   if (jwk.kty === "EC" && !CURVES[jwk.crv]) unsupported();
 
-  const numbers = Object.fromEntries(names.filter((name) => jwk[name] !== undefined).map((name) => [name, new Uint8Array(Buffer.from(jwk[name], "base64url"))]));
-  return new KeyObject(jwk.kty === "RSA" ? mapValues(numbers, withoutZeros) : numbers, jwk.kty === "EC" ? jwk.crv : undefined);
+  const numbers = Object.fromEntries(
+    names
+      .filter((name) => jwk[name] !== undefined)
+      .map((name) => [name, new Uint8Array(Buffer.from(jwk[name], "base64url"))]),
+  );
+  return new KeyObject(
+    jwk.kty === "RSA" ? mapValues(numbers, withoutLeadingZeros) : numbers,
+    jwk.kty === "EC" ? jwk.crv : undefined,
+  );
 }
 
 export const fromDer = (type, bytes) => (READERS[type] ?? unsupported())(toBytes(bytes).slice());
@@ -145,7 +215,9 @@ function readKey(source) {
   if (format === "jwk") return fromJwk(key);
   if (format === "der") return fromDer(type, key);
 
-  const [, label, base64] = /-----BEGIN ([A-Z ]*(?:KEY|CERTIFICATE))-----([^-]+)-----END/.exec(Buffer.from(key).toString()) ?? unsupported("a key that isn't PEM");
+  const [, label, base64] =
+    /-----BEGIN ([A-Z ]*(?:KEY|CERTIFICATE))-----([^-]+)-----END/.exec(Buffer.from(key).toString()) ??
+    unsupported("a key that isn't PEM");
   return fromDer(LABELS[label], Buffer.from(base64, "base64"));
 }
 
@@ -163,4 +235,5 @@ export function createPublicKey(source) {
   return new KeyObject(key.curve ? { x, y } : { n, e }, key.curve);
 }
 
-export const createSecretKey = (key, encoding) => new KeyObject({ k: typeof key === "string" ? Buffer.from(key, encoding) : toBytes(key).slice() });
+export const createSecretKey = (key, encoding) =>
+  new KeyObject({ k: typeof key === "string" ? Buffer.from(key, encoding) : toBytes(key).slice() });

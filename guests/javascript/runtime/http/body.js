@@ -2,7 +2,7 @@
 import { AbortSignal } from "../events.js";
 import { fail, fulfill, pending } from "../promise.js";
 import { concat, decode, encode, toBytes } from "../text.js";
-import { URLSearchParams, parseUrl } from "../url.js";
+import { HREF, PASSWORD, URLSearchParams, USERNAME, parseUrl } from "../url.js";
 import { Download } from "./download.js";
 import { Blob, FormData, bytesOf, toMultipart } from "./forms.js";
 import { Headers, findHeader, pairsOf, receivedHeaders } from "./headers.js";
@@ -23,7 +23,8 @@ export function extractBody(body, headers) {
     if (body instanceof FormData) body = toMultipart(body);
     if (body instanceof Blob) type = body.type;
     else if (body instanceof URLSearchParams) type = "application/x-www-form-urlencoded;charset=UTF-8";
-    else if (body.toString === Object.prototype.toString) throw new TypeError("the body is an object: use JSON.stringify()");
+    else if (body.toString === Object.prototype.toString)
+      throw new TypeError("the body is an object: use JSON.stringify()");
   }
 
   if (type && findHeader(pairsOf(headers), "content-type") === undefined) pairsOf(headers).push(["content-type", type]);
@@ -34,6 +35,7 @@ export const chunkToBytes = (chunk) => (typeof chunk === "string" ? encode(chunk
 
 function toText(bytes) {
   const text = decode(bytes);
+  // As the standard requires, without a byte order mark.
   return text[0] === "\ufeff" ? text.slice(1) : text;
 }
 const toJson = (bytes) => JSON.parse(toText(bytes));
@@ -46,7 +48,7 @@ let copyBody;
 let setBody;
 
 class Body {
-  /** Null, bytes, a Download or a stream. */
+  /** Null, bytes, a Download or a stream. Streams are costly, so it becomes one only if somebody reads `body`. */
   #source = null;
   #isUsed = false;
 
@@ -114,7 +116,9 @@ class Body {
   }
 
   async formData() {
-    throw new TypeError("formData() isn't supported; for a simple form, use new URLSearchParams(await response.text())");
+    throw new TypeError(
+      "formData() isn't supported; for a simple form, use new URLSearchParams(await response.text())",
+    );
   }
 }
 
@@ -126,26 +130,38 @@ function normalizeMethod(method) {
   return STANDARD_METHODS.has(text.toUpperCase()) ? text.toUpperCase() : text;
 }
 
-/** Checks the arguments of `fetch` or `new Request`, and returns a plain object. */
+/**
+ * Checks the arguments of `fetch` or `new Request`. Returns a plain object, whose `url` is the array from `parseUrl`.
+ */
 export function describeRequest(input, options) {
   const base = input instanceof Request ? input : undefined;
   const url = parseUrl(base ? base.url : input);
-  if (url[3] !== "" || url[4] !== "") throw new TypeError("the URL contains a user or a password; send an `authorization` header instead");
-  if (options.integrity || options.dispatcher) throw new TypeError("the options `integrity` and `dispatcher` aren't supported");
+  if (url[USERNAME] !== "" || url[PASSWORD] !== "")
+    throw new TypeError("the URL contains a user or a password; send an `authorization` header instead");
+  if (options.integrity || options.dispatcher)
+    throw new TypeError("the options `integrity` and `dispatcher` aren't supported");
 
   const method = normalizeMethod(options.method ?? base?.method ?? "GET");
   const headers = new Headers(options.headers ?? base?.headers);
   const body = options.body == null && base ? takeBody(base) : extractBody(options.body, headers);
-  if (body !== null && (method === "GET" || method === "HEAD")) throw new TypeError(`a ${method} request can't have a body`);
+  if (body !== null && (method === "GET" || method === "HEAD"))
+    throw new TypeError(`a ${method} request can't have a body`);
 
-  return { url, method, headers, body, signal: options.signal ?? base?.signal, redirect: options.redirect ?? base?.redirect ?? "follow" };
+  return {
+    url,
+    method,
+    headers,
+    body,
+    signal: options.signal ?? base?.signal,
+    redirect: options.redirect ?? base?.redirect ?? "follow",
+  };
 }
 
 export class Request extends Body {
   constructor(input, options) {
     super();
     const { url, body, signal, ...fields } = describeRequest(input, options ?? {});
-    Object.assign(this, fields, { url: url[0], signal: signal ?? new AbortSignal(), duplex: "half" });
+    Object.assign(this, fields, { url: url[HREF], signal: signal ?? new AbortSignal(), duplex: "half" });
     setBody(this, body);
   }
 
@@ -159,18 +175,19 @@ export class Request extends Body {
   }
 }
 
-/** Tells the constructor that the options are a response from the host. */
+/** `new Response(RECEIVED, fields)` wraps a response from the host, without checking or copying its parts. */
 export const RECEIVED = Symbol("received");
 
 export class Response extends Body {
-  /** The host's pairs, until somebody reads them. */
+  /** A Headers object, or the host's pairs. We convert those only if the handler asks for them. */
   #headers;
 
   constructor(body, options) {
     super();
     const isReceived = body === RECEIVED;
     const status = (this.status = options?.status ?? 200);
-    if (!isReceived && !(status >= 200 && status <= 599)) throw new RangeError("the status must be between 200 and 599");
+    if (!isReceived && !(status >= 200 && status <= 599))
+      throw new RangeError("the status must be between 200 and 599");
 
     this.ok = status >= 200 && status < 300;
     // wasi:http doesn't pass on the server's text.

@@ -2,7 +2,10 @@
 import { fail, fulfill, pending } from "../promise.js";
 import { concat } from "../text.js";
 
-/** Reading ahead frees the handles and the connection of a small response that nobody reads. */
+/**
+ * We read this much before the handler asks. Otherwise a small response that nobody reads would keep its handles and
+ * its connection.
+ */
 const MAX_UNREAD_BYTES = 64 * 1024;
 
 export class Download {
@@ -12,7 +15,7 @@ export class Download {
   #isComplete = false;
   #failure;
   #wantsAll = false;
-  /** Called when something has changed. */
+  /** Continues the reader, `readAll` or the stream, when it has something to do. */
   #wake;
 
   constructor(exchange) {
@@ -70,6 +73,7 @@ export class Download {
       this.#unread -= this.#chunks[0].length;
       stream.enqueue(this.#chunks.shift());
     };
+    // With this mark, the stream doesn't read ahead in addition to us.
     return new ReadableStream({ pull, cancel: () => this.#exchange?.close() }, { highWaterMark: 0 });
   }
 }

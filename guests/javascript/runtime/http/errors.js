@@ -2,7 +2,10 @@
 
 const ERRORS = {
   "HTTP-request-denied": ["EACCES", "is not granted; allow its host and method in `grants.http`"],
-  "destination-IP-prohibited": ["EACCES", "goes to a private or reserved address; no rule allows a cloud's metadata service or the host's admin address, and another private one needs `private = true` in its rule in `grants.http`"],
+  "destination-IP-prohibited": [
+    "EACCES",
+    "goes to a private or reserved address; no rule allows a cloud's metadata service or the host's admin address, and another private one needs `private = true` in its rule in `grants.http`",
+  ],
   "DNS-error": ["ENOTFOUND", "failed: the name wasn't found"],
   "DNS-timeout": ["EAI_AGAIN", "failed: looking up the name took too long"],
   "connection-refused": ["ECONNREFUSED", "failed: connection refused"],
@@ -12,10 +15,17 @@ const ERRORS = {
   "connection-read-timeout": ["ETIMEDOUT", "failed: the server took too long"],
   "connection-write-timeout": ["ETIMEDOUT", "failed: the server took too long"],
   "HTTP-response-timeout": ["ETIMEDOUT", "failed: the server took too long"],
-  "TLS-certificate-error": ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "failed: the certificate isn't trusted; for a private authority, set `host.http.ca_file`"],
-  "HTTP-request-body-size": ["ERR_HTTP_CONTENT_LENGTH_MISMATCH", "failed: the body doesn't have the length of `content-length`"],
+  "TLS-certificate-error": [
+    "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+    "failed: the certificate isn't trusted; for a private authority, set `host.http.ca_file`",
+  ],
+  "HTTP-request-body-size": [
+    "ERR_HTTP_CONTENT_LENGTH_MISMATCH",
+    "failed: the body doesn't have the length of `content-length`",
+  ],
   forbidden: ["ERR_INVALID_HTTP_TOKEN", "has a header that handlers can't set"],
   "invalid-syntax": ["ERR_INVALID_HTTP_TOKEN", "has an invalid header"],
+  // The request's setters, such as `setMethod`, fail without giving a reason.
   undefined: ["ERR_INVALID_URL", "has an invalid method, host or path"],
 };
 

@@ -1,6 +1,7 @@
-// One request and its response, on wasi:http. `fetch` and `node:http` build on it.
+// An exchange is one request and its response, on the host's interface wasi:http. `fetch` and `node:http` build on it.
 //
-// The host traps if a handle is dropped before those that were made from it, so the order in `close` matters.
+// Its steps are `#send`, `#flush` for the request's body, `#receive` for the status and the headers, and `#read` for
+// the response's body. None blocks: if one can't continue, `#when` lets the event loop call it again.
 import outgoing from "wasi:http/outgoing-handler@0.2.12";
 import types from "wasi:http/types@0.2.12";
 
@@ -14,40 +15,56 @@ const { Fields, OutgoingBody, OutgoingRequest } = types;
 const DROP = Symbol.dispose;
 
 /** The host manages connections, and refuses the headers about them. */
-export const CONNECTION_HEADERS = new Set("connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "));
-const METHODS = new Map("GET HEAD POST PUT DELETE OPTIONS PATCH".split(" ").map((name) => [name, { tag: name.toLowerCase() }]));
+export const CONNECTION_HEADERS = new Set(
+  "connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "),
+);
+const METHODS = new Map(
+  "GET HEAD POST PUT DELETE OPTIONS PATCH".split(" ").map((name) => [name, { tag: name.toLowerCase() }]),
+);
 const [HTTP, HTTPS] = [{ tag: "HTTP" }, { tag: "HTTPS" }];
 const encodeValue = rememberLast((_, value) => encodeLatin1(value));
 
 const CHUNK = 64 * 1024;
 const READ_SIZE = BigInt(CHUNK);
 
-/** The host sends no more at a time. Further requests wait here, where they need none of an instance's handles. */
+/**
+ * The host sends at most this many requests concurrently. Further ones wait in `queue`. If they waited in the host, a
+ * large `Promise.all` could use up the handles that an instance may have.
+ */
 const MAX_UNANSWERED = 16;
 let unanswered = 0;
 const queue = new Set();
 
 export const countUnanswered = () => unanswered;
 
-/** The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy. */
-export const copyForGc = (bytes) => (bytes.length > 4096 ? bytes.slice() : bytes);
+const MAX_UNCOPIED_BYTES = 4096;
+
+/**
+ * The garbage collector starts when enough memory was allocated, but doesn't count bytes from the host. Without a copy,
+ * which it does count, old responses could fill the memory first.
+ */
+export const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
 export class Exchange {
   #request;
   #listener;
   #scope = scope.current;
   #isClosed = false;
+  /** Whether it counts towards `unanswered`. */
   #isCounted = false;
 
   /** Parts of the request's body, and functions to call when the parts before them are written. */
   #unsent = [];
   #isEnded = false;
+  // Handles: the request's body, the stream that writes it, and the pollable for room in that stream.
   #body;
   #output;
   #writable;
 
+  // The response that is to come, and the pollable for its arrival.
   #future;
   #answered;
+  // The response, its body, the stream that reads it, and the pollable for data in that stream.
   #response;
   #incomingBody;
   #input;
@@ -101,6 +118,7 @@ export class Exchange {
   close() {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    // The order matters: the host ends the instance if a handle is dropped before those that were made from it.
     if (this.#body) this.#closeOutput();
     drop(this.#readable);
     this.#input?.[DROP]();
@@ -119,15 +137,17 @@ export class Exchange {
     if (!this.#isCounted) return;
     this.#isCounted = false;
     unanswered--;
-    // Not immediately: at the end of a message, the waiting requests must not start.
+    // In a microtask, because `endMessage` drops those. Otherwise, closing a message's requests would start the waiting
+    // ones.
     if (queue.size > 0) queueMicrotask(startNext);
   }
 
-  /** Turns the host's errors into the listener's. */
+  /** Runs a step, and passes the host's errors to the listener. */
   #guard(step) {
     try {
       step.call(this);
     } catch (error) {
+      // An error without a reason has the property `payload` too, but it is undefined.
       if (error?.payload === undefined && !Object.hasOwn(Object(error), "payload")) throw error;
       this.close();
       this.#listener.onError(networkError(error.payload, this.#request));
@@ -185,7 +205,7 @@ export class Exchange {
         if (part.length > room) unsent[0] = part.subarray(room);
       } catch (error) {
         if (!error.payload) throw error;
-        // The server has stopped reading. The response, or its error, says why.
+        // The server has stopped reading. The response, or its error, will say why. This error may contain a handle.
         error.payload.val?.[DROP]();
         return this.#closeOutput();
       }
@@ -204,6 +224,8 @@ export class Exchange {
   }
 
   #receive() {
+    // There are two results, one inside the other. The outer one fails only if we ask twice. We throw the inner error
+    // in the form that `#guard` expects.
     const result = this.#future.get().val;
     if (result.tag === "err") throw { payload: result.val };
     this.#makeRoom();
@@ -248,9 +270,9 @@ function drop(pollable) {
   pollable[DROP]();
 }
 
-/** Returns undefined at the end. */
+/** Returns the bytes that have arrived, which may be none, or undefined at the body's end. */
 function readChunk(input) {
-  // The end is an exception, whose stack trace would take longer than the call.
+  // The host reports the end of every body as an exception. Collecting its stack trace would take longer than the call.
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
   try {

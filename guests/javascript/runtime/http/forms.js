@@ -3,13 +3,15 @@ import { randomUUID } from "../random.js";
 import { concat, decode, encode, toBytes } from "../text.js";
 import { makeIterable } from "../url.js";
 
+/** Returns a blob's bytes immediately, and without copying them. */
 export let bytesOf;
 
 export class Blob {
   #bytes;
 
   constructor(parts = [], { type = "" } = {}) {
-    const copy = (part) => (ArrayBuffer.isView(part) || part instanceof ArrayBuffer ? toBytes(part).slice() : encode(String(part)));
+    const copy = (part) =>
+      ArrayBuffer.isView(part) || part instanceof ArrayBuffer ? toBytes(part).slice() : encode(String(part));
     this.#bytes = concat(Array.from(parts, (part) => (part instanceof Blob ? part.#bytes : copy(part))));
     this.type = /^[ -~]*$/.test(type) ? String(type).toLowerCase() : "";
   }
@@ -96,6 +98,7 @@ export class FormData {
 
 makeIterable(FormData, "FormData");
 
+/** Encodes a form as the body of a request. The blob's type is the value for `content-type`. */
 export function toMultipart(form) {
   const boundary = `form-${randomUUID()}`;
   const lines = (text) => text.replace(/\r\n?|\n/g, "\r\n");
@@ -104,7 +107,11 @@ export function toMultipart(form) {
   const parts = [...form].flatMap(([name, value]) => {
     const start = `--${boundary}\r\nContent-Disposition: form-data; name=${quote(lines(name))}`;
     if (typeof value === "string") return `${start}\r\n\r\n${lines(value)}\r\n`;
-    return [`${start}; filename=${quote(value.name)}\r\nContent-Type: ${value.type || "application/octet-stream"}\r\n\r\n`, value, "\r\n"];
+    return [
+      `${start}; filename=${quote(value.name)}\r\nContent-Type: ${value.type || "application/octet-stream"}\r\n\r\n`,
+      value,
+      "\r\n",
+    ];
   });
   return new Blob([...parts, `--${boundary}--\r\n`], { type: `multipart/form-data; boundary=${boundary}` });
 }

@@ -1,3 +1,4 @@
+// The global Headers, and the checks of names and values that `fetch` and `node:http` share.
 import { decodeLatin1 } from "../text.js";
 import { makeIterable } from "../url.js";
 
@@ -9,7 +10,8 @@ export function checkName(name) {
   let lowercase = knownNames.get(name);
   if (lowercase) return lowercase;
 
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw Object.assign(new TypeError(`invalid header name "${name}"`), { code: "ERR_INVALID_HTTP_TOKEN" });
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name))
+    throw Object.assign(new TypeError(`invalid header name "${name}"`), { code: "ERR_INVALID_HTTP_TOKEN" });
   lowercase = String(name).toLowerCase();
   if (knownNames.size < MAX_KNOWN_NAMES) knownNames.set(name, lowercase);
   return lowercase;
@@ -31,7 +33,8 @@ export function rememberLast(convert) {
 /** The error doesn't repeat the value, which may be a secret. */
 export const checkValue = rememberLast((name, value) => {
   const text = String(value).trim();
-  if (!/^[\t -~\x80-\xff]*$/.test(text)) throw Object.assign(new TypeError(`invalid character in the header "${name}"`), { code: "ERR_INVALID_CHAR" });
+  if (!/^[\t -~\x80-\xff]*$/.test(text))
+    throw Object.assign(new TypeError(`invalid character in the header "${name}"`), { code: "ERR_INVALID_CHAR" });
   return text;
 });
 
@@ -41,7 +44,8 @@ export const checkValue = rememberLast((name, value) => {
  */
 export function checkHost(value, protocol, authority) {
   const [given, own] = [value.toLowerCase(), authority.toLowerCase()];
-  if (given === own || given === own.replace(/:\d+$/, "") || given === `${own}:${protocol === "https:" ? 443 : 80}`) return;
+  if (given === own || given === own.replace(/:\d+$/, "") || given === `${own}:${protocol === "https:" ? 443 : 80}`)
+    return;
   throw new TypeError("a header `host` that names another server isn't supported; use that server's URL");
 }
 
@@ -50,8 +54,9 @@ export function findHeader(pairs, name) {
   for (let at = 0; at < pairs.length; at++) if (pairs[at][0] === name) return receivedText(pairs[at][1]);
 }
 
-/** Returns the list inside: pairs of a lowercase name and a value. */
+/** Returns the list inside a Headers object, without copying it: pairs of a lowercase name and a value. */
 export let pairsOf;
+/** A value is bytes if it comes from exchange.js, and text if it comes from shortcut.js. */
 export const receivedText = (value) => (typeof value === "string" ? value : decodeLatin1(value));
 /** Creates headers from the host's pairs. Their values are bytes or texts. */
 export let receivedHeaders;
@@ -63,7 +68,9 @@ export class Headers {
     if (headers == null) return;
     if (#pairs in headers) this.#pairs = headers.#pairs.slice();
     else if (Symbol.iterator in headers) for (const [name, value] of headers) this.append(name, value);
-    else for (let names = Object.keys(headers), at = 0; at < names.length; at++) this.append(names[at], headers[names[at]]);
+    else
+      for (let names = Object.keys(headers), at = 0; at < names.length; at++)
+        this.append(names[at], headers[names[at]]);
   }
 
   static {

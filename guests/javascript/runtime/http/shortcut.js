@@ -1,7 +1,8 @@
 // Sends a request with one call of the host, instead of the thirty that wasi:http needs.
 //
-// That call blocks until the response is complete. So it's only for the usual small POST, and only while the handler
-// waits for nothing else. Downloads remain streams.
+// This is only for speed. That call blocks until the response is complete, so it would delay timers and other requests,
+// and can't be aborted. We use it only while the handler waits for nothing else, and only for the usual small POST: the
+// response to a GET may be a large download, which must remain a stream.
 import host from "pumphouse:handler/http@1.0.0";
 
 import { CONNECTION_HEADERS } from "./exchange.js";
@@ -9,7 +10,10 @@ import { rememberLast } from "./headers.js";
 
 const MAX_BODY_BYTES = 64 * 1024;
 
-/** The host would send characters outside of ASCII as UTF-8. */
+/**
+ * Other headers need exchange.js. It removes those about the connection, and sends Latin-1, where this would send
+ * UTF-8.
+ */
 const fitsHeader = rememberLast((name, value) => !CONNECTION_HEADERS.has(name) && !/[\x80-\xff]/.test(value));
 
 export function fitsShortcut({ method, body, signal }, headers) {

@@ -1,3 +1,5 @@
+// The usual text for each HTTP status. wasi:http passes on only the number.
+
 export const STATUS_CODES = {
   100: "Continue",
   101: "Switching Protocols",

@@ -1,22 +1,27 @@
-// Unpacks the body of a response.
+// Decompresses the body of a response, as its header `content-encoding` says.
 import { Readable, pipeline } from "readable-stream";
 
 import { createUnzip, gzipSync } from "../../node/zlib.js";
 import { receivedText } from "./headers.js";
 
-/** A piece is unpacked in one step, and can grow a thousand times. */
+/** A piece is unpacked in one step, and can grow a thousand times. A large one could fill the instance's memory. */
 const MAX_PIECE_BYTES = 2048;
 
 /** Returns a stream, or the download if nothing needs unpacking. */
 export function unpack(download, headers) {
-  const encoding = headers.flatMap(([name, value]) => (name === "content-encoding" ? receivedText(value) : [])).join(", ");
+  const encoding = headers
+    .flatMap(([name, value]) => (name === "content-encoding" ? receivedText(value) : []))
+    .join(", ");
+  // A comma means that there are several layers.
   if (/^(br|zstd)$|,/i.test(encoding)) {
-    const error = new TypeError(`the response has the encoding "${encoding}", and only one layer of gzip or deflate is supported`);
+    const error = new TypeError(
+      `the response has the encoding "${encoding}", and only one layer of gzip or deflate is supported`,
+    );
     return new ReadableStream({ start: (stream) => stream.error(error) });
   }
   if (!/^(gzip|x-gzip|deflate)$/i.test(encoding)) return download;
 
-  // Readers get the errors from the last stream.
+  // The callback can ignore errors, because the reader gets them from the last stream.
   const unpacked = pipeline(Readable.from(split(download.toStream()), { objectMode: false }), createUnzip(), () => {});
   return ReadableStream.from(unpacked);
 }

@@ -1,8 +1,12 @@
 // Converts parameters to PostgreSQL's text format, as the package pg does.
 import { toBytes } from "../text.js";
 
+// A parameter names its type by an OID, PostgreSQL's number for it. With 0, the server infers the type.
 const INFERRED = 0;
-/** The host passes such bytes as text, unless the server expects a bytea. */
+/**
+ * PostgreSQL's type `unknown`. The host passes such bytes as text, unless the server expects a bytea. If we named
+ * bytea, a text column would silently store their hexadecimal digits.
+ */
 const UNTYPED_BYTES = 705;
 
 const isBytes = (value) => ArrayBuffer.isView(value) || value instanceof ArrayBuffer;

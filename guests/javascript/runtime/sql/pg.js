@@ -1,4 +1,7 @@
-// Replaces the package pg. All pools and clients use the handler's database, whatever their options say.
+// Replaces the package pg, which needs sockets. Libraries that build on it, such as Kysely and Drizzle, run unchanged.
+//
+// The host has the connection, so all pools and clients use the handler's database, whatever their options say. A
+// statement goes through session.js to statement.js. parameters.js and types.js convert the values.
 import EventEmitter from "../../node/events.js";
 import { isLoading, throwIfLoading } from "../event-loop.js";
 import { toParameter } from "./parameters.js";
@@ -14,12 +17,13 @@ export const defaults = {};
 export const escapeIdentifier = (name) => `"${name.replaceAll('"', '""')}"`;
 
 export function escapeLiteral(text) {
+  // Doubles quotes and backslashes. In a literal that starts with E, two backslashes always mean one.
   const quoted = `'${text.replace(/['\\]/g, "$&$&")}'`;
   return text.includes("\\") ? ` E${quoted}` : quoted;
 }
 
-/** Each method returns a promise, or takes a callback. */
-function answer(promise, callback) {
+/** Each method of pg returns a promise, unless it gets a callback. */
+function promiseOrCallback(promise, callback) {
   if (typeof callback !== "function") return promise;
   promise.then((value) => callback(null, value), callback);
 }
@@ -33,26 +37,33 @@ export class Client extends EventEmitter {
   }
 
   connect(callback) {
-    return answer(Promise.resolve(this), callback);
+    return promiseOrCallback(Promise.resolve(this), callback);
   }
 
   query(query, values, callback) {
     if (typeof values === "function") return this.query(query, undefined, values);
-    if (typeof query?.submit === "function") throw new TypeError("cursors and streams aren't supported; use LIMIT, or DECLARE and FETCH");
-    return answer(this.#query(typeof query === "string" ? { text: query } : query, values), callback);
+    if (typeof query?.submit === "function")
+      throw new TypeError("cursors and streams aren't supported; use LIMIT, or DECLARE and FETCH");
+    return promiseOrCallback(this.#query(typeof query === "string" ? { text: query } : query, values), callback);
   }
 
   async #query(query, values) {
     throwIfLoading("query()");
     values ??= query?.values ?? [];
-    if (typeof query?.text !== "string" || !Array.isArray(values)) throw new TypeError("query() takes a statement and an array of values");
+    if (typeof query?.text !== "string" || !Array.isArray(values))
+      throw new TypeError("query() takes a statement and an array of values");
 
     const result = await currentSession().query(this, query.text, Array.from(values, toParameter));
     return toResult(result, query.types ?? this.#types, query.rowMode);
   }
 
   end(callback) {
-    return answer(currentSession().disconnect(this).then(() => {}), callback);
+    return promiseOrCallback(
+      currentSession()
+        .disconnect(this)
+        .then(() => {}),
+      callback,
+    );
   }
 }
 
@@ -72,8 +83,11 @@ export class Pool extends EventEmitter {
     return Object.assign(client, { release: () => void client.end() });
   }
 
-  /** Listeners prepare a connection, such as with `SET search_path`, and that lasts only for one call. */
-  #announce(client) {
+  /**
+   * Emits "connect" once in each call. Listeners prepare a connection, for example with `SET search_path`. That lasts
+   * only for one call, so emitting it once per pool would leave later calls unprepared.
+   */
+  #emitConnect(client) {
     if (isLoading() || this.#session === currentSession()) return;
     this.#session = currentSession();
     this.emit("connect", client);
@@ -81,12 +95,12 @@ export class Pool extends EventEmitter {
 
   connect(callback) {
     const client = this.#createClient();
-    this.#announce(client);
-    return answer(Promise.resolve(client), callback && ((error) => callback(error, client, client.release)));
+    this.#emitConnect(client);
+    return promiseOrCallback(Promise.resolve(client), callback && ((error) => callback(error, client, client.release)));
   }
 
   query(query, values, callback) {
-    this.#announce(this.#client);
+    this.#emitConnect(this.#client);
     return this.#client.query(query, values, callback);
   }
 

@@ -1,17 +1,22 @@
 // Shares the call's one transaction between clients.
 //
-// A client's own transaction is a savepoint. Rolling it back undoes everything that ran since, so other clients wait
-// until it ends.
+// The host runs all statements of a call in one transaction, and commits that if the handler acknowledges. So a
+// client's BEGIN, COMMIT and ROLLBACK must not reach the server. We imitate them with a savepoint.
+//
+// Rolling back to a savepoint undoes everything that ran since, whichever client ran it. So while one client has a
+// transaction, the statements of the others wait.
 import { openResources } from "../event-loop.js";
 import { createError, execute } from "./statement.js";
 
 const SAVEPOINT = "pumphouse_client";
 
-/** The host refuses other forms, such as `COMMIT AND CHAIN`. */
-const BEGIN = /^\s*(?:begin(?:\s+work|\s+transaction)?|start\s+transaction)(\s+(?:isolation|read|not|deferrable)\b[a-z,\s]*)?[\s;]*$/i;
+/** The statements that we imitate. Other forms, such as `COMMIT AND CHAIN`, reach the host, which refuses them. */
+const BEGIN =
+  /^\s*(?:begin(?:\s+work|\s+transaction)?|start\s+transaction)(\s+(?:isolation|read|not|deferrable)\b[a-z,\s]*)?[\s;]*$/i;
 const COMMIT = /^\s*(?:commit|end)(?:\s+work|\s+transaction)?[\s;]*$/i;
 const ROLLBACK = /^\s*(?:rollback|abort)(?:\s+work|\s+transaction)?[\s;]*$/i;
 
+// PostgreSQL's error codes.
 const IN_FAILED_TRANSACTION = "25P02";
 const ACTIVE_TRANSACTION = "25001";
 
@@ -52,9 +57,13 @@ class Session {
     return waiting.length > 0;
   }
 
+  /** Called before an ack. Throws if that would commit changes that the handler hasn't committed, or wanted to undo. */
   checkAck() {
     if (this.#failure) throw this.#failure;
-    if (this.#owner) throw new Error("the handler answered inside a transaction, so nothing is committed; is a COMMIT or an `await` missing?");
+    if (this.#owner)
+      throw new Error(
+        "the handler answered inside a transaction, so nothing is committed; is a COMMIT or an `await` missing?",
+      );
   }
 
   close() {
@@ -71,6 +80,7 @@ class Session {
       const task = { client, action, resolve, reject };
       if (!this.#mayRun(client)) return void this.#waiting.push(task);
 
+      // If this task ends a transaction, the waiting ones run after it.
       for (let next = task; next; next = this.#takeNext()) {
         try {
           next.resolve(next.action());
@@ -98,9 +108,11 @@ class Session {
     try {
       return execute(text, parameters);
     } catch (error) {
-      // With pg, a failed statement outside of a transaction doesn't affect the next one.
+      // With the real pg, a failed statement outside of a transaction doesn't affect the next one. Here it does, and
+      // the server's error would mention a transaction that the handler never began.
       if (error.code !== IN_FAILED_TRANSACTION || this.#owner) throw error;
-      const message = "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and ROLLBACK";
+      const message =
+        "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and ROLLBACK";
       throw createError({ code: error.code, message });
     }
   }
@@ -131,7 +143,10 @@ class Session {
     } catch (error) {
       if (error.code !== IN_FAILED_TRANSACTION) throw error;
       this.#rollBack();
-      throw createError({ code: error.code, message: "the transaction was rolled back, because one of its statements failed" });
+      throw createError({
+        code: error.code,
+        message: "the transaction was rolled back, because one of its statements failed",
+      });
     }
     this.#owner = undefined;
     return { command: "COMMIT" };

@@ -27,12 +27,15 @@ export function toResult({ columns = [], rows = [], command, rowCount }, types, 
   const fields = columns.map(({ name, typeOid }) => ({ name, dataTypeID: typeOid >>> 0, format: "text" }));
   const parsers = fields.map(({ dataTypeID }) => types.getTypeParser(dataTypeID, "text"));
   const keys = fields.map(({ name }, at) => (rowMode === "array" ? at : name));
-  // In a copy of this, a column named `__proto__` is an ordinary property.
+  // Rows start as copies of this. Otherwise, assigning a column named `__proto__` would change the row's prototype.
   const empty = Object.fromEntries(keys.map((key) => [key, null]));
 
   function toRow(values) {
     const row = rowMode === "array" ? [] : { ...empty };
-    for (let at = 0; at < keys.length; at++) row[keys[at]] = values[at] == null ? null : (0, parsers[at])(values[at]);
+    for (let at = 0; at < keys.length; at++) {
+      const parse = parsers[at];
+      row[keys[at]] = values[at] == null ? null : parse(values[at]);
+    }
     return row;
   }
   return { command, rowCount: COUNTED.has(command) ? Number(rowCount) : null, rows: rows.map(toRow), fields };

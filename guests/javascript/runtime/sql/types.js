@@ -3,7 +3,10 @@ import { asBuffer } from "../../node/buffer.js";
 
 const asText = (text) => text;
 
-/** Each type's OID, the OID of its arrays, and its parser. Unlike in pg, an array of NUMERIC keeps all digits. */
+/**
+ * Each type's OID (PostgreSQL's number for it), the OID of its arrays, and its parser. INT8 and NUMERIC stay text,
+ * because a number would lose digits. Unlike in pg, so do the items of an array of NUMERIC.
+ */
 const TYPES = {
   BOOL: [16, 1000, (text) => text === "t"],
   BYTEA: [17, 1001, (text) => asBuffer(Uint8Array.fromHex(text.slice(2)))],
@@ -43,12 +46,14 @@ for (const [name, [oid, arrayOid, parse]] of Object.entries(TYPES)) {
 
 export const getTypeParser = (oid) => parsers.get(Number(oid)) ?? asText;
 
+/** As in pg, `format` may be left out. */
 export function setTypeParser(oid, format, parse = format) {
   if (format !== "binary") parsers.set(Number(oid), parse);
 }
 
+/** Parses a text such as `{{1,NULL},{"a b",c}}`. It may start with bounds, as in `[0:1]={1,2}`. */
 function parseArray(text, parseElement) {
-  // The text may start with bounds, as in `[0:1]={1,2}`.
+  // The arrays whose closing brace hasn't come yet, innermost last. The first only receives the result.
   const open = [[]];
   for (let at = text.indexOf("{"); at < text.length; at++) {
     const items = open.at(-1);
@@ -71,6 +76,7 @@ function parseArray(text, parseElement) {
   return open[0][0];
 }
 
+/** For example, `2024-01-31 12:30:00.123456+05:30`. Everything after the day is optional. */
 const DATE = /^(\d+)-(\d\d)-(\d\d)(?: (\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:([+-])([\d:]+))?)?( BC)?$/;
 
 /** Cuts off microseconds. A value without a time zone is in UTC, which is a handler's local time. */
@@ -80,6 +86,7 @@ function parseDate(text) {
   if (!found) throw new Error("can't read a date that isn't in the ISO format; don't change DateStyle");
 
   const [, year, month, day, hour = 0, minute = 0, second = 0, fraction = "", sign, zone = "", isBC] = found;
+  // In seconds. The zone has hours, and perhaps minutes and seconds.
   const offset = zone.split(":").reduce((sum, part, at) => sum + part * 60 ** (2 - at), 0) * (sign === "-" ? -1 : 1);
 
   // Date.UTC would take the years up to 99 for 1900 and later.
@@ -94,6 +101,7 @@ function parsePoint(text) {
   return { x, y };
 }
 
+/** For example, `1 year 2 mons 3 days -04:05:06.7`. Each part is optional. */
 const INTERVAL = /^(?:(\S+) years? ?)?(?:(\S+) mons? ?)?(?:(\S+) days? ?)?(?:([+-]?)(\d+):(\d\d):(\d\d)(?:\.(\d+))?)?$/;
 
 /** Has the units that aren't zero, from `years` to `milliseconds`. */
@@ -113,6 +121,10 @@ class Interval {
   }
 
   toPostgres() {
-    return Object.entries(this).map(([unit, count]) => `${count} ${unit}`).join(" ") || "0";
+    return (
+      Object.entries(this)
+        .map(([unit, count]) => `${count} ${unit}`)
+        .join(" ") || "0"
+    );
   }
 }
