@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use pumphouse_broker_common::Brokers;
-use pumphouse_contract::Severity;
+use pumphouse_contract::{Severity, TextError};
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_reader::{Secret, SecretError};
 
@@ -60,7 +60,7 @@ pub fn check(
     path: &Path,
     brokers: &Brokers,
     check_url: Option<CheckDatabaseUrl>,
-    check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
+    check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, TextError>,
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, brokers, |config, report| {
         report.check_files();

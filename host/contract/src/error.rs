@@ -18,6 +18,18 @@ impl TextError {
     }
 }
 
+impl From<&str> for TextError {
+    fn from(text: &str) -> Self {
+        Self::new(text)
+    }
+}
+
+impl From<TextError> for String {
+    fn from(error: TextError) -> Self {
+        error.0
+    }
+}
+
 /// Creates a [`TextError`] from the arguments of `format!`.
 #[macro_export]
 macro_rules! text_error {

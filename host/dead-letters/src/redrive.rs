@@ -230,7 +230,7 @@ impl<'a> Redriver<'a> {
     fn decode(&self, letter: DeadLetter, pump: &Pump) -> Result<DeadLetter, String> {
         let error = match pump.subscription().source.decode_again(&letter.message) {
             Some(Ok(message)) => return Ok(DeadLetter { message, ..letter }),
-            Some(Err(error)) => format!(" ({})", shorten(&error, MAX_TEXT_BYTES)),
+            Some(Err(error)) => format!(" ({})", shorten(&error.to_string(), MAX_TEXT_BYTES)),
             None => String::new(),
         };
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_contract::{Message, Outgoing, RejectionMetadata};
+use pumphouse_contract::{Message, Outgoing, RejectionMetadata, TextError};
 use pumphouse_store::dead_letters::{DeadLetter, Index};
 
 /// A rejection destination that records each confirmed dead letter in the index.
@@ -50,7 +50,7 @@ impl Sink for IndexingSink {
         })
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         self.sink.check(message)
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 
-use pumphouse_contract::Fault;
+use pumphouse_contract::{Fault, TextError};
 
 use crate::util::{escape, format_size};
 
@@ -35,7 +35,7 @@ pub enum SandboxError {
     Cache(PathBuf, io::Error),
     /// The process for a tenant's handlers doesn't start.
     #[error("{0}; if you trust all handlers, set `host.isolation = \"none\"`")]
-    Worker(String),
+    Worker(TextError),
     /// The operating system couldn't start a thread.
     #[error("can't start thread {0}: {1}")]
     Thread(&'static str, io::Error),

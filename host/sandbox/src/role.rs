@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{AwsKeys, AwsRole, Sts};
 use pumphouse_http::AwsEndpoint;
 use tokio::runtime::Handle;
@@ -161,7 +162,7 @@ struct Renewer {
 
 impl Renewer {
     async fn run(self, sts: Option<Arc<dyn Sts>>) {
-        let Some(sts) = sts else { return self.report_failure(NO_STS) };
+        let Some(sts) = sts else { return self.report_failure(&NO_STS.into()) };
 
         let mut retry_delay = MIN_RETRY_DELAY;
         loop {
@@ -180,7 +181,7 @@ impl Renewer {
     }
 
     /// Gives the handler new keys, and returns when to renew them.
-    fn publish(&self, keys: AwsKeys) -> Result<SystemTime, String> {
+    fn publish(&self, keys: AwsKeys) -> Result<SystemTime, TextError> {
         let lifetime = keys.expires.duration_since(SystemTime::now());
         let lifetime = lifetime.map_err(|_| "the new keys have expired; check the host's clock")?;
 
@@ -201,7 +202,7 @@ impl Renewer {
     }
 
     /// Logs only the first of several failures in a row.
-    fn report_failure(&self, error: &str) {
+    fn report_failure(&self, error: &TextError) {
         let problem = format!("can't assume {}: {error}", self.role.arn);
         if self.shared.state.borrow().error.is_none() {
             tracing::warn!(handler = self.handler, problem, "AWS role not assumed");

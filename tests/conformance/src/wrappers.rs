@@ -13,7 +13,7 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
     SettleError, SettleFailure, Settlement, Sink, Source,
 };
-use pumphouse_contract::{Delivery, Message, Outgoing, Receipt};
+use pumphouse_contract::{Delivery, Message, Outgoing, Receipt, TextError};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
@@ -214,7 +214,7 @@ impl Source for RecordingSource {
         self.inner.extend(receipt, lease)
     }
 
-    fn decode_again(&self, message: &Message) -> Option<Result<Message, String>> {
+    fn decode_again(&self, message: &Message) -> Option<Result<Message, TextError>> {
         self.inner.decode_again(message)
     }
 
@@ -284,7 +284,7 @@ impl Sink for FaultySink {
         Box::pin(self.publish_or_fail(message))
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         self.inner.check(message)
     }
 

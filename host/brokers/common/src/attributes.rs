@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::{HeaderValue, Message, Outgoing, RejectionMetadata};
+use pumphouse_contract::{
+    HeaderValue, Message, Outgoing, RejectionMetadata, TextError, text_error,
+};
 use sha2::{Digest, Sha256};
 
 use crate::packed::{Packed, trailer_marker, value_to_text};
@@ -90,7 +92,7 @@ impl AttributeRules {
         message: &Outgoing,
         mut attributes: Vec<Attribute>,
         original_key: Option<String>,
-    ) -> Result<(Vec<Attribute>, Bytes), String> {
+    ) -> Result<(Vec<Attribute>, Bytes), TextError> {
         let content_type = message.content_type.as_deref().map(HeaderValue::from);
         let content_type = content_type.iter().map(|value| (CONTENT_TYPE, value));
         let headers = content_type.chain(message.headers.iter());
@@ -104,7 +106,7 @@ impl AttributeRules {
                     HeaderValue::Text(text) if is_earlier_json && !is_duplicate => text,
                     _ => self
                         .check_header(name, value, is_duplicate)
-                        .map_err(|problem| format!("header {name:?}: {problem}"))?,
+                        .map_err(|problem| text_error!("header {name:?}: {problem}"))?,
                 };
                 attributes.push((name.to_owned(), text.to_owned()));
             }
@@ -192,7 +194,7 @@ impl AttributeRules {
         name: &str,
         value: &'a HeaderValue,
         is_duplicate: bool,
-    ) -> Result<&'a str, String> {
+    ) -> Result<&'a str, TextError> {
         let text = value.as_str().ok_or("the value is binary, and the broker accepts only text")?;
         (self.check)(name, text)?;
         if is_duplicate {
@@ -205,19 +207,23 @@ impl AttributeRules {
             return Err("the value is empty, and the broker would drop it".into());
         }
         match self.max_value_bytes {
-            Some(max) if text.len() > max => Err(format!("the value is longer than {max} bytes")),
+            Some(max) if text.len() > max => {
+                Err(text_error!("the value is longer than {max} bytes"))
+            }
             _ => Ok(text),
         }
     }
 
-    fn check_total(&self, attributes: &[Attribute]) -> Result<(), String> {
+    fn check_total(&self, attributes: &[Attribute]) -> Result<(), TextError> {
         let (used, max) = (self.total.total_cost(attributes), self.total.max());
         match self.total {
             _ if used <= max => Ok(()),
             TotalLimit::Count(_) => {
-                Err(format!("too many headers: {used} attributes, limit {max}"))
+                Err(text_error!("too many headers: {used} attributes, limit {max}"))
             }
-            TotalLimit::Bytes(_) => Err(format!("headers too large: {used} bytes, limit {max}")),
+            TotalLimit::Bytes(_) => {
+                Err(text_error!("headers too large: {used} bytes, limit {max}"))
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use pumphouse_broker_common::{
     OpenError, OpenSource, Provision, Section, SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Queues, Sink};
-use pumphouse_contract::with_causes;
+use pumphouse_contract::{TextError, text_error, with_causes};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::{is_name, one_of, string};
 
@@ -79,9 +79,9 @@ impl Broker for EmbeddedBroker {
     }
 }
 
-fn parse_queue(name: &str) -> Result<String, String> {
+fn parse_queue(name: &str) -> Result<String, TextError> {
     if !is_name(name, "-_.", MAX_QUEUE_LEN) {
-        return Err(format!(
+        return Err(text_error!(
             "invalid queue name {name:?}; use letters, digits, `-`, `_` and `.`, at most {MAX_QUEUE_LEN}"
         ));
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, shorten};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_contract::{Headers, Message, Outgoing};
+use pumphouse_contract::{Headers, Message, Outgoing, TextError, text_error};
 
 use crate::backend::Backend;
 use crate::error::{NO_SUCH_QUEUE, StoreError};
@@ -47,26 +47,10 @@ impl QueueSink {
         PublishError::Full(self.name.clone(), error.to_string())
     }
 
-    fn check_limits(&self, outgoing: &Outgoing) -> Result<(), String> {
-        let Outgoing { headers, content_type, ordering_key, body, delay, .. } = outgoing;
-        let size = size_of_parts(body, headers, [content_type, ordering_key]);
-        let max_size = self.backend.quota.limits.message_bytes;
-        if size > max_size {
-            return Err(format!("message too large: {size} bytes, limit {max_size}"));
-        }
-
-        match delay {
-            Some(delay) if *delay > MAX_DELAY => {
-                Err(format!("delay too long: {delay:?}, limit 7 days"))
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Checks the message, gives it an id, and adds the metadata of a rejection.
     fn prepare(&self, queue: &Queue, outgoing: Outgoing) -> Result<NewMessage, PublishError> {
-        self.check_limits(&outgoing)
-            .map_err(|text| PublishError::Refused(self.name.clone(), text))?;
+        self.check(&outgoing)
+            .map_err(|error| PublishError::Refused(self.name.clone(), error.into()))?;
 
         let published_at = self.backend.clock.wall();
         let admission = admission_of(&outgoing);
@@ -141,6 +125,22 @@ impl Sink for QueueSink {
         crate::source::CAPABILITIES.system
     }
 
+    fn check(&self, outgoing: &Outgoing) -> Result<(), TextError> {
+        let Outgoing { headers, content_type, ordering_key, body, delay, .. } = outgoing;
+        let size = size_of_parts(body, headers, [content_type, ordering_key]);
+        let max_size = self.backend.quota.limits.message_bytes;
+        if size > max_size {
+            return Err(text_error!("message too large: {size} bytes, limit {max_size}"));
+        }
+
+        match delay {
+            Some(delay) if *delay > MAX_DELAY => {
+                Err(text_error!("delay too long: {delay:?}, limit 7 days"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn max_message_bytes(&self) -> Option<usize> {
         Some(self.backend.quota.limits.message_bytes)
     }
@@ -157,10 +157,6 @@ impl Sink for QueueSink {
                 Err(error) => Err(self.unavailable(&error)),
             }
         })
-    }
-
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
-        self.check_limits(message)
     }
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {

@@ -14,7 +14,7 @@ use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
-use pumphouse_contract::Clock;
+use pumphouse_contract::{Clock, TextError};
 use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
@@ -50,7 +50,7 @@ pub enum PubsubError {
     Endpoint(String),
     /// There are no credentials, or they are invalid.
     #[error("pubsub has no credentials: {0}")]
-    Credentials(String),
+    Credentials(TextError),
     /// A standard variable can't be used.
     #[error(transparent)]
     Variable(#[from] InvalidVariable),

@@ -8,6 +8,7 @@ use pumphouse_broker_common::{
     SourceConfig, SubscriptionView, Timeouts,
 };
 use pumphouse_contract::ports::Capabilities;
+use pumphouse_contract::{TextError, text_error};
 use pumphouse_reader::parser::{boolean, integer, is_name, one_of, string, url};
 use pumphouse_reader::{Code, Parser, Problem, Report, Table};
 
@@ -194,7 +195,7 @@ fn resource(kind: &'static str) -> Parser<String> {
     let full_name = format!("`projects/PROJECT/{kind}s/ID`");
     string(&format!("{kind} id or {full_name}"), move |text| {
         let id = find_id(text, kind)
-            .ok_or_else(|| format!("invalid name {text:?}; use an id or {full_name}"))?;
+            .ok_or_else(|| text_error!("invalid name {text:?}; use an id or {full_name}"))?;
         check_id(id)?;
         Ok(text.to_owned())
     })
@@ -209,7 +210,7 @@ fn service_account() -> Parser<String> {
             Some((user, domain)) if is_part(user) && is_part(domain) => {
                 Ok(format!("serviceAccount:{address}"))
             }
-            _ => Err(format!("invalid service account {text:?}")),
+            _ => Err(text_error!("invalid service account {text:?}")),
         }
     })
 }
@@ -225,23 +226,23 @@ fn find_id<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
     }
 }
 
-fn check_id(id: &str) -> Result<(), String> {
+fn check_id(id: &str) -> Result<(), TextError> {
     let starts_with_letter = id.starts_with(|c: char| c.is_ascii_alphabetic());
     if id.len() < MIN_ID_LEN || !is_name(id, "-._~+%", MAX_ID_LEN) || !starts_with_letter {
-        return Err(format!(
+        return Err(text_error!(
             "invalid id {id:?}; use {MIN_ID_LEN} to {MAX_ID_LEN} letters, digits, `-`, `.`, `_`, `~`, `+` and `%`, starting with a letter"
         ));
     }
     if id.starts_with("goog") {
-        return Err(format!("invalid id {id:?}; Google reserves ids that start with `goog`"));
+        return Err(text_error!("invalid id {id:?}; Google reserves ids that start with `goog`"));
     }
     Ok(())
 }
 
 /// Accepts more than Google does: emulators allow it, and some old ids start with a domain.
-fn parse_project(id: &str) -> Result<String, String> {
+fn parse_project(id: &str) -> Result<String, TextError> {
     if !is_name(id, "-.:_", MAX_ID_LEN) {
-        return Err(format!("invalid project id {id:?}"));
+        return Err(text_error!("invalid project id {id:?}"));
     }
     Ok(id.to_owned())
 }

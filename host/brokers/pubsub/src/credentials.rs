@@ -11,7 +11,7 @@ use google_cloud_auth::credentials::{
 use google_cloud_gax::error::CredentialsError;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
-use pumphouse_contract::with_causes;
+use pumphouse_contract::{TextError, text_error, with_causes};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -45,7 +45,7 @@ pub(crate) fn anonymous() -> Credentials {
 
 /// Uses the configured file. Without one, uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of
 /// `gcloud auth`, or the metadata server.
-pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credentials, String> {
+pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credentials, TextError> {
     let watched = configured_file.clone().or_else(default_file);
     let files = WatchedFiles::new(watched.into_iter().collect()).await;
     let credentials = load(configured_file.as_deref())?;
@@ -67,11 +67,11 @@ pub(crate) fn default_file() -> Option<PathBuf> {
     Some(folder.join(USER_FILE))
 }
 
-fn load(configured_file: Option<&Path>) -> Result<Credentials, String> {
+fn load(configured_file: Option<&Path>) -> Result<Credentials, TextError> {
     if let Some(path) = configured_file {
         let text = std::fs::read_to_string(path).map_err(describe);
         let credentials = text.and_then(|text| from_json(&text));
-        return credentials.map_err(|problem| format!("{}: {problem}", path.display()));
+        return credentials.map_err(|problem| text_error!("{}: {problem}", path.display()));
     }
 
     if variable(KEY_FILE).is_none()
@@ -143,8 +143,8 @@ impl fmt::Debug for RotatingCredentials {
     }
 }
 
-pub(crate) fn from_json(text: &str) -> Result<Credentials, String> {
-    let json: Value = serde_json::from_str(text).map_err(|_| "not valid JSON".to_owned())?;
+pub(crate) fn from_json(text: &str) -> Result<Credentials, TextError> {
+    let json: Value = serde_json::from_str(text).map_err(|_| "not valid JSON")?;
     let kind = json.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     match kind.as_str() {
         "service_account" => service_account::Builder::new(json).build().map_err(describe),
@@ -153,15 +153,15 @@ pub(crate) fn from_json(text: &str) -> Result<Credentials, String> {
         "impersonated_service_account" => {
             impersonated::Builder::new(json).build().map_err(describe)
         }
-        other => Err(format!(
+        other => Err(text_error!(
             "unknown type {other:?}; expected service_account, authorized_user, external_account or \
              impersonated_service_account"
         )),
     }
 }
 
-fn describe(error: impl std::error::Error) -> String {
-    with_causes(&error)
+fn describe(error: impl std::error::Error) -> TextError {
+    TextError::new(with_causes(&error))
 }
 
 /// Adds an access token to a request. Fetches a new one if necessary.

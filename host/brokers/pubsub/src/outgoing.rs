@@ -24,7 +24,7 @@
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{AttributeRules, TotalLimit, hash_key, metadata_to_send};
-use pumphouse_contract::Outgoing;
+use pumphouse_contract::{Outgoing, TextError, text_error};
 
 const MAX_ATTRIBUTES: usize = 100;
 const MAX_NAME_BYTES: usize = 256;
@@ -72,9 +72,9 @@ impl WireMessage {
 }
 
 /// Converts a message. The error says why Pub/Sub would refuse it.
-pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, String> {
+pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, TextError> {
     if message.delay.is_some() {
-        return Err("Pub/Sub can't delay messages".to_owned());
+        return Err("Pub/Sub can't delay messages".into());
     }
 
     let has_metadata = metadata_to_send(&message).is_some();
@@ -90,7 +90,7 @@ pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, String> {
     let wire = WireMessage { data, attributes, key };
     let max = if has_metadata { MAX_REQUEST_BYTES - REQUEST_OVERHEAD } else { MAX_REQUEST_BYTES };
     if wire.size() > max {
-        return Err(format!(
+        return Err(text_error!(
             "message too large: {} bytes with attributes, limit {max}",
             wire.size()
         ));

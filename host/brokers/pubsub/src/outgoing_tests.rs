@@ -181,7 +181,7 @@ fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
         assert_eq!((wire.attributes.len(), wire.data), (names, message.body));
     }
     let body = Bytes::from(vec![b'b'; MAX_REQUEST_BYTES + 1]);
-    let text = encode(Outgoing { body, ..Outgoing::default() }).expect_err("too large");
+    let text = encode(Outgoing { body, ..Outgoing::default() }).expect_err("too large").to_string();
     assert!(text.contains("10000000"), "{text}");
 }
 
@@ -202,7 +202,7 @@ fn c_11_a_key_that_is_too_long_is_hashed_and_kept() {
 fn an_ordinary_message_is_sent_unchanged_or_refused() {
     let sent = |headers: Headers| encode(sample_message(headers));
     assert_eq!(sent(numbered_headers(100)).map(|wire| wire.attributes.len()), Ok(100));
-    let refused = |headers: Headers| sent(headers).expect_err("refused");
+    let refused = |headers: Headers| sent(headers).expect_err("refused").to_string();
     assert!(refused(numbered_headers(101)).contains("101 attributes"));
     assert!(refused([("twice", "1"), ("twice", "2")].into_iter().collect()).contains("\"twice\""));
     assert!(refused([(PACKED, "{}")].into_iter().collect()).contains("\"pumphouse\""));

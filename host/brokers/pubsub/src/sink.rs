@@ -7,8 +7,8 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, Pubs
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
 use pumphouse_broker_common::{ErrorKind, ProvisionError, with_timeout};
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
 use tonic::{Code, Status};
 
 use crate::calls::{CallError, from_status};
@@ -150,7 +150,7 @@ impl Sink for PubsubSink {
         Box::pin(self.send(message))
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         encode(message.clone()).map(drop)
     }
 

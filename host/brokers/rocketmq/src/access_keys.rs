@@ -3,7 +3,7 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use pumphouse_contract::with_causes;
+use pumphouse_contract::{TextError, with_causes};
 use pumphouse_reader::{Secret, SecretError, Setting};
 
 use crate::{Access, Rocketmq};
@@ -21,11 +21,11 @@ pub struct AccessKeys {
 }
 
 impl AccessKeys {
-    pub(crate) async fn read(&self) -> Result<Access, String> {
+    pub(crate) async fn read(&self) -> Result<Access, TextError> {
         let keys = self.clone();
         match tokio::task::spawn_blocking(move || keys.resolve()).await {
-            Ok(access) => access.map_err(|error| with_causes(&error)),
-            Err(error) => Err(error.to_string()),
+            Ok(access) => access.map_err(|error| TextError::new(with_causes(&error))),
+            Err(error) => Err(TextError::new(error)),
         }
     }
 

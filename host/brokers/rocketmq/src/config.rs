@@ -7,6 +7,7 @@ use pumphouse_broker_common::{
     ConnectionConfig, Endpoint, Provision, Resource, Section, Settings, SinkConfig, SourceConfig,
     Timeouts,
 };
+use pumphouse_contract::{TextError, text_error};
 use pumphouse_reader::parser::{as_strings, is_name, one_of, string};
 use pumphouse_reader::{Code, Parser, Problem, Secret, Setting, Table};
 
@@ -198,39 +199,43 @@ fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &st
     }
 }
 
-fn parse_topic(name: &str) -> Result<String, String> {
+fn parse_topic(name: &str) -> Result<String, TextError> {
     if let Some((_, group)) = split_group_topic(name) {
         return parse_group(group).map(|_| name.to_owned());
     }
     if RESERVED_TOPICS.contains(&name) || name.to_ascii_lowercase().starts_with("rmq_sys_") {
-        return Err(format!("{name:?} is reserved by the broker"));
+        return Err(text_error!("{name:?} is reserved by the broker"));
     }
     parse_name(name, "topic", MAX_TOPIC_LEN)
 }
 
-fn parse_group(name: &str) -> Result<String, String> {
+fn parse_group(name: &str) -> Result<String, TextError> {
     parse_name(name, "consumer group", MAX_GROUP_LEN)
 }
 
-fn parse_name(name: &str, kind: &str, max_len: usize) -> Result<String, String> {
+fn parse_name(name: &str, kind: &str, max_len: usize) -> Result<String, TextError> {
     if name.contains('%') {
-        Err(format!("invalid {kind} {name:?}; set the namespace with `rocketmq.namespace` instead"))
+        Err(text_error!(
+            "invalid {kind} {name:?}; set the namespace with `rocketmq.namespace` instead"
+        ))
     } else if is_name(name, "-_", max_len) {
         Ok(name.to_owned())
     } else {
-        Err(format!("invalid {kind} {name:?}; use letters, digits, `-` and `_`, at most {max_len}"))
+        Err(text_error!(
+            "invalid {kind} {name:?}; use letters, digits, `-` and `_`, at most {max_len}"
+        ))
     }
 }
 
 /// Normalizes tags to `a || b`.
-fn parse_tags(text: &str) -> Result<String, String> {
+fn parse_tags(text: &str) -> Result<String, TextError> {
     let tags: Vec<&str> = text.split("||").map(str::trim).collect();
     if tags.contains(&"*") {
-        return Err("`*` means every tag; remove `tags`".to_owned());
+        return Err("`*` means every tag; remove `tags`".into());
     }
     let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '|';
     if tags.iter().any(|tag| tag.is_empty() || tag.contains(is_invalid)) {
-        return Err(format!("invalid tags {text:?}; separate them with `||`"));
+        return Err(text_error!("invalid tags {text:?}; separate them with `||`"));
     }
     Ok(tags.join(" || "))
 }

@@ -2,8 +2,8 @@
 
 use cheetah_string::CheetahString;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
 use rocketmq_model::common::message::message_client_id_setter::MessageClientIDSetter;
 use rocketmq_protocol::protocol::header::message_operation_header::send_message_request_header_v2::SendMessageRequestHeaderV2;
 use rocketmq_protocol::{RemotingCommand, RequestCode};
@@ -163,7 +163,7 @@ impl Sink for TopicSink {
         Box::pin(self.send(message))
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         check(message, self.kind, &MessageClientIDSetter::create_uniq_id())
     }
 

@@ -7,6 +7,7 @@ use pumphouse_broker_common::{
     SourceConfig, SubscriptionView,
 };
 use pumphouse_contract::ports::{Capabilities, Ordering};
+use pumphouse_contract::{TextError, text_error};
 use pumphouse_reader::parser::{integer, is_name, one_of, string, url};
 use pumphouse_reader::{Code, Parser, Problem, Report, Table};
 
@@ -156,7 +157,7 @@ fn queue() -> Parser<String> {
     })
 }
 
-fn parse_topic(text: &str) -> Result<String, String> {
+fn parse_topic(text: &str) -> Result<String, TextError> {
     let name = if text.starts_with("arn:") { parse_arn(text, "sns")?.name } else { text };
     check_name(name, MAX_TOPIC_LEN)?;
     Ok(text.to_owned())
@@ -170,25 +171,25 @@ struct Name<'a> {
     name: &'a str,
 }
 
-fn parse_queue(text: &str) -> Result<Name<'_>, String> {
+fn parse_queue(text: &str) -> Result<Name<'_>, TextError> {
     if text.starts_with("arn:") {
         parse_arn(text, "sqs")
     } else if text.contains("://") {
         parse_url(text).ok_or_else(|| {
-            format!("invalid queue URL {text:?}; expected `https://HOST/ACCOUNT/NAME`")
+            text_error!("invalid queue URL {text:?}; expected `https://HOST/ACCOUNT/NAME`")
         })
     } else {
         Ok(Name { region: None, account: None, name: text })
     }
 }
 
-fn parse_arn<'a>(text: &'a str, expected_service: &str) -> Result<Name<'a>, String> {
+fn parse_arn<'a>(text: &'a str, expected_service: &str) -> Result<Name<'a>, TextError> {
     let non_empty = |part: &'a str| (!part.is_empty()).then_some(part);
     match *text.split(':').collect::<Vec<_>>() {
         ["arn", _, service, region, account, name] if service == expected_service => {
             Ok(Name { region: non_empty(region), account: non_empty(account), name })
         }
-        _ => Err(format!(
+        _ => Err(text_error!(
             "invalid ARN {text:?}; expected `arn:aws:{expected_service}:REGION:ACCOUNT:NAME`"
         )),
     }
@@ -206,10 +207,10 @@ fn parse_url(text: &str) -> Option<Name<'_>> {
     Some(Name { region, account: is_account.then_some(account), name })
 }
 
-fn check_name(name: &str, max_len: usize) -> Result<(), String> {
+fn check_name(name: &str, max_len: usize) -> Result<(), TextError> {
     let stem = name.strip_suffix(FIFO_SUFFIX).unwrap_or(name);
     if name.len() > max_len || !is_name(stem, "-_", max_len) {
-        return Err(format!(
+        return Err(text_error!(
             "invalid name {name:?}; use letters, digits, `-` and `_`, at most {max_len}, and `.fifo` at the end for FIFO"
         ));
     }

@@ -9,6 +9,7 @@ use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector};
 use aws_types::os_shim_internal::{Env, Fs};
 use pumphouse_broker_common::environment::variable;
+use pumphouse_contract::TextError;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -46,7 +47,7 @@ pub(crate) async fn load_trust_store(profile: Option<String>) -> Result<TrustSto
 
     let invalid = |problem| SqsError::CaBundle { path: path.clone(), problem };
     let pem = tokio::fs::read(&path).await.map_err(|error| invalid(error.to_string()))?;
-    check_certificates(&pem).map_err(invalid)?;
+    check_certificates(&pem).map_err(|error| invalid(error.to_string()))?;
     Ok(TrustStore::empty().with_pem_certificate(pem))
 }
 
@@ -56,14 +57,14 @@ async fn bundle_in_profile(profile: Option<String>) -> Option<String> {
     profiles.ok()?.get("ca_bundle").map(str::to_owned)
 }
 
-fn check_certificates(pem: &[u8]) -> Result<(), String> {
+fn check_certificates(pem: &[u8]) -> Result<(), TextError> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(pem) {
-        let certificate = certificate.map_err(|error| error.to_string())?;
-        roots.add(certificate).map_err(|error| error.to_string())?;
+        let certificate = certificate.map_err(TextError::new)?;
+        roots.add(certificate).map_err(TextError::new)?;
     }
     if roots.is_empty() {
-        return Err("it contains no certificate in PEM format".to_owned());
+        return Err("it contains no certificate in PEM format".into());
     }
     Ok(())
 }

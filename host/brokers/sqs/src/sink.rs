@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::Batcher;
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 
 use crate::Sqs;
@@ -111,7 +111,7 @@ impl Sink for SqsSink {
         Box::pin(self.send(message))
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         encode(message.clone(), self.limits()).map(drop)
     }
 

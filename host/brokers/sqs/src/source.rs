@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Delivery, Lease, Message, Receipt};
+use pumphouse_contract::{Delivery, Lease, Message, Receipt, TextError};
 
 use crate::calls::call_aws;
 use crate::name::{Arn, is_fifo};
@@ -144,7 +144,7 @@ impl Source for SqsSource {
         Box::pin(self.settler.settle(batch))
     }
 
-    fn decode_again(&self, message: &Message) -> Option<Result<Message, String>> {
+    fn decode_again(&self, message: &Message) -> Option<Result<Message, TextError>> {
         Some(decode_again(message.clone(), self.envelope))
     }
 

@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use aws_sdk_sts::Client;
 use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
+use pumphouse_contract::{TextError, text_error};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
@@ -20,16 +21,16 @@ pub struct StsClient {
 }
 
 impl Sts for StsClient {
-    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
         Box::pin(async {
             let result = timeout(TIMEOUT, self.request_keys(role)).await;
-            result.unwrap_or_else(|_| Err(format!("no answer from STS within {TIMEOUT:?}")))
+            result.unwrap_or_else(|_| Err(text_error!("no answer from STS within {TIMEOUT:?}")))
         })
     }
 }
 
 impl StsClient {
-    async fn request_keys(&self, role: &AwsRole) -> Result<AwsKeys, String> {
+    async fn request_keys(&self, role: &AwsRole) -> Result<AwsKeys, TextError> {
         let client = self.client.get_or_try_init(connect).await?;
         let request = client
             .assume_role()
@@ -39,8 +40,8 @@ impl StsClient {
         let answer = request.send().await.map_err(|error| {
             let text = calls::from_sdk(&error).text;
             match error.raw_response() {
-                Some(response) => format!("STS answered {}: {text}", response.status()),
-                None => text,
+                Some(response) => text_error!("STS answered {}: {text}", response.status()),
+                None => TextError::new(text),
             }
         })?;
 
@@ -49,18 +50,18 @@ impl StsClient {
             access_key_id: keys.access_key_id,
             secret_access_key: keys.secret_access_key,
             session_token: keys.session_token,
-            expires: SystemTime::try_from(keys.expiration).map_err(|error| error.to_string())?,
+            expires: SystemTime::try_from(keys.expiration).map_err(TextError::new)?,
             region: client.config().region().map(ToString::to_string).unwrap_or_default(),
         })
     }
 }
 
-async fn connect() -> Result<Client, String> {
+async fn connect() -> Result<Client, TextError> {
     match client::load_default_config().await {
         Ok(config) => Ok(Client::new(&config)),
         Err(SqsError::NoRegion) => {
-            Err("the host has no region; set AWS_REGION, or a region in the profile".to_owned())
+            Err("the host has no region; set AWS_REGION, or a region in the profile".into())
         }
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(TextError::new(error)),
     }
 }

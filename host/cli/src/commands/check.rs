@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use pumphouse_config::{Config, Diagnostic, EffectiveSubscription, HandlerConfig};
+use pumphouse_contract::TextError;
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
 use serde_json::{Value, json};
 
@@ -15,13 +16,13 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let (path, brokers) = (arguments.config.path(), brokers::all());
     let result = pumphouse_config::check(path, &brokers, store::CHECK_URL, |handler| {
         if handler.grants.aws_role.is_some() && brokers::sts().is_none() {
-            return Err(pumphouse_sandbox::NO_STS.to_owned());
+            return Err(pumphouse_sandbox::NO_STS.into());
         }
         let HandlerConfig { component: Some(component), grants, limits, .. } = handler else {
             return Ok([].into());
         };
         pumphouse_sandbox::check_component(component, grants.wasi_async, limits.memory)
-            .map_err(|error| error.to_string())
+            .map_err(TextError::new)
     });
 
     let (findings, config) = match result {

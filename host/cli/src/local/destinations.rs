@@ -7,8 +7,8 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use pumphouse_admin::{MessageId, MessageList};
 use pumphouse_config::{Endpoint, HandlerConfig};
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
 use pumphouse_pump::{AddressedMessage, NamedSinks};
 use pumphouse_runtime::Connections;
 
@@ -65,7 +65,7 @@ impl Sink for Unconnected {
         Box::pin(ready(Err(PublishError::Unavailable(self.0.clone(), "not connected".into()))))
     }
 
-    fn check(&self, _: &Outgoing) -> Result<(), String> {
+    fn check(&self, _: &Outgoing) -> Result<(), TextError> {
         Ok(())
     }
 
@@ -112,11 +112,11 @@ impl Sink for EmbeddedQueue {
         Box::pin(ready(self.post(&message).map_err(unavailable)))
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         if message.delay.is_some() {
-            return Err("`invoke --commit` can't delay a message in an embedded queue".to_owned());
+            return Err("`invoke --commit` can't delay a message in an embedded queue".into());
         }
-        to_request(&to_message(message)).map(drop).map_err(|error| error.to_string())
+        to_request(&to_message(message)).map(drop).map_err(TextError::new)
     }
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pumphouse_contract::TextError;
 use pumphouse_contract::settings::Rate;
 use toml_span::Value;
 use toml_span::value::ValueInner;
@@ -121,7 +122,10 @@ pub fn one_of<T: Copy + 'static, const N: usize>(choices: [(&'static str, T); N]
 }
 
 /// A string that isn't empty. `parse` converts it or returns an error message.
-pub fn string<T>(allowed: &str, parse: impl Fn(&str) -> Result<T, String> + 'static) -> Parser<T> {
+pub fn string<T>(
+    allowed: &str,
+    parse: impl Fn(&str) -> Result<T, TextError> + 'static,
+) -> Parser<T> {
     Parser::new(allowed, move |value| parse(as_str(value)?).map_err(Problem::wrong_value))
 }
 
@@ -153,14 +157,14 @@ pub fn path(directory: PathBuf) -> Parser<PathBuf> {
 }
 
 /// Refuses `~` and variables, which only a shell expands.
-pub(crate) fn resolve_path(directory: &Path, text: &str) -> Result<PathBuf, String> {
+pub(crate) fn resolve_path(directory: &Path, text: &str) -> Result<PathBuf, TextError> {
     if text.starts_with('~')
         || text.contains("${")
         || text.split('/').any(|part| part.starts_with('$'))
     {
         let message =
             "`~` and variables aren't expanded; write the whole path, or one relative to this file";
-        return Err(message.to_owned());
+        return Err(message.into());
     }
     Ok(directory.join(text))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::routing::MessageCondition;
+use pumphouse_contract::text_error;
 use pumphouse_reader::parser::string;
 use pumphouse_reader::{Code, Parser, Problem, Table, join, list_names, nearest};
 
@@ -124,7 +125,7 @@ pub(crate) fn publish_grants(bindings: &[Binding]) -> impl Iterator<Item = (Stri
 fn handler_name() -> Parser<String> {
     string("`\"TENANT/HANDLER\"`", |text| match *text.split('/').collect::<Vec<_>>() {
         [tenant, name] if !tenant.is_empty() && !name.is_empty() => Ok(text.to_owned()),
-        _ => Err(format!("invalid handler {text:?}")),
+        _ => Err(text_error!("invalid handler {text:?}")),
     })
 }
 

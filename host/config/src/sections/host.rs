@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::settings::LogFormat;
+use pumphouse_contract::text_error;
 use pumphouse_reader::Secret;
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::units::{HOUR, SECOND};
@@ -164,12 +165,11 @@ impl Log {
 fn listen_address() -> Parser<Option<SocketAddr>> {
     string("IP address and port, or `\"off\"`", |text| match text.parse::<SocketAddr>() {
         Ok(address) if address.port() == 0 => {
-            Err("the commands can't find a host with port 0; choose a port, or `\"off\"`"
-                .to_owned())
+            Err("the commands can't find a host with port 0; choose a port, or `\"off\"`".into())
         }
         Ok(address) => Ok(Some(address)),
         Err(_) if text == "off" => Ok(None),
-        Err(_) => Err(format!(
+        Err(_) => Err(text_error!(
             "invalid address {text:?}; use an IP address with a port, such as `\"{DEFAULT_LISTEN}\"`"
         )),
     })

@@ -7,7 +7,9 @@ use pumphouse_broker_common::{Endpoint, SinkConfig, SourceConfig};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{Unmatched, all_handlers};
 use pumphouse_contract::settings::{DeduplicationKey, Rate};
-use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, LeaseBudget, OnFault, Policy};
+use pumphouse_contract::{
+    Backoff, Budget, FaultKind, Jitter, LeaseBudget, OnFault, Policy, text_error,
+};
 use pumphouse_reader::join;
 use pumphouse_reader::parser::{as_integer, boolean, duration, integer, one_of, rate, string};
 use pumphouse_reader::units::{DAY, MILLISECOND, SECOND};
@@ -296,7 +298,7 @@ fn deduplication_key() -> Parser<DeduplicationKey> {
         match text.strip_prefix("header:").map(str::trim) {
             None if text == "id" => Ok(DeduplicationKey::Id),
             Some(name) if !name.is_empty() => Ok(DeduplicationKey::Header(name.to_owned())),
-            _ => Err(format!("unknown value {text:?}")),
+            _ => Err(text_error!("unknown value {text:?}")),
         }
     })
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use pumphouse_broker_common::Endpoint;
+use pumphouse_contract::TextError;
 use pumphouse_contract::http_rule::HttpRule;
 use pumphouse_contract::network::is_metadata_host;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
@@ -200,7 +201,7 @@ impl DatabaseConfig {
     }
 }
 
-fn parse_role_arn(text: &str) -> Result<String, String> {
+fn parse_role_arn(text: &str) -> Result<String, TextError> {
     let is_valid = match text.splitn(6, ':').collect::<Vec<_>>()[..] {
         ["arn", partition, "iam", "", account, resource] => {
             partition.starts_with("aws")
@@ -213,7 +214,7 @@ fn parse_role_arn(text: &str) -> Result<String, String> {
     };
     // Don't repeat the text, because it may be a key.
     let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
-    is_valid.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
+    is_valid.then(|| text.to_owned()).ok_or_else(|| expected.into())
 }
 
 fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {
@@ -231,7 +232,7 @@ fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {
 }
 
 fn read_http_rule(table: &Table<'_>) -> Option<HttpRule> {
-    let parse = |text: &str| HttpRule::parse(text).map_err(|error| error.to_string());
+    let parse = |text: &str| HttpRule::parse(text).map_err(TextError::new);
     let rule = table.required("host", string("`\"[SCHEME://]HOST[:PORT]\"`", parse));
     let methods = table.optional("methods", http_methods());
     let private = table.optional("private", boolean()).unwrap_or(false);

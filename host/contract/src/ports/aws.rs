@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use crate::TextError;
 use crate::future::BoxFuture;
 
 /// The longest session name that AWS allows.
@@ -16,7 +17,7 @@ pub trait Sts: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The text tells the operator why there are no keys.
-    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>>;
+    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>>;
 }
 
 /// `grants.aws_role`: a role, and the handler for which the host assumes it.

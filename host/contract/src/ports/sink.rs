@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::Outgoing;
 use crate::future::BoxFuture;
+use crate::{Outgoing, TextError, text_error};
 
 /// Why a publish failed. The fields are the destination and the broker's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -57,14 +57,15 @@ pub trait Sink: Send + Sync {
     ///
     /// # Errors
     /// Why the broker would refuse the message, for the handler's author.
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         if message.delay.is_some() {
-            return Err("the destination can't delay messages".to_owned());
+            return Err("the destination can't delay messages".into());
         }
         match self.max_message_bytes() {
-            Some(max) if message.body.len() > max => {
-                Err(format!("the body has {} bytes, but the limit is {max}", message.body.len()))
-            }
+            Some(max) if message.body.len() > max => Err(text_error!(
+                "the body has {} bytes, but the limit is {max}",
+                message.body.len()
+            )),
             Some(_) | None => Ok(()),
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::future::BoxFuture;
-use crate::{Delivery, Message, Receipt};
+use crate::{Delivery, Message, Receipt, TextError};
 
 /// The arguments of [`Source::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -205,7 +205,7 @@ pub trait Source: Send + Sync {
 
     /// Decodes one of this source's rejected messages with its current settings, for a redrive.
     /// `None` if no setting affects how this source decodes messages.
-    fn decode_again(&self, _message: &Message) -> Option<Result<Message, String>> {
+    fn decode_again(&self, _message: &Message) -> Option<Result<Message, TextError>> {
         None
     }
 

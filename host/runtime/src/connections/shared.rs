@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Endpoint, OpenError};
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -62,7 +62,7 @@ impl Sink for SharedSink {
         self.sink.publish(message)
     }
 
-    fn check(&self, message: &Outgoing) -> Result<(), String> {
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         self.sink.check(message)
     }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use pumphouse_contract::TextError;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 
@@ -103,7 +104,7 @@ impl HttpClients {
     ///
     /// # Errors
     /// A rule requires TLS, but there is no trusted certificate authority.
-    pub fn create(&self, handler: &str, grant: &HttpGrant) -> Result<HttpClient, String> {
+    pub fn create(&self, handler: &str, grant: &HttpGrant) -> Result<HttpClient, TextError> {
         let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
         let needs_tls =
             self.mock.is_none() && grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
@@ -160,8 +161,8 @@ impl HttpClients {
     /// Doesn't store failures, so the next deployment tries again.
     fn get_or_create_tls(
         &self,
-        roots: impl FnOnce() -> Result<Vec<Bytes>, String>,
-    ) -> Result<&Tls, String> {
+        roots: impl FnOnce() -> Result<Vec<Bytes>, TextError>,
+    ) -> Result<&Tls, TextError> {
         if let Some(tls) = self.tls.get() {
             return Ok(tls);
         }
@@ -170,7 +171,7 @@ impl HttpClients {
         Ok(self.tls.get_or_init(|| Tls { roots, config }))
     }
 
-    fn new_tls_config(&self) -> Result<Arc<ClientConfig>, String> {
+    fn new_tls_config(&self) -> Result<Arc<ClientConfig>, TextError> {
         let mut config = self.get_or_create_tls(|| tls::read_roots(&self.ca_files))?.config.clone();
 
         // With a shared cache, a handler could tell which servers other tenants call.

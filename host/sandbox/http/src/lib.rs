@@ -24,7 +24,7 @@
 //! use pumphouse_http::{CallTrace, FetchRequest, HttpClients, HttpGrant, HttpState, OpenRequests};
 //!
 //! # #[tokio::main]
-//! # async fn main() -> Result<(), String> {
+//! # async fn main() -> Result<(), pumphouse_contract::TextError> {
 //! let client = HttpClients::default().create("acme/orders", &HttpGrant::default())?;
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let trace = CallTrace::default();

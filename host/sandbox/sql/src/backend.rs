@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::TextError;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_postgres::CancelToken;
@@ -48,10 +49,10 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    pub(crate) async fn start(server: Arc<Server>) -> Result<Self, String> {
+    pub(crate) async fn start(server: Arc<Server>) -> Result<Self, TextError> {
         let (mut wire, cancel_token) = server.log_in().await?;
         wire.execute_in_catalog(IDENTIFY, &[]);
-        let row = wire.run().await.map_err(|error| error.to_string())?;
+        let row = wire.run().await.map_err(TextError::new)?;
 
         let identity = Identity { system: row.text(1), role: row.text(2), database: row.text(3) };
         let is_read_only = row.value(4) == b"on";

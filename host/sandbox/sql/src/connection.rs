@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, Statement};
 use pumphouse_postgres::url::read_settings;
 use tokio::time::{Instant, timeout};
@@ -275,21 +276,21 @@ fn set_options(config: &mut Config, max_idle_time: Duration) {
     }
 }
 
-async fn start(server: Arc<Server>) -> Result<Backend, String> {
+async fn start(server: Arc<Server>) -> Result<Backend, TextError> {
     let only_reads = server.config().get_target_session_attrs() == TargetSessionAttrs::ReadOnly;
     let mut backend = Backend::start(server).await?;
     if backend.is_read_only && !only_reads {
         return Err("the database is read-only; if the handler only reads, add \
             `target_session_attrs=read-only` to the URL"
-            .to_owned());
+            .into());
     }
     if only_reads && !backend.is_read_only {
-        return Err("the database isn't read-only, as `target_session_attrs` requires".to_owned());
+        return Err("the database isn't read-only, as `target_session_attrs` requires".into());
     }
 
     for (name, text) in host_statements().chain([("", START_RESET)]) {
         backend.wire.prepare(name, text, &[]);
     }
-    backend.wire.run().await.map_err(|error| error.to_string())?;
+    backend.wire.run().await.map_err(TextError::new)?;
     Ok(backend)
 }

@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use postgres_protocol::message::frontend;
+use pumphouse_contract::TextError;
 use pumphouse_postgres::advice::{describe, with_advice};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Empty, ReadBuf, empty};
 use tokio::time::timeout;
@@ -39,12 +40,12 @@ pub(crate) struct Server {
 
 impl Server {
     /// Calls `attempt` with each server of the URL, until it succeeds. Each has a time limit.
-    pub(crate) async fn try_each<T, F: Future<Output = Result<T, String>>>(
+    pub(crate) async fn try_each<T, F: Future<Output = Result<T, TextError>>>(
         config: &Config,
         tls: &MakeRustlsConnect,
         backoff: &Arc<LoginBackoff>,
         attempt: impl Fn(Arc<Self>) -> F,
-    ) -> Result<T, String> {
+    ) -> Result<T, TextError> {
         let time_limit = config.get_connect_timeout().copied().unwrap_or(ANSWER_TIMEOUT);
         let mut errors = Vec::new();
 
@@ -75,7 +76,7 @@ impl Server {
         &self.config
     }
 
-    pub(crate) async fn log_in(&self) -> Result<(Wire, CancelToken), String> {
+    pub(crate) async fn log_in(&self) -> Result<(Wire, CancelToken), TextError> {
         let login = Login::new(&self.address, &self.config);
         self.backoff.admit(&login)?;
         let (mut stream, binding) = self.open().await?;
@@ -122,7 +123,7 @@ impl Server {
         matches!(timeout(ANSWER_TIMEOUT, request).await, Ok(Some(())))
     }
 
-    async fn open(&self) -> Result<(Stream, ChannelBinding), String> {
+    async fn open(&self) -> Result<(Stream, ChannelBinding), TextError> {
         let open = async {
             let socket = self.address.connect().await?;
             match self.config.get_ssl_mode() {

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_contract::TextError;
 use tokio::time::Instant;
 use tokio_postgres::Config;
 
@@ -44,7 +45,7 @@ struct Refusal {
 
 impl LoginBackoff {
     /// Repeats the server's error until the next attempt is due.
-    pub(crate) fn admit(&self, login: &Login) -> Result<(), String> {
+    pub(crate) fn admit(&self, login: &Login) -> Result<(), TextError> {
         let mut refusals = self.0.lock();
         refusals.retain(|_, refusal| refusal.retry_at.elapsed() < FORGET_AFTER);
         let Some(refusal) = refusals.get_mut(login) else { return Ok(()) };

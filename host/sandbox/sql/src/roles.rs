@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, ReadUrl};
 use pumphouse_postgres::url::{MAX_CONNECTION_AGE, read_settings};
 use tokio::time::{Instant, timeout};
@@ -95,7 +96,7 @@ impl Roles {
         self.reserve(&grant.handler, &backend.identity).map_err(refuse_role)
     }
 
-    fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, String> {
+    fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, TextError> {
         let mut in_use = self.in_use.lock();
         in_use.retain(|guard| guard.strong_count() > 0);
 
@@ -103,7 +104,7 @@ impl Roles {
         let on_server: Vec<_> = guards.filter(|it| it.identity.system == identity.system).collect();
         match on_server.iter().find(|guard| guard.identity.role == identity.role) {
             Some(guard) if guard.handler == handler => Ok(guard.clone()),
-            Some(_) => Err("is used by another handler".to_owned()),
+            Some(_) => Err("is used by another handler".into()),
             None => {
                 warn_if_server_is_shared(handler, &on_server);
                 let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };

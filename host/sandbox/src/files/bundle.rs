@@ -14,6 +14,7 @@ use wasmparser::BinaryReader;
 
 use super::tree::{Entry, MAX_PATH_BYTES, Tree, resolve};
 use super::{ErrorCode, File, is_temporary};
+use crate::errors::ComponentError;
 use crate::os;
 use crate::util::escape;
 
@@ -85,10 +86,11 @@ impl Bundle {
     ///
     /// # Errors
     /// The archive is invalid or too large.
-    pub(crate) fn read(archive: &[u8], folder: Option<&Path>) -> Result<Self, String> {
+    pub(crate) fn read(archive: &[u8], folder: Option<&Path>) -> Result<Self, ComponentError> {
         let storage = Arc::new(Storage::new(archive, folder));
         let tree = list(archive, &storage).map_err(|error| {
-            format!("can't read its bundled files: {}", escape(&error.to_string(), MAX_SHOWN_BYTES))
+            let problem = escape(&error.to_string(), MAX_SHOWN_BYTES);
+            ComponentError::Invalid(format!("can't read its bundled files: {problem}"))
         })?;
         Ok(Self { tree, archive_bytes: archive.len() as u64, storage: Some(storage) })
     }
@@ -282,7 +284,7 @@ mod tests {
             (archive(&[("a", ""), ("a", "")]), "twice: a"),
             (archive(&[("a", ""), ("a/b", "")]), "is a file: a/b"),
         ] {
-            let error = Bundle::read(&archive, None).unwrap_err();
+            let error = Bundle::read(&archive, None).unwrap_err().to_string();
             assert!(error.ends_with(expected), "{error}");
         }
     }
@@ -291,6 +293,6 @@ mod tests {
     fn folders_count_towards_the_limits() {
         let paths: Vec<_> = (0..30).map(|n| format!("{n}/{}f", "a/".repeat(500))).collect();
         let files: Vec<_> = paths.iter().map(|path| (path.as_str(), "")).collect();
-        assert!(Bundle::read(&archive(&files), None).unwrap_err().contains("too long"));
+        assert!(Bundle::read(&archive(&files), None).unwrap_err().to_string().contains("too long"));
     }
 }

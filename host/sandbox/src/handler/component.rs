@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::{Fault, FaultKind};
+use pumphouse_contract::{Fault, FaultKind, TextError};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 
@@ -83,7 +83,7 @@ pub(super) struct LazyComponent {
     entry: Arc<CacheEntry<LoadedComponent>>,
     /// The time and text of the last failure. Locked during a load, which prevents concurrent
     /// loads.
-    last_failure: Arc<Mutex<Option<(Instant, String)>>>,
+    last_failure: Arc<Mutex<Option<(Instant, TextError)>>>,
     _pin: Option<ArtifactPin>,
 }
 
@@ -127,7 +127,7 @@ impl LazyComponent {
         })
     }
 
-    async fn load_once(self: &Arc<Self>) -> Result<Arc<LoadedComponent>, String> {
+    async fn load_once(self: &Arc<Self>) -> Result<Arc<LoadedComponent>, TextError> {
         let mut last_failure = self.last_failure.clone().lock_owned().await;
         if let Some(loaded) = self.handler.resources.memory_cache.get(&self.entry) {
             return Ok(loaded);
@@ -143,15 +143,20 @@ impl LazyComponent {
         let task = self.handler.resources.guest_runtime.spawn(async move {
             let (handler, path) = (&this.handler.spec.name, &*this.path);
             let version = short_digest(&this.digest);
-            let result = this.load().await.map_err(|error| error.with_path(path).to_string());
+            let result = this.load().await.map_err(|error| TextError::new(error.with_path(path)));
             match &result {
                 Ok(_) => tracing::debug!(handler, version, "component loaded"),
-                Err(problem) => tracing::error!(handler, version, problem, "component not loaded"),
+                Err(problem) => tracing::error!(
+                    handler,
+                    version,
+                    problem = problem.to_string(),
+                    "component not loaded"
+                ),
             }
             *last_failure = result.as_ref().err().map(|reason| (Instant::now(), reason.clone()));
             result
         });
-        task.await.map_err(|error| error.to_string())?
+        task.await.map_err(TextError::new)?
     }
 
     async fn load(self: &Arc<Self>) -> LoadResult {

@@ -131,7 +131,7 @@ fn inspect(
     let (code_digest, bundle) = match archive {
         Some(archive) => {
             let bundle = Bundle::read(archive, resources.settings.cache.as_deref());
-            (sha256(code).into(), Arc::new(bundle.map_err(ComponentError::Invalid)?))
+            (sha256(code).into(), Arc::new(bundle?))
         }
         None => (digest.clone(), Bundle::empty()),
     };

@@ -26,6 +26,7 @@ use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
 use canary::CanarySlot;
 use component::{HandlerContext, LazyComponent};
+use pumphouse_contract::{TextError, text_error};
 use version::NoVersion;
 
 pub use version::{LoadedVersion, PreparedVersion};
@@ -239,7 +240,7 @@ impl LoadedHandler {
     /// old ones. Does nothing if the values are the same.
     pub fn set_grants(&self, grants: Grants) {
         let mut state = self.grants.lock();
-        state.problem = self.replace_grants(&mut state, grants).err();
+        state.problem = self.replace_grants(&mut state, grants).err().map(String::from);
     }
 
     /// Like [`Self::set_grants`], but records `problem`, and keeps the old values of the configured
@@ -263,10 +264,10 @@ impl LoadedHandler {
 
         let failure = self.replace_grants(&mut state, grants).err();
         drop(state);
-        self.set_grants_problem(failure.unwrap_or(problem));
+        self.set_grants_problem(failure.map_or(problem, String::from));
     }
 
-    fn replace_grants(&self, state: &mut GrantsState, grants: Grants) -> Result<(), String> {
+    fn replace_grants(&self, state: &mut GrantsState, grants: Grants) -> Result<(), TextError> {
         if state.spec.grants == grants {
             return Ok(());
         }
@@ -275,12 +276,12 @@ impl LoadedHandler {
         // A new version, because a reused instance may remember the old values.
         if let Some(current) = self.current() {
             let version = LoadedVersion::new(current.component().clone(), &spec)
-                .map_err(|error| format!("with its new secrets, the component {error}"))?;
+                .map_err(|error| text_error!("with its new secrets, the component {error}"))?;
             self.current.store(Some(version));
         }
         self.canary
             .set_spec(&spec)
-            .map_err(|error| format!("with its new secrets, the canary {error}"))?;
+            .map_err(|error| text_error!("with its new secrets, the canary {error}"))?;
 
         state.spec = spec;
         tracing::info!(handler = self.name(), "secrets and settings updated");

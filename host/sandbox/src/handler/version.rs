@@ -59,7 +59,7 @@ impl LoadedVersion {
         let http = resources
             .http_clients
             .create(&spec.name, &spec.grants.http.clone().unwrap_or_default());
-        let http = http.map_err(ComponentError::Host)?;
+        let http = http.map_err(|error| ComponentError::Host(error.into()))?;
         let keys = role.as_ref().map(|role| role.keys().clone());
 
         let context = Arc::new(VersionContext {

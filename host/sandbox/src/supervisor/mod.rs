@@ -22,8 +22,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::TenantStatus;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus};
+use pumphouse_contract::{TenantStatus, TextError};
 use pumphouse_http::HttpClients;
 use tokio::runtime::Handle;
 
@@ -74,13 +74,13 @@ impl Supervisor {
     }
 
     /// Starts and ends a worker without a tenant.
-    pub(crate) async fn try_worker(&self) -> Result<(), String> {
+    pub(crate) async fn try_worker(&self) -> Result<(), TextError> {
         let launcher = self.launcher.clone();
         let task = self.launcher.runtime.spawn(async move {
             launcher.launch("", 1).await?.process.end().await;
             Ok(())
         });
-        task.await.map_err(|error| error.to_string())?
+        task.await.map_err(TextError::new)?
     }
 
     pub(crate) async fn end_unused_workers(&self) {

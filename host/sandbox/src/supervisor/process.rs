@@ -8,6 +8,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use parking_lot::Mutex;
+use pumphouse_contract::{TextError, text_error};
 use pumphouse_http::HttpClients;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -86,14 +87,14 @@ impl Launcher {
         &self,
         tenant: &str,
         max_running: usize,
-    ) -> Result<Launched, String> {
+    ) -> Result<Launched, TextError> {
         let _permit = self.starts.acquire().await;
         let mut launched =
-            self.spawn(tenant).map_err(|error| format!("can't start a worker: {error}"))?;
+            self.spawn(tenant).map_err(|error| text_error!("can't start a worker: {error}"))?;
 
         let ready = timeout(START_TIMEOUT, self.set_up(&mut launched.socket, max_running));
         let Ok(Some(mut missing)) = ready.await else {
-            return Err(format!("can't start a worker: {}", launched.process.end().await));
+            return Err(text_error!("can't start a worker: {}", launched.process.end().await));
         };
 
         let pid = launched.process.pid;

@@ -112,7 +112,8 @@ impl RemoteCode {
 
     /// Lets the tenant's worker load and link the component.
     pub(crate) async fn load_in_worker(self) -> Result<Self, LoadError> {
-        let worker = self.handle.workers.main_worker().await.map_err(LoadError::Host)?;
+        let worker = self.handle.workers.main_worker().await;
+        let worker = worker.map_err(|error| LoadError::Host(error.into()))?;
         worker.create(self.handle.id, || self.describe()).await?;
         Ok(self)
     }
@@ -357,7 +358,7 @@ async fn forward_keys(worker: Arc<Worker>, version: Id, mut keys: watch::Receive
     }
 }
 
-fn host_fault(detail: String) -> Fault {
+fn host_fault(detail: impl Into<String>) -> Fault {
     Fault::new(FaultKind::Host, detail)
 }
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::{WorkerFailure, WorkerStatus};
-use pumphouse_contract::{Fault, FaultKind, TenantStatus, Timestamp};
+use pumphouse_contract::{Fault, FaultKind, TenantStatus, TextError, Timestamp};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep_until;
 
@@ -93,7 +93,7 @@ impl TenantWorkers {
     pub(super) async fn assign(
         self: &Arc<Self>,
         message: MessageHash,
-    ) -> Result<Assignment, String> {
+    ) -> Result<Assignment, TextError> {
         if self.state.lock().suspects.get(&message) != Some(&NextWorker::Separate) {
             return Ok(Assignment { worker: self.main_worker().await?, is_separate: false });
         }
@@ -107,7 +107,7 @@ impl TenantWorkers {
     }
 
     /// Returns the main worker, and starts it if necessary.
-    pub(super) async fn main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
+    pub(super) async fn main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, TextError> {
         if let Some(worker) = self.usable_main_worker() {
             return Ok(worker);
         }
@@ -132,7 +132,7 @@ impl TenantWorkers {
         worker.try_use().then_some(worker)
     }
 
-    async fn replace_main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, String> {
+    async fn replace_main_worker(self: &Arc<Self>) -> Result<Arc<Worker>, TextError> {
         let next_start = self.state.lock().next_start;
         if let Some(time) = next_start {
             sleep_until(time.into()).await;
@@ -154,9 +154,9 @@ impl TenantWorkers {
     /// The work goes on if the caller stops waiting.
     async fn on_runtime<T: Send + 'static>(
         &self,
-        work: impl Future<Output = Result<T, String>> + Send + 'static,
-    ) -> Result<T, String> {
-        self.launcher.runtime.spawn(work).await.map_err(|_| End::default().to_string())?
+        work: impl Future<Output = Result<T, TextError>> + Send + 'static,
+    ) -> Result<T, TextError> {
+        self.launcher.runtime.spawn(work).await.map_err(|_| TextError::new(End::default()))?
     }
 
     /// Holds `permit` until the worker has ended.
@@ -164,7 +164,7 @@ impl TenantWorkers {
         self: &Arc<Self>,
         max_running: usize,
         permit: Option<OwnedSemaphorePermit>,
-    ) -> Result<Arc<Worker>, String> {
+    ) -> Result<Arc<Worker>, TextError> {
         // Boxed, so that this rare path doesn't enlarge every call's future.
         let launched = Box::pin(self.launcher.launch(&self.tenant.name, max_running)).await?;
         let (worker, frames) = Worker::new(self.tenant.clone(), launched.process.pid, max_running);

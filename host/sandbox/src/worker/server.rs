@@ -149,7 +149,8 @@ impl Server {
 
             clients.set_roots(roots);
             let http = clients.create(&spec.name, &spec.grants.http.clone().unwrap_or_default());
-            let http = http.map_err(LoadError::Host)?.with_dialer(DialerProxy { version: id });
+            let http = http.map_err(|error| LoadError::Host(error.into()))?;
+            let http = http.with_dialer(DialerProxy { version: id });
             Ok(Services::new(spec, digest.into(), bundle, role, http))
         });
         self.versions.insert(id, cell);

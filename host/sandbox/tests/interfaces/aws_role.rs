@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, SystemTime};
 
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
 use pumphouse_sandbox::{HandlerSpec, HttpGrant, InstancePolicy, Sandbox, SandboxSettings};
 use serde_json::json;
@@ -25,10 +26,10 @@ struct TestSts {
 }
 
 impl Sts for TestSts {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
         Box::pin(async {
             if self.fails.load(SeqCst) {
-                return Err("AccessDenied".to_owned());
+                return Err("AccessDenied".into());
             }
 
             let number = self.issued.fetch_add(1, SeqCst);

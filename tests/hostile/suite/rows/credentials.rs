@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
-use pumphouse_contract::{FaultKind, Outgoing};
+use pumphouse_contract::{FaultKind, Outgoing, TextError};
 use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SecretText};
 
 use super::network::{grant, plan, request, row, to_server};
@@ -76,7 +76,7 @@ fn ask_for_keys(options: &str, token: &str) -> Outgoing {
 pub(crate) struct TestSts;
 
 impl Sts for TestSts {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
         Box::pin(std::future::ready(Ok(AwsKeys {
             access_key_id: format!("id-{HIDDEN}"),
             secret_access_key: format!("key-{HIDDEN}"),

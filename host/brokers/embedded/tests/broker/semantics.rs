@@ -325,7 +325,7 @@ async fn check_finds_what_the_queue_would_refuse(queue: TestQueue) {
         (delayed(8), "limit 7 days"),
         (Outgoing { body: vec![0; 4 << 20].into(), ..message() }, "4194305 bytes"),
     ] {
-        let error = queue.sink.check(&message).unwrap_err();
+        let error = queue.sink.check(&message).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

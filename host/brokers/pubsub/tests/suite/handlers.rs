@@ -48,7 +48,7 @@ async fn check_finds_what_the_topic_would_refuse() {
         (header("pumphouse-2"), "reserved"),
         (header("pumphouse-encoding"), "reserved"),
     ] {
-        let error = sink.check(&message).unwrap_err();
+        let error = sink.check(&message).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

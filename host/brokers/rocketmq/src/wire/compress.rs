@@ -5,6 +5,7 @@ use std::io::{self, Write};
 
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
+use pumphouse_contract::{TextError, text_error};
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 use tokio::task::spawn_blocking;
 
@@ -15,14 +16,14 @@ use super::outgoing::{DEFAULT_MAX_BODY_BYTES, WireMessage, check_body};
 const MAX_SENT_BYTES: usize = 16 * 1024 * 1024 - 512 * 1024;
 
 /// Compresses a body that exceeds the broker's default limit. The error says why it can't be sent.
-pub(crate) async fn compress_if_large(mut wire: WireMessage) -> Result<WireMessage, String> {
+pub(crate) async fn compress_if_large(mut wire: WireMessage) -> Result<WireMessage, TextError> {
     if wire.body.len() <= DEFAULT_MAX_BODY_BYTES {
         return Ok(wire);
     }
 
     let body = wire.body.clone();
     let result = spawn_blocking(move || compress(&body)).await.map_err(io::Error::from).flatten();
-    let (body, algorithm) = result.map_err(|error| format!("body not compressed: {error}"))?;
+    let (body, algorithm) = result.map_err(|error| text_error!("body not compressed: {error}"))?;
     if body.len() < wire.body.len() {
         wire.body = body.into();
         wire.sys_flag = MessageSysFlag::COMPRESSED_FLAG | algorithm;

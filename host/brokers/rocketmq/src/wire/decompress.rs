@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 
 use bytes::Bytes;
+use pumphouse_contract::{TextError, text_error};
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 
 /// Maximum length of a decompressed body. RocketMQ's clients send up to 4 MiB by default, but a
@@ -16,7 +17,7 @@ const WINDOW_LOG: u32 = 26;
 ///
 /// # Errors
 /// Why the body can't be decompressed.
-pub(crate) fn decompress(body: Bytes, sys_flag: i32) -> Result<Bytes, String> {
+pub(crate) fn decompress(body: Bytes, sys_flag: i32) -> Result<Bytes, TextError> {
     if sys_flag & MessageSysFlag::COMPRESSED_FLAG == 0 {
         return Ok(body);
     }
@@ -26,9 +27,11 @@ pub(crate) fn decompress(body: Bytes, sys_flag: i32) -> Result<Bytes, String> {
         2 => decompress_zstd(&body),
         // Clients before 5.0 don't name the algorithm.
         0 | 3 => read_limited(flate2::read::ZlibDecoder::new(body.as_ref())),
-        other => return Err(format!("the body has an unknown compression algorithm ({other})")),
+        other => {
+            return Err(text_error!("the body has an unknown compression algorithm ({other})"));
+        }
     };
-    result.map_err(|error| format!("the body can't be decompressed: {error}"))
+    result.map_err(|error| text_error!("the body can't be decompressed: {error}"))
 }
 
 fn decompress_zstd(body: &[u8]) -> io::Result<Bytes> {
@@ -91,7 +94,10 @@ mod tests {
     fn invalid_compressed_data_is_an_error() {
         for algorithm in 0..8 {
             let error = decompress(Bytes::from_static(b"nonsense"), COMPRESSED | algorithm << 8);
-            assert!(error.expect_err("nonsense").starts_with("the body"), "{algorithm}");
+            assert!(
+                error.expect_err("nonsense").to_string().starts_with("the body"),
+                "{algorithm}"
+            );
         }
     }
 
@@ -100,7 +106,7 @@ mod tests {
     fn decompression_stops_at_the_size_limit() {
         let bomb = zlib(&vec![0; MAX_BODY_BYTES + 1]);
         assert!(bomb.len() < 100_000);
-        let error = decompress(bomb, COMPRESSED).expect_err("too long");
+        let error = decompress(bomb, COMPRESSED).expect_err("too long").to_string();
         assert!(error.contains("expands to more than 67108864 bytes"), "{error}");
     }
 }

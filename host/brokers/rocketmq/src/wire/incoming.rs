@@ -88,11 +88,11 @@ fn decode(frame: Frame) -> (Message, Option<String>) {
     let Frame { mut properties, body: received, sys_flag, born_timestamp, .. } = frame;
     let decompressed = match sys_flag & BATCH_FLAGS {
         0 => decompress(received.clone(), sys_flag),
-        _ => Err("batch messages are not supported".to_owned()),
+        _ => Err("batch messages are not supported".into()),
     };
     let (body, undecodable) = match decompressed {
         Ok(body) => (body, None),
-        Err(reason) => (received, Some(reason)),
+        Err(error) => (received, Some(error.to_string())),
     };
     let group = properties.remove(names::GROUP).unwrap_or_default().to_string();
     properties.retain(|name, _| !names::is_system(name));

@@ -31,7 +31,7 @@ use bytes::Bytes;
 use pumphouse_broker_common::attributes::{
     Attribute, AttributeRules, TotalLimit, hash_key, metadata_to_send,
 };
-use pumphouse_contract::Outgoing;
+use pumphouse_contract::{Outgoing, TextError, text_error};
 
 use crate::Kind;
 use crate::names::{self, GROUP};
@@ -90,7 +90,7 @@ impl WireMessage {
 }
 
 /// Converts a message that is sent with this id. The error says why RocketMQ would refuse it.
-pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMessage, String> {
+pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMessage, TextError> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
     // Every message on a FIFO topic needs a group. Only copies can store their key if it has to be
     // replaced. Two handlers' dead letters of one message have different deduplication ids, so
@@ -115,23 +115,23 @@ pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMess
 
 /// Checks a handler's message. Its body must fit the broker's default limit, because a refusal
 /// would come after the commit.
-pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), String> {
+pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), TextError> {
     check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
 }
 
-pub(super) fn check_body(body: &Bytes, max: usize) -> Result<(), String> {
+pub(super) fn check_body(body: &Bytes, max: usize) -> Result<(), TextError> {
     if body.len() > max {
-        return Err(format!("body too large: {} bytes, limit {max}", body.len()));
+        return Err(text_error!("body too large: {} bytes, limit {max}", body.len()));
     }
     Ok(())
 }
 
-fn to_delay_property(delay: Duration, kind: Kind) -> Result<Attribute, String> {
+fn to_delay_property(delay: Duration, kind: Kind) -> Result<Attribute, TextError> {
     if kind == Kind::Fifo {
-        return Err("a FIFO topic can't delay messages; use a normal topic".to_owned());
+        return Err("a FIFO topic can't delay messages; use a normal topic".into());
     }
     if delay > MAX_DELAY {
-        return Err(format!("delay too long: {delay:?}, limit 3 days"));
+        return Err(text_error!("delay too long: {delay:?}, limit 3 days"));
     }
     Ok((names::DELAY_MILLIS.to_owned(), delay.as_nanos().div_ceil(1_000_000).to_string()))
 }

@@ -1,7 +1,7 @@
 use proptest::prelude::*;
 use pumphouse_broker_common::attributes::{EMPTY, ENCODING, PACKED};
 use pumphouse_contract::copy::names as metadata;
-use pumphouse_contract::{HeaderValue, Headers, Message, RejectionMetadata};
+use pumphouse_contract::{HeaderValue, Headers, Message, RejectionMetadata, TextError};
 use pumphouse_test_support::{
     any_copy, sample_copy, sample_message, sample_metadata, shrink_until_ok, sorted_headers,
 };
@@ -10,7 +10,7 @@ use super::*;
 
 pub(crate) const MESSAGE_ID: &str = "7F000001000100000000000000000001";
 
-fn encode_normal(message: Outgoing) -> Result<WireMessage, String> {
+fn encode_normal(message: Outgoing) -> Result<WireMessage, TextError> {
     encode(message, Kind::Normal, MESSAGE_ID)
 }
 
@@ -250,7 +250,7 @@ fn c_7_reserved_properties_from_other_senders_stay_unchanged() {
 #[test]
 fn an_ordinary_message_is_sent_unchanged_or_refused() {
     let sent = |headers: Headers| encode_normal(sample_message(headers));
-    let refused = |headers: Headers| sent(headers).expect_err("refused");
+    let refused = |headers: Headers| sent(headers).expect_err("refused").to_string();
     let header =
         |name: &str, value: HeaderValue| -> Headers { [(name, value)].into_iter().collect() };
     assert!(refused([("twice", "1"), ("twice", "2")].into_iter().collect()).contains("\"twice\""));
@@ -290,7 +290,7 @@ fn an_empty_body_is_marked() {
         assert!(read.body.is_empty() && read.headers.get(ENCODING).is_none());
     }
     let large = Outgoing { body: vec![0; MAX_BODY_BYTES + 1].into(), ..Outgoing::default() };
-    assert!(encode_normal(large).expect_err("refused").contains("67108864"));
+    assert!(encode_normal(large).expect_err("refused").to_string().contains("67108864"));
 }
 
 /// C-11: the original can have a header with the same name as the marker for an empty body.

@@ -7,7 +7,7 @@ use aws_sdk_sqs::primitives::Blob;
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageAttributeValue};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::{Delivery, Lease, Mono};
+use pumphouse_contract::{Delivery, Lease, Mono, TextError, text_error};
 use serde::Deserialize;
 
 use super::incoming::to_delivery;
@@ -43,23 +43,23 @@ impl AwsCliMessage {
     ///
     /// # Errors
     /// An attribute or the body's encoding is invalid.
-    pub fn decode(self) -> Result<Delivery, String> {
+    pub fn decode(self) -> Result<Delivery, TextError> {
         let mut message = SqsMessage::builder().set_message_id(self.message_id).body(self.body);
         for (name, value) in self.attributes {
             message = message.attributes(name.as_str().into(), value);
         }
         for (name, attribute) in self.message_attributes {
             let bytes = attribute.binary_value.map(|text| STANDARD.decode(text)).transpose();
-            let bytes = bytes.map_err(|_| format!("attribute {name:?} is not valid base64"))?;
+            let bytes = bytes.map_err(|_| text_error!("attribute {name:?} is not valid base64"))?;
             let value = MessageAttributeValue::builder()
                 .data_type(attribute.data_type)
                 .set_string_value(attribute.string_value)
                 .set_binary_value(bytes.map(Blob::new))
                 .build();
-            message = message.message_attributes(name, value.map_err(|error| error.to_string())?);
+            message = message.message_attributes(name, value.map_err(TextError::new)?);
         }
         let lease = Lease::from(Mono::default(), Duration::ZERO);
         let delivery = to_delivery(message.build(), lease, Envelope::Raw);
-        delivery.undecodable.clone().map_or(Ok(delivery), Err)
+        delivery.undecodable.as_ref().map(TextError::new).map_or(Ok(delivery), Err)
     }
 }

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::EMPTY;
+use pumphouse_contract::{TextError, text_error};
 
 use crate::wire::attributes::has_valid_chars;
 
@@ -23,14 +24,14 @@ pub(crate) fn encode(body: &Bytes) -> (String, Option<&'static str>) {
 }
 
 /// Reverses [`encode`].
-pub(crate) fn decode(body: &[u8], encoding: &str) -> Result<Bytes, String> {
+pub(crate) fn decode(body: &[u8], encoding: &str) -> Result<Bytes, TextError> {
     match encoding {
         EMPTY => Ok(Bytes::new()),
         BASE64 => STANDARD
             .decode(body)
             .map(Bytes::from)
-            .map_err(|error| format!("the body is not valid base64: {error}")),
-        other => Err(format!("unknown body encoding {other:?}")),
+            .map_err(|error| text_error!("the body is not valid base64: {error}")),
+        other => Err(text_error!("unknown body encoding {other:?}")),
     }
 }
 

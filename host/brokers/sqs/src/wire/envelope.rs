@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pumphouse_broker_common::packed::{data_type, parse_value};
-use pumphouse_contract::Timestamp;
+use pumphouse_contract::{TextError, Timestamp, text_error};
 use serde::Deserialize;
 
 use crate::wire::attributes::{Attribute, base_type};
@@ -48,11 +48,11 @@ pub(crate) struct SnsMessage {
 }
 
 /// Extracts the message from an envelope.
-pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, String> {
+pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, TextError> {
     let envelope: Notification = serde_json::from_slice(body)
-        .map_err(|error| format!("the body is not an SNS envelope: {error}"))?;
+        .map_err(|error| text_error!("the body is not an SNS envelope: {error}"))?;
     if envelope.r#type != NOTIFICATION {
-        return Err(format!(
+        return Err(text_error!(
             "the SNS envelope has type {:?}, expected Notification",
             envelope.r#type
         ));
@@ -73,10 +73,10 @@ pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, String> {
     Ok(SnsMessage { body: envelope.message, attributes, published_at })
 }
 
-fn parse_attribute(name: String, attribute: SnsAttribute) -> Result<Attribute, String> {
+fn parse_attribute(name: String, attribute: SnsAttribute) -> Result<Attribute, TextError> {
     let SnsAttribute { r#type, value } = attribute;
     let value = parse_value(base_type(&r#type), &value)
-        .ok_or_else(|| format!("attribute {name:?} in the SNS envelope is not valid base64"))?;
+        .ok_or_else(|| text_error!("attribute {name:?} in the SNS envelope is not valid base64"))?;
     let data_type = if base_type(&r#type) == data_type(&value) { r#type } else { "String".into() };
     Ok(Attribute { name, data_type, value })
 }
@@ -136,7 +136,7 @@ mod tests {
                 "\"b\"",
             ),
         ] {
-            let error = parse(text.as_bytes()).expect_err(text);
+            let error = parse(text.as_bytes()).expect_err(text).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

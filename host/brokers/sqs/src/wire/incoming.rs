@@ -6,7 +6,7 @@ use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as Sy
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACKED};
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT};
-use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Timestamp};
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, TextError, Timestamp};
 
 use super::attributes::{Attribute, from_headers, to_headers};
 use super::outgoing::UNORDERED_GROUP;
@@ -56,7 +56,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     // A dead letter that was moved back to this queue has no SNS envelope: we removed it before
     // making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
-    let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
+    let undecodable = decode_body(&mut message, &mut attributes, envelope).err().map(String::from);
     // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
     // them.
     attributes.extend(packed.headers);
@@ -87,7 +87,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
 }
 
 /// Decodes what is still encoded in a rejected message.
-pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, String> {
+pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, TextError> {
     // What is inside an envelope may look like another one.
     let was_unwrapped = message.headers.get(envelope::MESSAGE_ID).is_some();
     let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
@@ -105,7 +105,7 @@ fn decode_body(
     message: &mut Message,
     attributes: &mut Vec<Attribute>,
     envelope: Envelope,
-) -> Result<(), String> {
+) -> Result<(), TextError> {
     if envelope == Envelope::Enveloped {
         let inner = envelope::parse(&message.body)?;
         message.body = Bytes::from(inner.body);
@@ -116,7 +116,7 @@ fn decode_body(
     if let Some(encoding) = take_text(attributes, ENCODING) {
         // A body that stays encoded keeps its label, so that its dead letter is complete.
         let keep_label =
-            |_: &String| attributes.push(Attribute::new(ENCODING, encoding.as_str().into()));
+            |_: &TextError| attributes.push(Attribute::new(ENCODING, encoding.as_str().into()));
         message.body = body::decode(&message.body, &encoding).inspect_err(keep_label)?;
     }
     Ok(())

@@ -7,7 +7,7 @@ use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PAC
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
-use pumphouse_contract::{HeaderValue, Outgoing};
+use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
 use crate::wire::packed::{Packed, entry_length};
@@ -54,7 +54,7 @@ impl WireMessage {
 }
 
 /// Converts a message. The error says why the queue would refuse it.
-pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, String> {
+pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, TextError> {
     let delay_seconds = message.delay.map(|delay| to_delay_seconds(delay, limits)).transpose()?;
     let (text, encoding) = body::encode(&message.body);
     let deduplication_id =
@@ -127,12 +127,12 @@ fn make_room(wire: &mut WireMessage, headers: &mut Vec<Attribute>, limits: Queue
     }
 }
 
-fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, String> {
+fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, TextError> {
     if limits.is_fifo {
-        return Err("a FIFO queue can't delay single messages; use a standard queue".to_owned());
+        return Err("a FIFO queue can't delay single messages; use a standard queue".into());
     }
     if delay > MAX_DELAY {
-        return Err(format!("delay too long: {delay:?}, limit 15 minutes"));
+        return Err(text_error!("delay too long: {delay:?}, limit 15 minutes"));
     }
     Ok(saturating_i32(ceil_seconds(delay)))
 }
@@ -143,7 +143,7 @@ fn encode_bare_copy(
     wire: WireMessage,
     mut headers: Vec<Attribute>,
     limits: QueueLimits,
-) -> Result<WireMessage, String> {
+) -> Result<WireMessage, TextError> {
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
         // The `traceparent` may come from the original's X-Ray header, which didn't count towards
         // its size. SNS's id and time weren't among its ten attributes.
@@ -159,7 +159,7 @@ fn encode_plain(
     headers: Vec<Attribute>,
     limits: QueueLimits,
     is_bare_copy: bool,
-) -> Result<WireMessage, String> {
+) -> Result<WireMessage, TextError> {
     for (index, header) in headers.iter().enumerate() {
         let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
         // The original may be a copy, or have a body that couldn't be decoded.
@@ -168,7 +168,7 @@ fn encode_plain(
             is_duplicate || wire.attributes.iter().any(|other| other.name == header.name);
         let may_use_reserved_name = is_bare_copy && is_ours && !is_taken;
         if !may_use_reserved_name && let Some(problem) = header_problem(header, is_duplicate) {
-            return Err(format!("header {:?}: {problem}", header.name));
+            return Err(text_error!("header {:?}: {problem}", header.name));
         }
     }
     wire.attributes.extend(headers);
@@ -177,14 +177,14 @@ fn encode_plain(
         // The list shows the attributes that the host has added.
         let names: Vec<_> = wire.attributes.iter().map(|header| header.name.as_str()).collect();
         let names = shorten(&names.join(", "), MAX_LIST_BYTES);
-        return Err(format!(
+        return Err(text_error!(
             "too many headers: {count} attributes, limit {MAX_ATTRIBUTES}: {names}"
         ));
     }
     check_size(wire, limits)
 }
 
-fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, String> {
+fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, TextError> {
     let (size, max) = (wire.size(), limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
     if size <= max {
         return Ok(wire);
@@ -193,7 +193,7 @@ fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, Str
     let base64 = if is_encoded { " and a base64 body" } else { "" };
     let advice =
         if max < MAX_MESSAGE_BYTES { "; raise the queue's MaximumMessageSize" } else { "" };
-    Err(format!("message too large: {size} bytes with attributes{base64}, limit {max}{advice}"))
+    Err(text_error!("message too large: {size} bytes with attributes{base64}, limit {max}{advice}"))
 }
 
 /// Separates the attributes to send as they are, at most `max_plain`, from those to pack.

@@ -99,13 +99,14 @@ fn an_ordinary_message_is_sent_unchanged_or_refused() {
         encode(sample_message(numbered_headers(10)), QUEUE).map(|wire| wire.attributes.len()),
         Ok(10)
     );
-    let refused = |headers: Headers| encode(sample_message(headers), QUEUE).expect_err("refused");
+    let refused =
+        |headers: Headers| encode(sample_message(headers), QUEUE).expect_err("refused").to_string();
     assert!(refused(numbered_headers(11)).contains("11 attributes"));
     assert!(refused([("a b", "v")].into_iter().collect()).contains("\"a b\""));
     assert!(refused([("twice", "1"), ("twice", "2")].into_iter().collect()).contains("\"twice\""));
     assert!(refused([(PACKED, "{}")].into_iter().collect()).contains(PACKED));
     let limits = QueueLimits { is_fifo: false, max_message_bytes: Some(3) };
-    let text = encode(sample_message(Headers::new()), limits).expect_err("too large");
+    let text = encode(sample_message(Headers::new()), limits).expect_err("too large").to_string();
     assert!(text.contains("4 bytes") && text.contains("limit 3"), "{text}");
 }
 
@@ -153,7 +154,8 @@ fn a_body_that_is_too_large_once_encoded_is_refused_with_the_reason() {
     let body = Bytes::from(vec![0xff; 900_000]);
     let message = Outgoing { body, ..Outgoing::default() };
     let text = encode(message, QueueLimits { is_fifo: false, max_message_bytes: None })
-        .expect_err("too large");
+        .expect_err("too large")
+        .to_string();
     assert!(text.contains("1200030 bytes") && text.contains("base64"), "{text}");
 }
 

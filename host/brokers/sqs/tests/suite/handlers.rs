@@ -140,7 +140,7 @@ async fn check_finds_what_the_queue_would_refuse() {
         (&standard, header("pumphouse", "{}"), "reserved"),
         (&standard, header("pumphouse-encoding", "base64"), "reserved"),
     ] {
-        let error = sink.check(&message).unwrap_err();
+        let error = sink.check(&message).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -40,7 +40,7 @@ async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
     assert!(keys.expires > SystemTime::now() + Duration::from_secs(1_800));
     assert_eq!(keys.region, "us-east-1");
 
-    let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err();
+    let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err().to_string();
     assert!(error.starts_with("STS answered 403"), "{error}");
 }
 
@@ -66,7 +66,7 @@ async fn the_hosts_rotated_key_takes_effect() {
     }
 
     let (sts, role) = (StsClient::default(), AwsRole::new(ARN, "acme/orders"));
-    let error = sts.assume_role(&role).await.unwrap_err();
+    let error = sts.assume_role(&role).await.unwrap_err().to_string();
     assert!(error.starts_with("STS answered 403"), "{error}");
 
     let variable = |name| std::env::var(name).expect("a variable");
@@ -87,6 +87,6 @@ async fn a_host_without_a_region_says_what_to_set() {
     }
 
     let role = AwsRole::new(ARN, "acme/orders");
-    let error = StsClient::default().assume_role(&role).await.unwrap_err();
+    let error = StsClient::default().assume_role(&role).await.unwrap_err().to_string();
     assert!(error.contains("set AWS_REGION"), "{error}");
 }

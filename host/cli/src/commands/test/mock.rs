@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use http::{Request, Response, Uri};
 use parking_lot::Mutex;
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
 use pumphouse_sandbox::HttpMock;
 
@@ -100,7 +101,7 @@ fn origin(url: &Uri) -> (Option<&str>, Option<String>, u16) {
 pub(super) struct ExampleKeys;
 
 impl Sts for ExampleKeys {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
         Box::pin(std::future::ready(Ok(AwsKeys {
             access_key_id: "example-access-key-id".into(),
             secret_access_key: "example-secret-access-key".into(),

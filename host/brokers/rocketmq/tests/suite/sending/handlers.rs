@@ -81,7 +81,7 @@ async fn check_finds_what_the_topic_would_refuse() {
         (&normal, header("TIMER_DELAY_MS"), "reserved"),
         (&normal, header("pumphouse"), "reserved"),
     ] {
-        let error = sink.check(&message).expect_err("refused");
+        let error = sink.check(&message).expect_err("refused").to_string();
         assert!(error.contains(expected), "{error}");
     }
     rocketmq.close().await;
