@@ -93,7 +93,7 @@ pub struct Outgoing {
     pub content_type: Option<String>,
     /// Messages with the same key stay in order.
     pub ordering_key: Option<String>,
-    /// A broker that deduplicates drops the second of two messages with the same id. Brokers may
+    /// A broker that deduplicates drops the second of two messages with the same id. Sinks may
     /// hash it.
     pub deduplication_id: Option<String>,
     /// The broker delivers the message only after this time. Never zero.
@@ -135,7 +135,7 @@ impl Outgoing {
     }
 }
 
-/// The rejection metadata of a copy. Brokers write it as headers, or pack it if their brokers
+/// The rejection metadata of a copy. Sinks write it as headers, or pack it if their brokers
 /// allow few headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectionMetadata {

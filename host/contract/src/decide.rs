@@ -100,7 +100,7 @@ pub enum RejectionCause {
         /// The number of calls that never ended.
         calls: u32,
     },
-    /// The broker couldn't decode the message.
+    /// The source couldn't decode the message.
     Undecodable(String),
     /// No binding wants the message (S-4).
     Unmatched,
@@ -176,7 +176,7 @@ impl fmt::Display for RejectionCause {
 
 /// Decides whether the handler gets a message.
 ///
-/// `decode_error` says why the broker couldn't decode the message. `unfinished_calls` counts
+/// `decode_error` says why the source couldn't decode the message. `unfinished_calls` counts
 /// the calls for it that never ended, because the host was killed (C-17).
 #[must_use]
 pub fn admit(decode_error: Option<&str>, unfinished_calls: u32) -> Admission {

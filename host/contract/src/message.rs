@@ -179,12 +179,12 @@ impl Message {
     }
 }
 
-/// Identifies a delivery to its broker. Opaque to everyone else.
+/// Identifies a delivery to its source. Opaque to everyone else.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Receipt(pub Bytes);
 
 impl Receipt {
-    /// The receipt as text, for brokers that created it from text.
+    /// The receipt as text, for sources that created it from text.
     #[must_use]
     pub fn as_text(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.0)
@@ -202,7 +202,7 @@ impl From<String> for Receipt {
 pub struct Delivery {
     /// The message. If it's undecodable: the body as received, and the fields that could be read.
     pub message: Arc<Message>,
-    /// Why the broker couldn't decode the message, if it couldn't. The message is then rejected
+    /// Why the source couldn't decode the message, if it couldn't. The message is then rejected
     /// as `unacceptable`.
     pub undecodable: Option<String>,
     /// The queue whose dead-letter policy moved the message here, if the broker reports it. A

@@ -36,18 +36,18 @@ pub(crate) struct AssumedRole {
 #[derive(Debug, Default)]
 struct Shared {
     keys: Arc<RoleKeys>,
-    state: watch::Sender<State>,
+    state: watch::Sender<RoleStatus>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct RoleStatus {
     /// Until when new calls may start. `None` before the first keys.
     usable_until: Option<SystemTime>,
     /// Why the last attempt failed.
     error: Option<String>,
 }
 
-impl State {
+impl RoleStatus {
     fn is_usable(&self) -> bool {
         self.usable_until.is_some_and(|until| SystemTime::now() < until)
     }
@@ -81,12 +81,12 @@ impl AssumedRole {
 
     pub(crate) async fn wait_until_usable(&self) {
         if !self.is_usable() {
-            let _ = self.shared.state.subscribe().wait_for(State::is_usable).await;
+            let _ = self.shared.state.subscribe().wait_for(RoleStatus::is_usable).await;
         }
     }
 
     pub(crate) async fn wait_for_first_attempt(&self) {
-        let _ = self.shared.state.subscribe().wait_for(State::was_tried).await;
+        let _ = self.shared.state.subscribe().wait_for(RoleStatus::was_tried).await;
     }
 
     /// Why the keys are missing, or can't be renewed.
@@ -192,7 +192,7 @@ impl Renewer {
 
         // For keys of an hour, this leaves five minutes to the calls that have started.
         let usable_until = Some(keys.expires - lifetime / 12);
-        let previous = self.shared.state.send_replace(State { usable_until, error: None });
+        let previous = self.shared.state.send_replace(RoleStatus { usable_until, error: None });
         if previous.usable_until.is_none() || previous.error.is_some() {
             tracing::info!(handler = self.handler, role = self.role.arn, "AWS role assumed");
         }

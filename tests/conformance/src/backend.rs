@@ -113,7 +113,7 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Counts the [allocations](crate::count_allocations) when the broker reads a delivery count
+    /// Counts the [allocations](crate::count_allocations) when a source reads a delivery count
     /// from a response. `None` if it has no responses to read.
     ///
     /// # Errors

@@ -189,7 +189,7 @@ impl HostOptions {
     }
 
     fn handler_section(&self, queues: &Queues, name: &str) -> String {
-        // A broker may derive its lease from the deadline, plus a margin of ten seconds. The
+        // A source may derive its lease from the deadline, plus a margin of ten seconds. The
         // handlers' deadlines add up.
         let deadline = if self.short_lease { 1 } else { 20_000 / self.bindings.len().max(1) };
         let lines = [

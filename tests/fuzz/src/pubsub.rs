@@ -7,7 +7,7 @@ use crate::rejected::{dead_letter, plain_message};
 /// Decodes a Pub/Sub message in its protobuf encoding. The first byte is reserved for flags.
 ///
 /// # Panics
-/// If the broker panics.
+/// If the host's code for Pub/Sub panics.
 pub fn pubsub(data: &[u8]) {
     let Some((_, bytes)) = data.split_first() else { return };
     let Some(delivery) = decode(bytes) else { return };

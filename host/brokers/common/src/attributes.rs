@@ -82,7 +82,7 @@ pub struct AttributeRules {
 
 impl AttributeRules {
     /// Returns the attributes and the body to send. The result starts with `attributes`, which
-    /// aren't checked. A copy also stores `original_key`, for brokers that had to replace the
+    /// aren't checked. A copy also stores `original_key`, for sinks that had to replace the
     /// ordering key.
     ///
     /// # Errors

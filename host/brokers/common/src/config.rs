@@ -10,7 +10,7 @@ use pumphouse_contract::ports::Capabilities;
 
 use crate::{BrokerInfo, EMBEDDED, Provision, ProvisionError, Settings};
 
-/// What a broker has read from the section of one connection.
+/// The section of one connection, as `Broker::read_section` has read it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Section {
     /// The broker's own settings.

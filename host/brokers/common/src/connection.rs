@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{BoxFuture, Queues, Sink, Source};
 
 use crate::{ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
 
-/// What the host gives to a broker that connects.
+/// What the host passes to `Broker::connect`.
 #[derive(Clone)]
 pub struct ConnectContext {
     /// The host's clock.
@@ -167,7 +167,7 @@ impl OpenError {
         Self { is_retryable: false, message: message.to_string() }
     }
 
-    /// Adds the connection's name, if it has one. The host calls this, so brokers needn't.
+    /// Adds the connection's name, if it has one. The host does this for every broker.
     #[must_use]
     pub fn with_connection(self, connection: &ConnectionConfig) -> Self {
         Self { message: connection.prefix_problem(self.message), ..self }

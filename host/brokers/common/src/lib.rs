@@ -1,8 +1,8 @@
 //! The traits that a broker implements, and code that all brokers share.
 //!
-//! A [`Broker`] reads its broker's keys into plain data, and creates a [`Connection`]. The
-//! connection opens sources and destinations. This is a whole broker, apart from its `Source`
-//! and its `Sink`:
+//! A [`Broker`] is the host's code for one kind of broker. It reads its keys of the configuration
+//! into plain data, and creates a [`Connection`] to a server. The connection opens sources and
+//! destinations. This is a whole implementation, apart from its `Source` and its `Sink`:
 //!
 //! ```
 //! use std::sync::Arc;
@@ -60,7 +60,7 @@
 //!
 //! The rest helps to implement a `Source` and a `Sink`:
 //!
-//! - [`CallError`] is a failed call to a broker. A broker classifies it, and this crate converts
+//! - [`CallError`] is a failed call to a broker. The caller classifies it, and this crate converts
 //!   it for the pump.
 //! - [`with_timeout`] and [`Timeouts`] limit how long calls take.
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
@@ -116,7 +116,7 @@ impl fmt::Display for Provision {
     }
 }
 
-/// How long requests may take. After that, the broker gives up.
+/// How long requests may take. After that, the host gives up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timeouts {
     /// Connecting, unless the broker's client has its own limit.

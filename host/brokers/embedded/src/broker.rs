@@ -27,8 +27,8 @@ pub struct EmbeddedBroker {
 impl EmbeddedBroker {
     /// Makes hosts use a broker that is already open. They don't close it.
     #[must_use]
-    pub fn sharing(broker: EmbeddedQueues) -> Self {
-        Self { shared: Some(broker) }
+    pub fn sharing(queues: EmbeddedQueues) -> Self {
+        Self { shared: Some(queues) }
     }
 
     /// The directory of the durable broker, within a host's state directory.
@@ -68,12 +68,12 @@ impl Broker for EmbeddedBroker {
         context: &'a ConnectContext,
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
         Box::pin(async {
-            let broker = match &self.shared {
-                Some(broker) => broker.clone(),
+            let queues = match &self.shared {
+                Some(queues) => queues.clone(),
                 None if config.section.is_volatile => EmbeddedQueues::memory(context.clock.clone()),
                 None => open_durable(context).await?,
             };
-            let connection = EmbeddedConnection { broker, is_shared: self.shared.is_some() };
+            let connection = EmbeddedConnection { queues, is_shared: self.shared.is_some() };
             Ok(Arc::new(connection) as Arc<dyn Connection>)
         })
     }
@@ -96,7 +96,7 @@ async fn open_durable(context: &ConnectContext) -> Result<EmbeddedQueues, OpenEr
 }
 
 struct EmbeddedConnection {
-    broker: EmbeddedQueues,
+    queues: EmbeddedQueues,
     is_shared: bool,
 }
 
@@ -107,12 +107,12 @@ impl Connection for EmbeddedConnection {
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let queue = &source.endpoint.name;
-            self.broker.create(queue).await.map_err(OpenError::fatal)?;
+            self.queues.create(queue).await.map_err(OpenError::fatal)?;
 
             // Both stores have this limit.
             let max_message_bytes = Some(Limits::MEMORY.message_bytes);
             Ok(OpenSource {
-                source: self.broker.source(queue).map_err(OpenError::fatal)?,
+                source: self.queues.source(queue).map_err(OpenError::fatal)?,
                 info: SourceInfo { max_message_bytes, ..SourceInfo::default() },
             })
         })
@@ -124,32 +124,32 @@ impl Connection for EmbeddedConnection {
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
         Box::pin(async {
             if sink.provision != Provision::Assume {
-                self.broker.create(&sink.name).await.map_err(OpenError::fatal)?;
+                self.queues.create(&sink.name).await.map_err(OpenError::fatal)?;
             }
-            self.broker.sink(&sink.name).map_err(OpenError::fatal)
+            self.queues.sink(&sink.name).map_err(OpenError::fatal)
         })
     }
 
     fn queues(&self) -> Option<Arc<dyn Queues>> {
-        Some(Arc::new(self.broker.clone()))
+        Some(Arc::new(self.queues.clone()))
     }
 
     fn depths(&self) -> BTreeMap<String, u64> {
         let with_depth = |queue: String| {
-            let messages = self.broker.depth(&queue)?.messages?;
+            let messages = self.queues.depth(&queue)?.messages?;
             Some((queue, messages))
         };
-        self.broker.queues().into_iter().filter_map(with_depth).collect()
+        self.queues.names().into_iter().filter_map(with_depth).collect()
     }
 
     fn has_failed(&self) -> bool {
-        self.broker.problem().is_some()
+        self.queues.problem().is_some()
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if !self.is_shared {
-                self.broker.close().await;
+                self.queues.close().await;
             }
         })
     }

@@ -1,5 +1,5 @@
-//! Errors of the broker itself. Errors about a single message are defined with the broker
-//! traits.
+//! Errors of the broker itself. Errors about a single message are defined with the traits
+//! `Source` and `Sink`.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -27,7 +27,7 @@ pub struct EmbeddedQueues(Arc<Backend>);
 
 impl std::fmt::Debug for EmbeddedQueues {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("EmbeddedQueues").field("queues", &self.queues()).finish_non_exhaustive()
+        f.debug_struct("EmbeddedQueues").field("queues", &self.names()).finish_non_exhaustive()
     }
 }
 
@@ -97,7 +97,7 @@ impl EmbeddedQueues {
 
     /// The names of all queues, sorted.
     #[must_use]
-    pub fn queues(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         self.0.queues.names()
     }
 

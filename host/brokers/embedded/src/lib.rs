@@ -43,7 +43,7 @@
 //!    broker.
 //! 2. `disk` commits changes to SQLite, and then applies them to the queues.
 //! 3. `backend` applies each operation either directly or through `disk`.
-//! 4. `source`, `sink` and `broker` are the public interface.
+//! 4. `source`, `sink` and `handle` are the public interface. `broker` adapts it to a host.
 
 mod backend;
 mod broker;

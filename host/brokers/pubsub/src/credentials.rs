@@ -50,7 +50,8 @@ pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credent
     let files = WatchedFiles::new(watched.into_iter().collect()).await;
     let credentials = load(configured_file.as_deref())?;
 
-    let state = State { configured_file, files, credentials, loaded_at: Instant::now() };
+    let state =
+        LoadedCredentials { configured_file, files, credentials, loaded_at: Instant::now() };
     Ok(RotatingCredentials(Mutex::new(state)).into())
 }
 
@@ -85,16 +86,16 @@ fn load(configured_file: Option<&Path>) -> Result<Credentials, TextError> {
 
 /// Loads the credentials again when their file changes, and after they were refused.
 /// Google's library reads the file once, and never asks for another token after a refusal.
-struct RotatingCredentials(Mutex<State>);
+struct RotatingCredentials(Mutex<LoadedCredentials>);
 
-struct State {
+struct LoadedCredentials {
     configured_file: Option<PathBuf>,
     files: WatchedFiles,
     credentials: Credentials,
     loaded_at: Instant,
 }
 
-impl State {
+impl LoadedCredentials {
     fn reload(&mut self) {
         self.loaded_at = Instant::now();
         match load(self.configured_file.as_deref()) {

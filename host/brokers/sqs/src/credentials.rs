@@ -25,10 +25,10 @@ const MAX_AGE: Duration = Duration::from_secs(15 * 60);
 /// Caches credentials until they expire or their files change. It replaces the SDK's cache.
 pub(crate) struct RotatingCredentials {
     new_loader: Box<dyn Fn() -> ConfigLoader + Send + Sync>,
-    state: Mutex<State>,
+    state: Mutex<CredentialCache>,
 }
 
-struct State {
+struct CredentialCache {
     files: WatchedFiles,
     /// The SDK's chain of providers, with the contents of the files. `None` after they have
     /// changed, and after a failure.
@@ -41,7 +41,7 @@ impl RotatingCredentials {
     pub(crate) async fn new(new_loader: impl Fn() -> ConfigLoader + Send + Sync + 'static) -> Self {
         let paths = FILES.into_iter().filter_map(|(name, default)| find_file(name, default));
         let files = WatchedFiles::new(paths.collect()).await;
-        let state = Mutex::new(State { files, chain: None, cached: None });
+        let state = Mutex::new(CredentialCache { files, chain: None, cached: None });
         Self { new_loader: Box::new(new_loader), state }
     }
 
@@ -63,7 +63,7 @@ impl RotatingCredentials {
         Ok(credentials)
     }
 
-    async fn load(&self, state: &mut State) -> Result<Credentials, CredentialsError> {
+    async fn load(&self, state: &mut CredentialCache) -> Result<Credentials, CredentialsError> {
         let chain = match state.chain.take() {
             Some(chain) => Some(chain),
             None => (self.new_loader)().load().await.credentials_provider(),

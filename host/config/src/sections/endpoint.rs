@@ -84,17 +84,17 @@ fn read_one_broker<T>(
     read: impl Fn(&dyn Broker, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
 ) -> Option<T> {
     let mut results = Vec::new();
-    for broker in sections {
-        let keys = table.table(broker.key);
-        let connection = broker.select(&keys);
+    for section in sections {
+        let keys = table.table(section.key);
+        let connection = section.select(&keys);
         // Reads even if the connection is wrong, to check the other keys.
-        let result = read(broker.broker, &keys, connection.unwrap_or(&broker.default));
+        let result = read(section.broker, &keys, connection.unwrap_or(&section.default));
         if keys.exists() {
             results.push(connection.and(result));
         }
         if keys.exists() && results.len() > 1 {
             let message = format!("`{key}` names more than one broker; keep only one");
-            table.key_error(broker.key, Problem::new(Code::Contradiction, message));
+            table.key_error(section.key, Problem::new(Code::Contradiction, message));
         }
     }
     check_tables(table, sections);
@@ -107,9 +107,9 @@ fn describe_syntax(
     sections: &[BrokerSection<'_>],
     required_keys: fn(&BrokerInfo) -> &'static [&'static str],
 ) -> String {
-    let describe = |broker: &BrokerSection<'_>| {
-        let keys = required_keys(&broker.default.broker).iter();
-        let keys: Vec<_> = keys.map(|key| format!("{}.{key} = \"NAME\"", broker.key)).collect();
+    let describe = |section: &BrokerSection<'_>| {
+        let keys = required_keys(&section.default.broker).iter();
+        let keys: Vec<_> = keys.map(|key| format!("{}.{key} = \"NAME\"", section.key)).collect();
         format!("`{{ {} }}`", keys.join(", "))
     };
 

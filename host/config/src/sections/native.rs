@@ -12,9 +12,9 @@ pub(super) fn read(
     sections: &[BrokerSection<'_>],
 ) {
     let own = source.as_ref().map(|source| *source.endpoint.broker());
-    for broker in sections {
-        let is_own = table.exists() && own.is_some_and(|own| own.key == broker.key);
-        broker.broker.read_native(table, if is_own { source.as_deref_mut() } else { None });
+    for section in sections {
+        let is_own = table.exists() && own.is_some_and(|own| own.key == section.key);
+        section.broker.read_native(table, if is_own { source.as_deref_mut() } else { None });
     }
 
     if let Some(keys) = own.and_then(|own| own.native_keys)
@@ -27,8 +27,8 @@ pub(super) fn read(
 /// Requires the limit, and reports the keys that only other brokers have.
 fn check_keys(table: &Table<'_>, own: NativeKeys, sections: &[BrokerSection<'_>]) {
     let mut has_limit = false;
-    for broker in sections {
-        let info = &broker.default.broker;
+    for section in sections {
+        let info = &section.default.broker;
         let Some(other) = info.native_keys else { continue };
 
         has_limit |= table.has(other.limit);

@@ -78,7 +78,7 @@ pub struct Capabilities {
 pub enum Action {
     /// Remove the message.
     Ack,
-    /// Deliver the message again after this delay. Brokers round up to what their broker
+    /// Deliver the message again after this delay. Sources round up to what their broker
     /// supports.
     Release(Duration),
 }

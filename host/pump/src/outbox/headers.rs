@@ -7,7 +7,7 @@ use pumphouse_contract::{Headers, TraceContext};
 /// The specification asks programs to forward at least this many characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// The host's names that are in none of the lists of [`names`]. Brokers pack metadata into
+/// The host's names that are in none of the lists of [`names`]. Sinks pack metadata into
 /// `pumphouse`.
 const OTHER_NAMES: [&str; 5] = [
     names::REDRIVEN_FROM,
@@ -16,7 +16,7 @@ const OTHER_NAMES: [&str; 5] = [
     names::IDEMPOTENCY_KEY,
     "pumphouse",
 ];
-/// The brokers' own attributes, and those with which Pub/Sub marks its dead letters.
+/// The attributes that sinks add, and those with which Pub/Sub marks its dead letters.
 const PREFIXES: [&str; 2] = ["pumphouse-", names::MOVED_PREFIX];
 
 /// Makes a copy, because removed headers would still occupy memory that no limit counts.

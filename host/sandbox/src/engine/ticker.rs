@@ -22,12 +22,12 @@ const IDLE_TICKS: u32 = 4;
 
 /// The ticking thread. Dropping this stops it.
 pub(crate) struct Ticker {
-    state: Arc<State>,
+    state: Arc<TickerState>,
     thread: Thread,
 }
 
 #[derive(Default)]
-struct State {
+struct TickerState {
     engines: Mutex<Vec<EngineWeak>>,
     /// The calls that compute.
     calls: AtomicUsize,
@@ -36,11 +36,11 @@ struct State {
 }
 
 /// Counts a running call until dropped.
-struct TickGuard<'a>(&'a State);
+struct TickGuard<'a>(&'a TickerState);
 
 impl Ticker {
     pub(crate) fn start() -> Result<Self, SandboxError> {
-        let state = Arc::new(State::default());
+        let state = Arc::new(TickerState::default());
         let shared = state.clone();
         let handle = spawn_thread("pumphouse-tick", move || tick(&shared))?;
         Ok(Self { state, thread: handle.thread().clone() })
@@ -84,7 +84,7 @@ impl Drop for Ticker {
     }
 }
 
-fn tick(state: &State) {
+fn tick(state: &TickerState) {
     let mut idle_ticks = 0;
     while !state.is_stopped.load(SeqCst) {
         thread::sleep(TICK);
@@ -99,7 +99,7 @@ fn tick(state: &State) {
     }
 }
 
-fn park_until_needed(state: &State) {
+fn park_until_needed(state: &TickerState) {
     state.is_parked.store(true, SeqCst);
     if state.calls.load(SeqCst) == 0 && !state.is_stopped.load(SeqCst) {
         thread::park();

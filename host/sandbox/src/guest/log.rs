@@ -28,10 +28,10 @@ pub(crate) enum Stream {
 
 pub(crate) struct GuestLog {
     pub(crate) services: Arc<Services>,
-    state: Mutex<State>,
+    state: Mutex<GuestOutput>,
 }
 
-struct State {
+struct GuestOutput {
     context: LogContext,
     last_lines: VecDeque<String>,
     last_lines_bytes: usize,
@@ -48,12 +48,12 @@ impl GuestLog {
         invocation: &Invocation,
         sink: Arc<dyn LogSink>,
     ) -> Self {
-        Self { services, state: Mutex::new(State::new(invocation, sink)) }
+        Self { services, state: Mutex::new(GuestOutput::new(invocation, sink)) }
     }
 
     /// Starts the log of the next call. The instance's streams keep writing to it.
     pub(super) fn reset(&self, invocation: &Invocation, sink: Arc<dyn LogSink>) {
-        *self.state.lock() = State::new(invocation, sink);
+        *self.state.lock() = GuestOutput::new(invocation, sink);
     }
 
     /// Handles a line that the guest logs.
@@ -127,7 +127,7 @@ impl GuestLog {
         MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len()
     }
 
-    fn finish_line(&self, state: &mut State, stream: Stream) {
+    fn finish_line(&self, state: &mut GuestOutput, stream: Stream) {
         let line = std::mem::take(state.partial_line(stream));
         if line.is_empty() {
             return;
@@ -146,7 +146,7 @@ impl GuestLog {
         self.write_line(state, LogEntry::Printed { is_stderr: stream == Stream::Err, text });
     }
 
-    fn write_line(&self, state: &State, line: LogEntry) {
+    fn write_line(&self, state: &GuestOutput, line: LogEntry) {
         if self.services.spec.grants.logging {
             state.sink.write(line);
         }
@@ -174,7 +174,7 @@ impl RequestLog for HttpLog {
     }
 }
 
-impl State {
+impl GuestOutput {
     fn new(invocation: &Invocation, sink: Arc<dyn LogSink>) -> Self {
         Self {
             context: LogContext::new(invocation),

@@ -35,14 +35,14 @@ pub(crate) struct ConcurrencyLimiter {
     in_flight: AtomicUsize,
     /// Those of them that wait in a host call and need no processor.
     blocked: AtomicUsize,
-    state: Mutex<State>,
+    state: Mutex<AdaptiveLimit>,
     /// Lets calls skip the lock if there is no limit.
     has_limit: AtomicBool,
     changed: Notify,
 }
 
 #[derive(Debug)]
-struct State {
+struct AdaptiveLimit {
     max_running: usize,
     limit: Option<usize>,
     /// Calls that ended in time since the limit changed.
@@ -57,7 +57,7 @@ impl ConcurrencyLimiter {
         Self {
             in_flight: AtomicUsize::new(0),
             blocked: AtomicUsize::new(0),
-            state: Mutex::new(State::new(max_running)),
+            state: Mutex::new(AdaptiveLimit::new(max_running)),
             has_limit: AtomicBool::new(true),
             changed: Notify::new(),
         }
@@ -72,7 +72,7 @@ impl ConcurrencyLimiter {
         self.in_flight.fetch_sub(1, SeqCst);
         if self.has_limit.load(SeqCst) {
             if is_timely {
-                self.update(State::count_timely_call);
+                self.update(AdaptiveLimit::count_timely_call);
             }
             self.changed.notify_waiters();
         }
@@ -88,7 +88,7 @@ impl ConcurrencyLimiter {
         self.update(|state| {
             state.max_running = max_running;
             if state.limit.is_some() && !state.was_throttled {
-                *state = State::new(max_running);
+                *state = AdaptiveLimit::new(max_running);
             }
         });
         self.changed.notify_waiters();
@@ -112,7 +112,7 @@ impl ConcurrencyLimiter {
         None
     }
 
-    fn update(&self, change: impl FnOnce(&mut State)) {
+    fn update(&self, change: impl FnOnce(&mut AdaptiveLimit)) {
         let mut state = self.state.lock();
         change(&mut state);
         self.has_limit.store(state.limit.is_some(), SeqCst);
@@ -134,12 +134,12 @@ impl CallObserver for ConcurrencyLimiter {
     /// Resets the limit to its minimum.
     fn throttle(&self) {
         self.update(|state| {
-            *state = State { was_throttled: true, ..State::new(state.max_running) }
+            *state = AdaptiveLimit { was_throttled: true, ..AdaptiveLimit::new(state.max_running) }
         });
     }
 }
 
-impl State {
+impl AdaptiveLimit {
     fn new(max_running: usize) -> Self {
         let limit = Some(max_running.max(1).saturating_mul(MIN_LIMIT_FACTOR));
         Self { max_running, limit, timely_calls: 0, was_throttled: false }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     fn limit_after(max_running: usize, timely_calls: usize) -> Option<usize> {
-        let mut state = State::new(max_running);
+        let mut state = AdaptiveLimit::new(max_running);
         (0..timely_calls).for_each(|_| state.count_timely_call());
         state.limit
     }

@@ -101,14 +101,14 @@ impl FairSemaphore {
 pub(crate) struct Permit<S: Borrow<FairSemaphore>> {
     semaphore: S,
     tenant: usize,
-    state: State,
+    state: PermitState,
     /// Time used since the call got its slot.
     cpu_time: Duration,
     limited_by: Option<LimitedBy>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum PermitState {
     Idle,
     /// With its ticket in the queue.
     Waiting(u64),
@@ -117,7 +117,13 @@ enum State {
 
 impl<S: Borrow<FairSemaphore>> Permit<S> {
     pub(crate) fn new(semaphore: S, tenant: usize) -> Self {
-        Self { semaphore, tenant, state: State::Idle, cpu_time: Duration::ZERO, limited_by: None }
+        Self {
+            semaphore,
+            tenant,
+            state: PermitState::Idle,
+            cpu_time: Duration::ZERO,
+            limited_by: None,
+        }
     }
 
     /// Why the call last had to wait. `None` if it never did.
@@ -129,16 +135,17 @@ impl<S: Borrow<FairSemaphore>> Permit<S> {
     /// slot or is dropped.
     pub(crate) fn poll_acquire(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         match self.state {
-            State::Holding => return Poll::Ready(()),
-            State::Idle => {
+            PermitState::Holding => return Poll::Ready(()),
+            PermitState::Idle => {
                 let mut queue = self.semaphore.borrow().queue.lock();
                 if !queue.try_acquire(self.tenant) {
                     self.limited_by = Some(queue.limited_by(self.tenant));
-                    self.state = State::Waiting(queue.enqueue(self.tenant, cx.waker().clone()));
+                    self.state =
+                        PermitState::Waiting(queue.enqueue(self.tenant, cx.waker().clone()));
                     return Poll::Pending;
                 }
             }
-            State::Waiting(ticket) => {
+            PermitState::Waiting(ticket) => {
                 if let Some(waker) =
                     self.semaphore.borrow().queue.lock().waiter(self.tenant, ticket)
                 {
@@ -154,10 +161,10 @@ impl<S: Borrow<FairSemaphore>> Permit<S> {
 
     /// Releases the slot and charges the time that the call used.
     pub(crate) fn release(&mut self, used: Duration) {
-        if self.state != State::Holding {
+        if self.state != PermitState::Holding {
             return;
         }
-        self.state = State::Idle;
+        self.state = PermitState::Idle;
         self.semaphore.borrow().update(|queue| {
             queue.charge(self.tenant, used);
             queue.release(self.tenant);
@@ -167,7 +174,7 @@ impl<S: Borrow<FairSemaphore>> Permit<S> {
     /// Called when a tick ended the call's turn. Keeps the slot, or gives it to a waiting call that
     /// should have it.
     pub(crate) fn on_tick(&mut self, used: Duration, waker: &Waker) {
-        if self.state != State::Holding {
+        if self.state != PermitState::Holding {
             return;
         }
 
@@ -187,13 +194,13 @@ impl<S: Borrow<FairSemaphore>> Permit<S> {
         });
 
         if let Some((ticket, limited_by)) = queued {
-            self.state = State::Waiting(ticket);
+            self.state = PermitState::Waiting(ticket);
             self.limited_by = Some(limited_by);
         }
     }
 
     fn start_holding(&mut self) {
-        self.state = State::Holding;
+        self.state = PermitState::Holding;
         self.cpu_time = Duration::ZERO;
     }
 }
@@ -202,9 +209,9 @@ impl<S: Borrow<FairSemaphore>> Drop for Permit<S> {
     fn drop(&mut self) {
         let tenant = self.tenant;
         match self.state {
-            State::Idle => {}
-            State::Holding => self.semaphore.borrow().update(|queue| queue.release(tenant)),
-            State::Waiting(ticket) => self.semaphore.borrow().update(|queue| {
+            PermitState::Idle => {}
+            PermitState::Holding => self.semaphore.borrow().update(|queue| queue.release(tenant)),
+            PermitState::Waiting(ticket) => self.semaphore.borrow().update(|queue| {
                 // The call may have been given a slot without noticing it yet.
                 if !queue.cancel(tenant, ticket) {
                     queue.release(tenant);
@@ -225,12 +232,12 @@ mod tests {
     impl<S: Borrow<FairSemaphore>> Permit<S> {
         /// Takes a slot if one is free. Returns whether the permit holds one.
         pub(crate) fn try_acquire(&mut self) -> bool {
-            if self.state == State::Idle
+            if self.state == PermitState::Idle
                 && self.semaphore.borrow().queue.lock().try_acquire(self.tenant)
             {
                 self.start_holding();
             }
-            self.state == State::Holding
+            self.state == PermitState::Holding
         }
     }
 

@@ -35,14 +35,14 @@ pub(super) type MessageHash = u64;
 pub(crate) struct TenantWorkers {
     tenant: Arc<Tenant>,
     pub(super) launcher: Arc<Launcher>,
-    state: Mutex<State>,
+    state: Mutex<WorkerSet>,
     /// Held while the main worker starts.
     starting: Arc<tokio::sync::Mutex<()>>,
     separate_workers: Arc<Semaphore>,
 }
 
 #[derive(Default)]
-struct State {
+struct WorkerSet {
     /// Includes separate workers, and retired ones that finish their calls.
     workers: Vec<Arc<Worker>>,
     main_worker: Option<Arc<Worker>>,
@@ -292,7 +292,7 @@ impl TenantWorkers {
     }
 }
 
-impl State {
+impl WorkerSet {
     fn add_cpu(&mut self, used: Duration) {
         self.cpu += used;
         self.new_cpu += used;

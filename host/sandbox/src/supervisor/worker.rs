@@ -53,13 +53,13 @@ pub(super) struct Worker {
     /// Its threads are fixed, so a new `limits.max_running` needs a new worker.
     pub(super) max_running: usize,
     commands: UnboundedSender<Frame>,
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<WorkerState>,
     stop: CancellationToken,
     /// Cancelled when the process is gone.
     pub(super) exited: CancellationToken,
 }
 
-pub(super) struct State {
+pub(super) struct WorkerState {
     pub(super) objects: HashMap<Id, ObjectEntry>,
     /// The calls whose callers still wait.
     pub(super) calls: HashMap<Id, OpenCall>,
@@ -132,7 +132,7 @@ impl Worker {
         max_running: usize,
     ) -> (Arc<Self>, UnboundedReceiver<Frame>) {
         let (commands, frames) = unbounded_channel();
-        let state = Mutex::new(State {
+        let state = Mutex::new(WorkerState {
             objects: HashMap::new(),
             calls: HashMap::new(),
             watchdog: Watchdog::default(),
@@ -198,7 +198,7 @@ impl Worker {
         }
     }
 
-    fn end_locked(&self, state: &mut State, failure: Option<WorkerFailure>) {
+    fn end_locked(&self, state: &mut WorkerState, failure: Option<WorkerFailure>) {
         if state.end.is_none() {
             // `serve` kills it too, but a worker can keep that task busy, and grow in the meantime.
             self.pid.signal(Signal::KILL);
@@ -345,7 +345,7 @@ impl Worker {
         }
     }
 
-    pub(super) fn set_in_host_call(&self, state: &mut State, calls: usize) {
+    pub(super) fn set_in_host_call(&self, state: &mut WorkerState, calls: usize) {
         let before = std::mem::replace(&mut state.in_host_call, calls);
         (before..calls).for_each(|_| self.tenant.concurrency.enter_host_call());
         (calls..before).for_each(|_| self.tenant.concurrency.leave_host_call());
@@ -387,7 +387,7 @@ impl Worker {
     }
 }
 
-impl State {
+impl WorkerState {
     pub(super) fn add_object(&mut self, id: Id, object: ObjectEntry) {
         self.watchdog.reserve_memory(object.memory);
         self.objects.insert(id, object);

@@ -50,10 +50,10 @@ pub struct HandlerLog {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct LogBuffer(Mutex<State>);
+pub(crate) struct LogBuffer(Mutex<BufferedLogs>);
 
 #[derive(Debug, Default)]
-struct State {
+struct BufferedLogs {
     handlers: BTreeMap<String, HandlerLog>,
     bytes: usize,
 }
@@ -81,7 +81,7 @@ impl LogBuffer {
     }
 }
 
-impl State {
+impl BufferedLogs {
     /// Copies the name only for a handler's first line.
     fn update(&mut self, handler: &str, change: impl FnOnce(&mut HandlerLog)) {
         match self.handlers.get_mut(handler) {

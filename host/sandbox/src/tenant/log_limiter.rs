@@ -24,10 +24,10 @@ pub(crate) enum Author {
 
 /// The limiter of one tenant, for the lines of all its calls.
 #[derive(Debug, Default)]
-pub(crate) struct LogLimiter(Mutex<State>);
+pub(crate) struct LogLimiter(Mutex<LogAllowance>);
 
 #[derive(Debug, Default)]
-struct State {
+struct LogAllowance {
     /// A token bucket, stored as the time at which it will be full again.
     full_at: Option<Instant>,
     dropped: Dropped,
@@ -71,7 +71,7 @@ fn report(tenant: &str, dropped: Option<Dropped>) {
     tracing::warn!(tenant, lines, bytes, limit = "log_rate", "log lines dropped");
 }
 
-impl State {
+impl LogAllowance {
     fn take(&mut self, now: Instant, rate: u64, author: Author, bytes: u64) -> bool {
         let burst = match author {
             Author::Handler => BURST,
@@ -110,7 +110,7 @@ mod tests {
 
     /// How many of `lines` lines are logged at 1000 bytes per second.
     fn count_allowed(
-        state: &mut State,
+        state: &mut LogAllowance,
         now: Instant,
         author: Author,
         lines: u64,
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn the_rate_applies_after_a_burst() {
-        let (mut state, start) = (State::default(), Instant::now());
+        let (mut state, start) = (LogAllowance::default(), Instant::now());
         assert_eq!(count_allowed(&mut state, start, Author::Handler, 1_000, 100), 300);
         assert_eq!(count_allowed(&mut state, start + SECOND / 2, Author::Handler, 50, 100), 5);
         assert_eq!(count_allowed(&mut state, start + BURST * 2, Author::Handler, 1_000, 200), 150);
@@ -130,14 +130,14 @@ mod tests {
 
     #[test]
     fn a_handlers_flood_leaves_room_for_the_hosts_lines() {
-        let (mut state, start) = (State::default(), Instant::now());
+        let (mut state, start) = (LogAllowance::default(), Instant::now());
         count_allowed(&mut state, start, Author::Handler, 1_000, 100);
         assert_eq!(count_allowed(&mut state, start, Author::Host, 1_000, 100), 300);
     }
 
     #[test]
     fn every_dropped_line_is_reported_at_intervals() {
-        let (mut state, start) = (State::default(), Instant::now());
+        let (mut state, start) = (LogAllowance::default(), Instant::now());
         count_allowed(&mut state, start, Author::Handler, 320, 100);
         assert_eq!(state.take_report(start), Some(Dropped { lines: 20, bytes: 2_000 }));
         count_allowed(&mut state, start, Author::Handler, 30, 100);

@@ -87,11 +87,11 @@ impl Owner {
 pub(crate) struct TenantRegistry {
     /// Limits the calls that compute.
     pub(crate) cpu: FairSemaphore,
-    state: Mutex<State>,
+    state: Mutex<RegistryEntries>,
 }
 
 #[derive(Debug, Default, Clone)]
-struct State {
+struct RegistryEntries {
     tenants: BTreeMap<Arc<str>, Arc<Tenant>>,
     /// The semaphore of each instance pool.
     pools: Vec<Arc<FairSemaphore>>,
@@ -139,7 +139,7 @@ impl TenantRegistry {
     }
 
     pub(crate) fn status(&self) -> Vec<TenantStatus> {
-        let State { tenants, pools } = self.state.lock().clone();
+        let RegistryEntries { tenants, pools } = self.state.lock().clone();
         let status = tenants.values().map(|tenant| {
             let cpu = self.cpu.calls(tenant.id);
             let waiting_for_pools = pools.iter().map(|pool| pool.calls(tenant.id).waiting);
@@ -191,7 +191,7 @@ impl TenantRegistry {
         tenant
     }
 
-    fn update_semaphores(&self, state: &State, tenant: usize, limits: &TenantLimits) {
+    fn update_semaphores(&self, state: &RegistryEntries, tenant: usize, limits: &TenantLimits) {
         self.cpu.set_tenant(tenant, limits);
         state.pools.iter().for_each(|pool| pool.set_tenant(tenant, limits));
     }

@@ -21,13 +21,13 @@ pub(crate) struct LogUsage {
 /// The usage of one tenant or handler.
 #[derive(Debug)]
 pub(crate) struct UsageRecorder {
-    state: Mutex<State>,
+    state: Mutex<RecordedUsage>,
     instances: AtomicU64,
     instances_peak: AtomicU64,
 }
 
 #[derive(Debug)]
-struct State {
+struct RecordedUsage {
     usage: Usage,
     minute_start: Instant,
     memory_peaks: MemoryPeaks,
@@ -42,7 +42,7 @@ struct MemoryPeaks {
 
 impl UsageRecorder {
     pub(crate) fn new() -> Self {
-        let state = State {
+        let state = RecordedUsage {
             usage: Usage::default(),
             minute_start: Instant::now(),
             memory_peaks: MemoryPeaks::default(),
@@ -107,7 +107,7 @@ impl UsageRecorder {
     }
 }
 
-impl State {
+impl RecordedUsage {
     /// Starts a new minute if the current one is over.
     fn rotate(&mut self, now: Instant) {
         let elapsed = now.saturating_duration_since(self.minute_start);
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn the_recent_memory_peak_expires_after_two_minutes() {
-        let mut state = State {
+        let mut state = RecordedUsage {
             usage: Usage::default(),
             minute_start: Instant::now(),
             memory_peaks: MemoryPeaks { current: 9, previous: 0 },

@@ -106,7 +106,7 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     let Some(broker) = fixture.backend().allocations_of_counting()? else {
         return Ok(NotApplicable);
     };
-    ensure_eq("allocations of the broker", broker, 0)?;
+    ensure_eq("allocations of the source", broker, 0)?;
     Ok(Holds)
 }
 

@@ -259,7 +259,7 @@ async fn no_forged_metadata(fixture: Fixture) -> Result<Verdict> {
     let mut headers: serde_json::Map<_, _> =
         forged.into_iter().map(|name| (name.to_owned(), json!("7"))).collect();
     headers.insert(names::IDEMPOTENCY_KEY.to_owned(), json!("forged"));
-    // Brokers pack metadata into the first, and name the body's encoding in the second.
+    // Sinks pack metadata into the first, and name the body's encoding in the second.
     let packed = json!({ names::REJECTION_REASON: "Unacceptable" }).to_string();
     headers.insert("pumphouse".to_owned(), json!(packed));
     headers.insert("pumphouse-encoding".to_owned(), json!("base64"));

@@ -131,7 +131,7 @@ impl Pubsub {
         }
     }
 
-    /// Creates a queue with the broker's own code, to test the dead-letter policy that it sets.
+    /// Creates a queue with the host's own code, to test the dead-letter policy that it sets.
     async fn create_with_limit(&self, queue: &str, native: &str, limit: u32) -> Result<()> {
         let native = policy(native, limit);
         let topic = native.dead_letter.clone();
@@ -145,7 +145,7 @@ impl Pubsub {
         Backlog::new(&self.endpoint, PROJECT, &topic).create_probe().await
     }
 
-    /// Creates a queue as another program would. This is much faster than the broker's checks.
+    /// Creates a queue as another program would. This is much faster than the host's checks.
     async fn create_subscription(&self, queue: &str, counted: bool, lease: Duration) -> Result<()> {
         let limit = counted.then_some(HIGH_LIMIT);
         let policy = limit.map(|limit| (UNUSED_TOPIC, limit));

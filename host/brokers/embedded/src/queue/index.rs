@@ -52,7 +52,7 @@ impl Entry {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum Availability {
     /// In the list of available messages.
     Ready,
     /// Waits for an earlier message with the same key.
@@ -69,7 +69,7 @@ enum State {
     Scheduled(Mono),
 }
 
-impl State {
+impl Availability {
     /// The state that operators see. An expired lease or delay still shows until the next receive.
     fn label(self) -> &'static str {
         match self {
@@ -84,7 +84,7 @@ impl State {
 #[derive(Debug)]
 struct Item {
     entry: Entry,
-    state: State,
+    state: Availability,
 }
 
 /// A message that was taken for delivery.
@@ -137,9 +137,9 @@ impl Index {
         let is_first_of_key = self.join_lane(sequence, entry.key.clone());
         let state = match delayed_until {
             // Only the first message of a key is ever taken, so the others have no delay.
-            _ if !is_first_of_key => State::Behind,
-            Some(until) => State::Delayed(until),
-            None => State::Ready,
+            _ if !is_first_of_key => Availability::Behind,
+            Some(until) => Availability::Delayed(until),
+            None => Availability::Ready,
         };
         self.items.insert(sequence, Item { entry, state });
         self.schedule(sequence, state);
@@ -148,7 +148,7 @@ impl Index {
     /// Adds a message that was published with a delay. It doesn't hold back its key until then: a
     /// reminder for tomorrow must not stop today's messages.
     pub(crate) fn push_scheduled(&mut self, sequence: Sequence, entry: Entry, until: Mono) {
-        let state = State::Scheduled(until);
+        let state = Availability::Scheduled(until);
         self.items.insert(sequence, Item { entry, state });
         self.schedule(sequence, state);
     }
@@ -205,12 +205,15 @@ impl Index {
         {
             self.timers.pop_first();
             let is_first_of_key = match self.items.get(&sequence) {
-                Some(Item { entry, state: State::Scheduled(_) }) => {
+                Some(Item { entry, state: Availability::Scheduled(_) }) => {
                     self.join_lane(sequence, entry.key.clone())
                 }
                 _ => true,
             };
-            self.set_state(sequence, if is_first_of_key { State::Ready } else { State::Behind });
+            self.set_state(
+                sequence,
+                if is_first_of_key { Availability::Ready } else { Availability::Behind },
+            );
         }
     }
 
@@ -220,7 +223,7 @@ impl Index {
         self.expire_timers(lease.received);
         let batch = self.ready.drain(..max.min(self.ready.len())).filter_map(|sequence| {
             let Item { entry, state } = self.items.get_mut(&sequence)?;
-            *state = State::Taken;
+            *state = Availability::Taken;
             entry.count = entry.count.saturating_add(1);
             Some(TakenMessage {
                 sequence,
@@ -237,7 +240,7 @@ impl Index {
     /// Starts the leases of taken messages.
     pub(crate) fn confirm_take(&mut self, batch: &[TakenMessage]) {
         for taken in batch {
-            self.set_state(taken.sequence, State::Leased(taken.lease.until));
+            self.set_state(taken.sequence, Availability::Leased(taken.lease.until));
         }
     }
 
@@ -245,7 +248,7 @@ impl Index {
     pub(crate) fn cancel_take(&mut self, batch: &[TakenMessage]) {
         for taken in batch.iter().rev() {
             let Some(item) = self.items.get_mut(&taken.sequence) else { continue };
-            item.state = State::Ready;
+            item.state = Availability::Ready;
             item.entry.count = item.entry.count.saturating_sub(1);
             if item.entry.count == 0 {
                 item.entry.first_received_at = None;
@@ -265,12 +268,12 @@ impl Index {
         let item = self.items.get_mut(&sequence).ok_or(LeaseError::Ended)?;
         match item.state {
             _ if item.entry.count != count => Err(LeaseError::Ended),
-            State::Leased(until) if until > now => {
-                item.state = State::Settling(until);
+            Availability::Leased(until) if until > now => {
+                item.state = Availability::Settling(until);
                 self.timers.remove(&(until, sequence));
                 Ok(())
             }
-            State::Settling(_) => Err(LeaseError::Settling),
+            Availability::Settling(_) => Err(LeaseError::Settling),
             _ => Err(LeaseError::Ended),
         }
     }
@@ -284,14 +287,16 @@ impl Index {
         until: Mono,
     ) -> Result<(), LeaseError> {
         self.begin_settle(sequence, count, now)?;
-        self.set_state(sequence, State::Leased(until));
+        self.set_state(sequence, Availability::Leased(until));
         Ok(())
     }
 
     /// Restores the lease after the settlement couldn't be stored.
     pub(crate) fn cancel_settle(&mut self, sequence: Sequence) {
-        if let Some(State::Settling(until)) = self.items.get(&sequence).map(|item| item.state) {
-            self.set_state(sequence, State::Leased(until));
+        if let Some(Availability::Settling(until)) =
+            self.items.get(&sequence).map(|item| item.state)
+        {
+            self.set_state(sequence, Availability::Leased(until));
         }
     }
 
@@ -302,7 +307,7 @@ impl Index {
         let Some(lane) = self.lanes.get_mut(&key) else { return };
         lane.pop_front();
         match lane.front().copied() {
-            Some(next) => self.set_state(next, State::Ready),
+            Some(next) => self.set_state(next, Availability::Ready),
             None => drop(self.lanes.remove(&key)),
         }
     }
@@ -310,10 +315,10 @@ impl Index {
     /// Makes a message available again, immediately or from `until` on. It stays the first of its
     /// key.
     pub(crate) fn release(&mut self, sequence: Sequence, until: Option<Mono>) {
-        self.set_state(sequence, until.map_or(State::Ready, State::Delayed));
+        self.set_state(sequence, until.map_or(Availability::Ready, Availability::Delayed));
     }
 
-    fn set_state(&mut self, sequence: Sequence, state: State) {
+    fn set_state(&mut self, sequence: Sequence, state: Availability) {
         if let Some(item) = self.items.get_mut(&sequence) {
             item.state = state;
             self.schedule(sequence, state);
@@ -321,13 +326,15 @@ impl Index {
     }
 
     /// Adds a message to the ready list or the timers, as its new state requires.
-    fn schedule(&mut self, sequence: Sequence, state: State) {
+    fn schedule(&mut self, sequence: Sequence, state: Availability) {
         match state {
-            State::Ready => self.ready.push_back(sequence),
-            State::Leased(due) | State::Delayed(due) | State::Scheduled(due) => {
+            Availability::Ready => self.ready.push_back(sequence),
+            Availability::Leased(due)
+            | Availability::Delayed(due)
+            | Availability::Scheduled(due) => {
                 self.timers.insert((due, sequence));
             }
-            State::Behind | State::Taken | State::Settling(_) => {}
+            Availability::Behind | Availability::Taken | Availability::Settling(_) => {}
         }
     }
 }

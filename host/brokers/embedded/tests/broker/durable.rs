@@ -297,7 +297,7 @@ async fn queues_in_one_store_are_independent() {
     let dead = queue.broker.sink("dead").unwrap();
     dead.publish(outgoing(Some("k"), "d")).await.unwrap();
     let queue = queue.reopen().await;
-    assert_eq!(queue.broker.queues(), ["dead", QUEUE]);
+    assert_eq!(queue.broker.names(), ["dead", QUEUE]);
     let dead = queue.broker.source("dead").unwrap();
     let received = dead.receive(ReceiveRequest { max: 9, wait: NOW, lease: LONG }).await.unwrap();
     assert_eq!(bodies(&received), ["d"], "one queue's key does not hold back another's");

@@ -363,7 +363,7 @@ async fn creating_a_queue_twice_changes_nothing(queue: TestQueue) {
     assert_eq!(queue.depth(), 1);
     let (one, two) = tokio::join!(queue.broker.create("x"), queue.broker.create("x"));
     assert!(one.is_ok() && two.is_ok());
-    assert_eq!(queue.broker.queues(), ["orders", "x"]);
+    assert_eq!(queue.broker.names(), ["orders", "x"]);
 }
 
 async fn invalid_queue_names_are_refused(queue: TestQueue) {

@@ -251,11 +251,11 @@ fn a_closed_backlog_releases_all_messages() {
 /// A service with one key. If it sends a message again, it also resends all later ones.
 struct Service {
     /// How often each message was sent, and its state.
-    messages: Vec<(u64, State)>,
+    messages: Vec<(u64, Availability)>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum State {
+enum Availability {
     AvailableAt(u64),
     Sent { until: u64 },
     Done,
@@ -269,7 +269,7 @@ impl Service {
     fn number(&self, ack_id: &str) -> Option<usize> {
         let number = usize::from(ack_id.as_bytes()[0] - b'a');
         let current = format!("{}{}", Self::id(number), self.messages[number].0) == ack_id;
-        (current && matches!(self.messages[number].1, State::Sent { .. })).then_some(number)
+        (current && matches!(self.messages[number].1, Availability::Sent { .. })).then_some(number)
     }
 
     fn push(&mut self, max: usize, now: u64) -> Vec<PushedMessage> {
@@ -277,24 +277,26 @@ impl Service {
         for number in 0..self.messages.len() {
             let (sent, state) = self.messages[number];
             let free = match state {
-                State::AvailableAt(until) => until <= now,
-                State::Sent { until } => until <= now,
-                State::Done => continue,
+                Availability::AvailableAt(until) => until <= now,
+                Availability::Sent { until } => until <= now,
+                Availability::Done => continue,
             };
-            if pushed.len() >= max || (sent > 0 && !free && matches!(state, State::AvailableAt(_)))
+            if pushed.len() >= max
+                || (sent > 0 && !free && matches!(state, Availability::AvailableAt(_)))
             {
                 break;
             }
             if !free {
                 continue;
             }
-            self.messages[number] = (sent + 1, State::Sent { until: now + LEASE });
+            self.messages[number] = (sent + 1, Availability::Sent { until: now + LEASE });
             let ack_id = format!("{}{}", Self::id(number), sent + 1);
             pushed.push(self::message("k", &ack_id, now));
             if sent > 0 {
-                for later in self.messages[number + 1..].iter_mut().filter(|it| it.1 != State::Done)
+                for later in
+                    self.messages[number + 1..].iter_mut().filter(|it| it.1 != Availability::Done)
                 {
-                    later.1 = State::AvailableAt(now);
+                    later.1 = Availability::AvailableAt(now);
                 }
             }
         }
@@ -303,7 +305,7 @@ impl Service {
 
     fn release(&mut self, delay: Duration, ack_ids: &[String], now: u64) {
         for number in ack_ids.iter().filter_map(|id| self.number(id)).collect::<Vec<_>>() {
-            self.messages[number].1 = State::AvailableAt(now + delay.as_secs());
+            self.messages[number].1 = Availability::AvailableAt(now + delay.as_secs());
         }
     }
 
@@ -315,7 +317,7 @@ impl Service {
 
     fn extend(&mut self, extensions: &Extensions, now: u64) {
         for number in extensions.keys().filter_map(|id| self.number(id)).collect::<Vec<_>>() {
-            self.messages[number].1 = State::Sent { until: now + LEASE };
+            self.messages[number].1 = Availability::Sent { until: now + LEASE };
         }
     }
 }
@@ -355,7 +357,7 @@ struct Simulation {
 
 impl Simulation {
     fn new(capacity: usize) -> Self {
-        let service = Service { messages: vec![(0, State::AvailableAt(0)); 8] };
+        let service = Service { messages: vec![(0, Availability::AvailableAt(0)); 8] };
         Self { backlog: Backlog::new(capacity, true), service, capacity, now: 0, in_flight: None }
     }
 
@@ -371,7 +373,7 @@ impl Simulation {
         let Some(message) = taken.first() else { return };
         let number = usize::from(message.id().as_bytes()[0] - b'a');
         for before in &self.service.messages[..number] {
-            assert!(before.1 == State::Done, "{} overtook another", message.ack_id());
+            assert!(before.1 == Availability::Done, "{} overtook another", message.ack_id());
         }
         self.in_flight = Some(message.ack_id().to_owned());
     }
@@ -383,7 +385,7 @@ impl Simulation {
             let releases = self.backlog.abandon(&ack_id, LeaseState::Expired, at(self.now));
             return self.service.release_all(releases, self.now);
         };
-        self.service.messages[number].1 = State::Done;
+        self.service.messages[number].1 = Availability::Done;
         self.backlog.acknowledge(&ack_id, at(self.now));
     }
 
@@ -451,7 +453,7 @@ proptest! {
             simulation.acknowledge();
             simulation.advance(1);
         }
-        let unacked = simulation.service.messages.iter().filter(|(_, state)| *state != State::Done).count();
+        let unacked = simulation.service.messages.iter().filter(|(_, state)| *state != Availability::Done).count();
         prop_assert_eq!(unacked, 0, "lost");
         prop_assert_eq!(simulation.backlog.len(), 0);
     }

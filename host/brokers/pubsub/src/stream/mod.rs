@@ -62,7 +62,7 @@ enum Connection {
     Closed,
 }
 
-struct State {
+struct StreamState {
     backlog: Backlog,
     connection: Connection,
     /// Cancelled to end the current stream, for a pause or permanently.
@@ -80,7 +80,7 @@ struct Stream {
     lease: Duration,
     /// Buffered messages are extended when less than this remains of their leases.
     min_remaining: Duration,
-    state: Mutex<State>,
+    state: Mutex<StreamState>,
     /// Notified if a message can be delivered or the connection state changed.
     changed: Notify,
     /// Allows one request at a time to release messages, to keep their order.
@@ -128,7 +128,7 @@ impl Stream {
             max_outstanding: spec.concurrency.max(1),
             lease,
             min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
-            state: Mutex::new(State {
+            state: Mutex::new(StreamState {
                 backlog: Backlog::new(spec.max_buffered, spec.ordered),
                 connection: Connection::Opening,
                 stop: CancellationToken::new(),
@@ -141,7 +141,7 @@ impl Stream {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, StreamState> {
         self.state.lock()
     }
 

@@ -32,7 +32,7 @@ pub(super) type Call = (RequestCode, &'static str);
 
 /// A master broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Broker {
+pub(super) struct BrokerNode {
     pub(super) name: CheetahString,
     /// `host:port`.
     address: CheetahString,
@@ -55,7 +55,7 @@ impl<'a> Admin<'a> {
     pub(super) async fn find_route(
         &self,
         topic: &str,
-    ) -> Result<Option<Vec<Broker>>, ProvisionError> {
+    ) -> Result<Option<Vec<BrokerNode>>, ProvisionError> {
         let route = fetch_route(self.rocketmq, topic, self.timeout).await;
         let Some(route) = route.map_err(|error| self.error(GET_ROUTE, error))? else {
             // Without brokers, the name server knows no topics, so the topic may exist. This call
@@ -73,7 +73,7 @@ impl<'a> Admin<'a> {
     }
 
     /// All masters that the name server knows, sorted by name.
-    pub(super) async fn list_masters(&self) -> Result<Vec<Broker>, ProvisionError> {
+    pub(super) async fn list_masters(&self) -> Result<Vec<BrokerNode>, ProvisionError> {
         let brokers = fetch_brokers(self.rocketmq, self.timeout).await;
         let masters =
             sorted_masters(brokers.map_err(|error| self.error(GET_CLUSTERS, error))?.iter());
@@ -85,7 +85,9 @@ impl<'a> Admin<'a> {
     }
 
     /// The masters to create a topic on. Fails if they belong to several clusters.
-    pub(super) async fn masters_of_single_cluster(&self) -> Result<Vec<Broker>, ProvisionError> {
+    pub(super) async fn masters_of_single_cluster(
+        &self,
+    ) -> Result<Vec<BrokerNode>, ProvisionError> {
         let masters = self.list_masters().await?;
         let clusters: BTreeSet<&str> =
             masters.iter().map(|broker| broker.cluster.as_str()).collect();
@@ -103,8 +105,8 @@ impl<'a> Admin<'a> {
     pub(super) async fn wait_for_route(
         &self,
         topic: &str,
-        brokers: &[Broker],
-    ) -> Result<Vec<Broker>, ProvisionError> {
+        brokers: &[BrokerNode],
+    ) -> Result<Vec<BrokerNode>, ProvisionError> {
         let deadline = Instant::now() + self.timeout;
         loop {
             let route = self.find_route(topic).await?.unwrap_or_default();
@@ -123,7 +125,7 @@ impl<'a> Admin<'a> {
     /// The topic's settings on a broker.
     pub(super) async fn find_topic(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         topic: &str,
     ) -> Result<Option<Value>, ProvisionError> {
         let header =
@@ -135,7 +137,7 @@ impl<'a> Admin<'a> {
 
     pub(super) async fn create_topic(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         name: &str,
         kind: Kind,
         queues: u32,
@@ -165,7 +167,7 @@ impl<'a> Admin<'a> {
     /// group if it's missing.
     pub(super) async fn find_group(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         group: &str,
     ) -> Result<Option<Value>, ProvisionError> {
         let header = GetSubscriptionGroupConfigRequestHeader {
@@ -181,7 +183,7 @@ impl<'a> Admin<'a> {
     /// group can create it. Without permission for the list, asks for the one group anyway.
     pub(super) async fn has_group(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         group: &str,
     ) -> Result<bool, ProvisionError> {
         let code = RequestCode::GetAllSubscriptionGroupConfig;
@@ -199,7 +201,7 @@ impl<'a> Admin<'a> {
 
     pub(super) async fn create_group(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         name: &str,
         kind: Kind,
     ) -> Result<(), ProvisionError> {
@@ -220,7 +222,7 @@ impl<'a> Admin<'a> {
     /// The groups that are connected to a topic, or have a position in it.
     pub(super) async fn list_groups(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         topic: &str,
     ) -> Result<Vec<String>, ProvisionError> {
         let request = request_with_fields(RequestCode::QueryTopicConsumeByWho, &[("topic", topic)]);
@@ -234,7 +236,7 @@ impl<'a> Admin<'a> {
     pub(super) async fn query(
         &self,
         (code, call): Call,
-        broker: &Broker,
+        broker: &BrokerNode,
         fields: &[(&str, &str)],
     ) -> Result<Option<RemotingCommand>, ProvisionError> {
         let request = request_with_fields(code, fields);
@@ -248,7 +250,7 @@ impl<'a> Admin<'a> {
     pub(super) async fn update(
         &self,
         (code, call): Call,
-        broker: &Broker,
+        broker: &BrokerNode,
         fields: &[(&str, &str)],
     ) -> Result<(), ProvisionError> {
         self.write(call, broker, request_with_fields(code, fields)).await
@@ -258,7 +260,7 @@ impl<'a> Admin<'a> {
     async fn read(
         &self,
         call: &'static str,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: RemotingCommand,
     ) -> Result<Option<Value>, ProvisionError> {
         let response = calls::send(self.rocketmq, &broker.address, request, self.timeout).await;
@@ -275,7 +277,7 @@ impl<'a> Admin<'a> {
     async fn write(
         &self,
         call: &'static str,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: RemotingCommand,
     ) -> Result<(), ProvisionError> {
         let response = calls::send(self.rocketmq, &broker.address, request, self.timeout).await;
@@ -285,7 +287,7 @@ impl<'a> Admin<'a> {
     pub(super) fn broker_error(
         &self,
         call: &'static str,
-        broker: &Broker,
+        broker: &BrokerNode,
         error: CallError,
     ) -> ProvisionError {
         let text = format!("broker {}: {}", broker.name, error.text);
@@ -305,12 +307,12 @@ fn request_with_fields(code: RequestCode, fields: &[(&str, &str)]) -> RemotingCo
     request
 }
 
-fn sorted_masters<'a>(brokers: impl Iterator<Item = &'a BrokerData>) -> Vec<Broker> {
-    let mut masters: Vec<Broker> = brokers
+fn sorted_masters<'a>(brokers: impl Iterator<Item = &'a BrokerData>) -> Vec<BrokerNode> {
+    let mut masters: Vec<BrokerNode> = brokers
         .filter_map(|broker| {
             let address = broker.broker_addrs().get(&MASTER_ID)?.clone();
             let (name, cluster) = (broker.broker_name().clone(), broker.cluster().to_owned());
-            Some(Broker { name, address, cluster })
+            Some(BrokerNode { name, address, cluster })
         })
         .collect();
     masters.sort_by(|a, b| a.name.cmp(&b.name));

@@ -6,7 +6,7 @@ use rocketmq_protocol::RequestCode;
 use serde_json::Value;
 
 use super::Warnings;
-use super::admin::{Admin, Broker, Call};
+use super::admin::{Admin, BrokerNode, Call};
 
 const GET_CONNECTED: Call =
     (RequestCode::GetConsumerConnectionList, "GET_CONSUMER_CONNECTION_LIST");
@@ -17,7 +17,7 @@ const GET_RECENT: Call =
 /// names include the namespace.
 pub(super) async fn check(
     admin: &Admin<'_>,
-    broker: &Broker,
+    broker: &BrokerNode,
     topic: &str,
     group: &str,
     tags: &str,
@@ -67,7 +67,7 @@ pub(super) async fn check(
 async fn find_tags(
     admin: &Admin<'_>,
     call: Call,
-    broker: &Broker,
+    broker: &BrokerNode,
     fields: &[(&str, &str)],
     pointer: &str,
 ) -> Option<String> {

@@ -9,7 +9,7 @@ mod topic;
 use pumphouse_broker_common::describe_missing;
 use serde_json::Value;
 
-use self::admin::{Admin, Broker};
+use self::admin::{Admin, BrokerNode};
 pub(crate) use self::offsets::backlog;
 use self::topic::Permission;
 use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
@@ -145,7 +145,7 @@ async fn ensure_topic(
     admin: &Admin<'_>,
     spec: &SinkSpec,
     permission: Permission,
-) -> Result<(Vec<Broker>, Vec<String>), ProvisionError> {
+) -> Result<(Vec<BrokerNode>, Vec<String>), ProvisionError> {
     let brokers = match admin.find_route(&spec.topic).await? {
         Some(brokers) => brokers,
         None if spec.provision == Provision::Create => create_topic(admin, spec).await?,
@@ -163,7 +163,10 @@ async fn ensure_topic(
 }
 
 /// Creates the topic on every master, and waits until the name server knows all of them.
-async fn create_topic(admin: &Admin<'_>, spec: &SinkSpec) -> Result<Vec<Broker>, ProvisionError> {
+async fn create_topic(
+    admin: &Admin<'_>,
+    spec: &SinkSpec,
+) -> Result<Vec<BrokerNode>, ProvisionError> {
     let brokers = admin.masters_of_single_cluster().await?;
     for broker in &brokers {
         // Another host may have created the topic in the meantime, and creating it again would

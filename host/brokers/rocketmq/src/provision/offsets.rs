@@ -3,7 +3,7 @@
 use futures_util::future::try_join_all;
 use rocketmq_protocol::RequestCode;
 
-use super::admin::{Admin, Broker, Call};
+use super::admin::{Admin, BrokerNode, Call};
 use super::topic;
 use crate::calls::CallError;
 use crate::settings::{DEAD_LETTER_GROUP, RETRY_PREFIX};
@@ -17,7 +17,7 @@ const SET_POSITION: Call = (RequestCode::UpdateConsumerOffset, "UPDATE_CONSUMER_
 /// One queue of a topic. The names include the namespace.
 struct Queue<'a> {
     admin: &'a Admin<'a>,
-    broker: Broker,
+    broker: BrokerNode,
     topic: &'a str,
     id: String,
 }

@@ -16,8 +16,9 @@ use crate::routing::failed::{FailedBrokers, probe};
 
 const READABLE: u32 = 4;
 
+/// One server of a cluster. RocketMQ calls each of them a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Broker {
+pub(crate) struct BrokerNode {
     pub(crate) name: CheetahString,
     /// `host:port`.
     pub(crate) address: CheetahString,
@@ -37,7 +38,7 @@ pub(crate) struct ReadRoute {
 
 #[derive(Default)]
 struct Cache {
-    brokers: Arc<[Broker]>,
+    brokers: Arc<[BrokerNode]>,
     /// When to ask the name server again. `None` if it was never asked.
     refresh_at: Option<Instant>,
     /// Whether a broker has failed since the last response.
@@ -59,7 +60,7 @@ impl ReadRoute {
     ///
     /// # Errors
     /// The name server has no route, and none is known from before.
-    pub(crate) async fn readable_brokers(self: &Arc<Self>) -> Result<Vec<Broker>, CallError> {
+    pub(crate) async fn readable_brokers(self: &Arc<Self>) -> Result<Vec<BrokerNode>, CallError> {
         let brokers = self.current().await?;
         let cache = self.cache();
         Ok(cache
@@ -74,8 +75,9 @@ impl ReadRoute {
     ///
     /// # Errors
     /// The broker isn't in the topic's route.
-    pub(crate) async fn broker(self: &Arc<Self>, name: &str) -> Result<Broker, CallError> {
-        let find = |brokers: &[Broker]| brokers.iter().find(|broker| broker.name == name).cloned();
+    pub(crate) async fn broker(self: &Arc<Self>, name: &str) -> Result<BrokerNode, CallError> {
+        let find =
+            |brokers: &[BrokerNode]| brokers.iter().find(|broker| broker.name == name).cloned();
         let found = find(&self.current().await?);
         if let Some(broker) = found {
             return Ok(broker);
@@ -89,13 +91,13 @@ impl ReadRoute {
     ///
     /// # Errors
     /// The broker doesn't accept a connection.
-    pub(crate) async fn probe(&self, broker: &Broker) -> Result<(), CallError> {
+    pub(crate) async fn probe(&self, broker: &BrokerNode) -> Result<(), CallError> {
         let failed = self.cache().failed_brokers.contains(&broker.name);
         if failed { probe(&broker.address).await } else { Ok(()) }
     }
 
     /// Records that a broker didn't answer. The next call asks the name server again.
-    pub(crate) fn record_failure(&self, broker: &Broker) {
+    pub(crate) fn record_failure(&self, broker: &BrokerNode) {
         let was_working = {
             let mut cache = self.cache();
             cache.is_stale = true;
@@ -106,7 +108,7 @@ impl ReadRoute {
         }
     }
 
-    pub(crate) fn record_success(&self, broker: &Broker) {
+    pub(crate) fn record_success(&self, broker: &BrokerNode) {
         let had_failed = self.cache().failed_brokers.remove(&broker.name);
         if had_failed {
             tracing::info!(topic = %self.topic, broker = %broker.name, "broker answering again");
@@ -120,7 +122,7 @@ impl ReadRoute {
 
     /// The current route. If a broker has failed, waits briefly for a new one. If the route is only
     /// old, renews it in the background.
-    async fn current(self: &Arc<Self>) -> Result<Arc<[Broker]>, CallError> {
+    async fn current(self: &Arc<Self>) -> Result<Arc<[BrokerNode]>, CallError> {
         let (brokers, refresh_at, is_stale) = {
             let cache = self.cache();
             (Arc::clone(&cache.brokers), cache.refresh_at, cache.is_stale)
@@ -171,7 +173,7 @@ impl ReadRoute {
         Ok(())
     }
 
-    async fn fetch(&self, timeout: Duration) -> Result<Vec<Broker>, CallError> {
+    async fn fetch(&self, timeout: Duration) -> Result<Vec<BrokerNode>, CallError> {
         let route = fetch_route(&self.rocketmq, &self.topic, timeout).await?;
         Ok(route.map(|route| readable_masters(&route)).unwrap_or_default())
     }
@@ -187,17 +189,17 @@ impl ReadRoute {
 }
 
 /// The masters that have readable queues. Replicas can't serve a pop, because it also writes.
-fn readable_masters(route: &TopicRouteData) -> Vec<Broker> {
+fn readable_masters(route: &TopicRouteData) -> Vec<BrokerNode> {
     let queues = route.queue_datas.iter();
     let readable: Vec<_> =
         queues.filter(|data| data.perm() & READABLE != 0 && data.read_queue_nums() > 0).collect();
-    let mut brokers: Vec<Broker> = route
+    let mut brokers: Vec<BrokerNode> = route
         .broker_datas
         .iter()
         .filter_map(|broker| {
             let queue =
                 readable.iter().find(|queue| queue.broker_name() == broker.broker_name())?;
-            Some(Broker {
+            Some(BrokerNode {
                 name: broker.broker_name().clone(),
                 address: broker.broker_addrs().get(&MASTER_ID)?.clone(),
                 queues: saturating_i32(queue.read_queue_nums()),

@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::ports::ReceiveRequest;
 use tokio::time::Instant;
 
-use crate::routing::read::Broker;
+use crate::routing::read::BrokerNode;
 
 /// All queues of a broker.
 pub(crate) const ALL_QUEUES: i32 = -1;
@@ -49,7 +49,7 @@ pub(crate) struct PopGuard<'a> {
 }
 
 impl LostAttempts {
-    pub(crate) fn start(&self, broker: &Broker, request: ReceiveRequest) -> PopGuard<'_> {
+    pub(crate) fn start(&self, broker: &BrokerNode, request: ReceiveRequest) -> PopGuard<'_> {
         let end = Instant::now() + request.wait;
         let attempt = Attempt {
             id: new_attempt_id(),
@@ -62,7 +62,7 @@ impl LostAttempts {
     }
 
     /// The next queue to ask again, if a response of this broker was lost.
-    pub(crate) fn next_retry(&self, broker: &Broker) -> Option<PopGuard<'_>> {
+    pub(crate) fn next_retry(&self, broker: &BrokerNode) -> Option<PopGuard<'_>> {
         let (now, mut attempts) = (Instant::now(), self.attempts());
         attempts.retain(|lost| lost.expires_at > now);
         let index =

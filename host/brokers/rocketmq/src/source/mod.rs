@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::calls::CallError;
 use crate::capabilities::{MAX_DELAY, MAX_RECEIVE_BATCH, MAX_WAIT};
 use crate::names::TAGS;
-use crate::routing::read::{Broker, ReadRoute};
+use crate::routing::read::{BrokerNode, ReadRoute};
 use crate::settings::{RETRY_PREFIX, split_tags};
 use crate::source::attempts::LostAttempts;
 use crate::source::pop::Popper;
@@ -171,7 +171,7 @@ impl PopSource {
 
     /// Pops from all brokers without waiting. Asks at most `request.max` of them concurrently, so
     /// that each can return a message.
-    async fn pop_all(&self, brokers: &[Broker], request: ReceiveRequest) -> PopResults {
+    async fn pop_all(&self, brokers: &[BrokerNode], request: ReceiveRequest) -> PopResults {
         let mut results = PopResults::default();
         for chunk in brokers.chunks(request.max) {
             let pops = split_evenly(request.max, chunk.len()).zip(chunk).map(|(max, broker)| {
@@ -187,7 +187,7 @@ impl PopSource {
 
     async fn poll_round_robin(
         &self,
-        brokers: &[Broker],
+        brokers: &[BrokerNode],
         deadline: Instant,
         request: ReceiveRequest,
         mut results: PopResults,
@@ -216,7 +216,7 @@ impl PopSource {
 
     async fn pop(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, CallError> {
         let wait = if self.shutdown.has_begun() { Duration::ZERO } else { request.wait };

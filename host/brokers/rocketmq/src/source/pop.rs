@@ -10,7 +10,7 @@ use rocketmq_protocol::protocol::header::pop_message_request_header::PopMessageR
 use rocketmq_protocol::protocol::remoting_command::RemotingCommand;
 
 use crate::calls::{CallError, SUCCESS, from_response, millis, send_raw};
-use crate::routing::read::Broker;
+use crate::routing::read::BrokerNode;
 use crate::source::attempts::{ALL_QUEUES, LostAttempts, PopGuard, new_attempt_id};
 use crate::wire::response::{Header, PopResponse};
 use crate::{Kind, Rocketmq};
@@ -36,7 +36,7 @@ impl Popper {
     /// topic, the next pop gets them.
     pub(crate) async fn pop(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, CallError> {
         if self.kind == Kind::Normal {
@@ -54,7 +54,7 @@ impl Popper {
 
     async fn pop_fifo(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: ReceiveRequest,
         pop: PopGuard<'_>,
     ) -> Result<Vec<Delivery>, CallError> {
@@ -69,7 +69,7 @@ impl Popper {
 
     async fn send_pop(
         &self,
-        broker: &Broker,
+        broker: &BrokerNode,
         request: ReceiveRequest,
         queue: i32,
         attempt_id: CheetahString,

@@ -9,7 +9,7 @@ pub(crate) fn encode(received: Mono, handle: &str) -> Receipt {
     Receipt::from(format!("{} {handle}", received.0.as_millis()))
 }
 
-/// `None` if this broker didn't create the receipt.
+/// `None` if [`encode`] didn't create the receipt.
 pub(crate) fn decode(receipt: &Receipt) -> Option<(Mono, &str)> {
     let text = std::str::from_utf8(&receipt.0).ok()?;
     let (millis, handle) = text.split_once(' ')?;

@@ -166,7 +166,7 @@ async fn an_unconfirmed_publish_fails(endpoint: &str) {
         let error = fixture.sink.publish(outgoing("unsure")).await.expect_err("not confirmed");
         assert!(matches!(error, PublishError::Unavailable(..)), "{fault}: {error}");
     }
-    assert_eq!(fixture.proxy.count("SendMessage"), 5, "the broker never retries");
+    assert_eq!(fixture.proxy.count("SendMessage"), 5, "the sink never retries");
     fixture.proxy.on("SendMessage").nth(1).error(403, "AccessDenied", "no");
     let error = fixture.sink.publish(outgoing("denied")).await.expect_err("denied");
     assert!(matches!(error, PublishError::Unavailable(..)), "{error}");

@@ -98,7 +98,7 @@ impl Entry {
         self.error.starts_with(&start) || redrive_error.starts_with(&start)
     }
 
-    /// Whether a broker couldn't decode the message. Its body is then not the one that the
+    /// Whether a source couldn't decode the message. Its body is then not the one that the
     /// sender meant.
     #[must_use]
     pub fn is_undecodable(&self) -> bool {

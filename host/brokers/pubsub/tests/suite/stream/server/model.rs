@@ -16,7 +16,7 @@ pub(crate) enum Call {
 }
 
 #[derive(Debug, Clone)]
-enum State {
+enum Availability {
     /// Can be sent from this time on.
     AvailableAt(Instant),
     Leased {
@@ -30,7 +30,7 @@ enum State {
 struct Entry {
     message: PubsubMessage,
     deliveries: i32,
-    state: State,
+    state: Availability,
 }
 
 impl Entry {
@@ -39,7 +39,7 @@ impl Entry {
     }
 
     fn is_done(&self) -> bool {
-        matches!(self.state, State::Acknowledged)
+        matches!(self.state, Availability::Acknowledged)
     }
 }
 
@@ -63,7 +63,7 @@ impl Model {
             ordering_key: key.to_owned(),
             ..PubsubMessage::default()
         };
-        let state = State::AvailableAt(Instant::now());
+        let state = Availability::AvailableAt(Instant::now());
         self.entries.push(Entry { message, deliveries: 0, state });
     }
 
@@ -77,7 +77,7 @@ impl Model {
 
     pub(crate) fn send_again(&mut self, data: &str) {
         let entry = self.entries.iter_mut().find(|entry| entry.data() == data).unwrap();
-        entry.state = State::AvailableAt(Instant::now());
+        entry.state = Availability::AvailableAt(Instant::now());
     }
 
     fn data_of(&self, ack_ids: &[String]) -> Vec<String> {
@@ -89,9 +89,9 @@ impl Model {
     }
 
     fn leased(&self, id: &str) -> Option<usize> {
-        self.entries
-            .iter()
-            .position(|entry| matches!(&entry.state, State::Leased { ack_id, .. } if ack_id == id))
+        self.entries.iter().position(
+            |entry| matches!(&entry.state, Availability::Leased { ack_id, .. } if ack_id == id),
+        )
     }
 
     pub(crate) fn acknowledge(&mut self, ack_ids: &[String]) {
@@ -99,7 +99,7 @@ impl Model {
         for id in ack_ids {
             // Old ids have no effect, as in Pub/Sub.
             if let Some(at) = self.leased(id) {
-                self.entries[at].state = State::Acknowledged;
+                self.entries[at].state = Availability::Acknowledged;
             }
         }
     }
@@ -110,8 +110,8 @@ impl Model {
         for id in ack_ids {
             let Some(at) = self.leased(id) else { continue };
             match &mut self.entries[at].state {
-                State::Leased { until: lease_end, .. } if is_extension => *lease_end = until,
-                state => *state = State::AvailableAt(until),
+                Availability::Leased { until: lease_end, .. } if is_extension => *lease_end = until,
+                state => *state = Availability::AvailableAt(until),
             }
         }
     }
@@ -121,13 +121,13 @@ impl Model {
     pub(crate) fn due(&mut self, lease: Duration) -> Vec<ReceivedMessage> {
         let now = Instant::now();
         for entry in &mut self.entries {
-            if matches!(entry.state, State::Leased { until, .. } if until <= now) {
-                entry.state = State::AvailableAt(now);
+            if matches!(entry.state, Availability::Leased { until, .. } if until <= now) {
+                entry.state = Availability::AvailableAt(now);
             }
         }
         let mut due = Vec::new();
         for at in 0..self.entries.len() {
-            let State::AvailableAt(from) = self.entries[at].state else { continue };
+            let Availability::AvailableAt(from) = self.entries[at].state else { continue };
             if from > now || self.is_blocked(at, now) {
                 continue;
             }
@@ -146,7 +146,7 @@ impl Model {
             && !eager
             && before.filter(|entry| entry.message.ordering_key == *key).any(|entry| {
                 entry.deliveries > 0
-                    && matches!(entry.state, State::AvailableAt(from) if from > now)
+                    && matches!(entry.state, Availability::AvailableAt(from) if from > now)
             })
     }
 
@@ -157,7 +157,7 @@ impl Model {
         }
         let after = self.entries[at + 1..].iter_mut();
         for entry in after.filter(|entry| entry.message.ordering_key == key && !entry.is_done()) {
-            entry.state = State::AvailableAt(now);
+            entry.state = Availability::AvailableAt(now);
         }
     }
 
@@ -165,7 +165,7 @@ impl Model {
         let entry = &mut self.entries[at];
         entry.deliveries += 1;
         let ack_id = format!("ack-{at}-{}", entry.deliveries);
-        entry.state = State::Leased { ack_id: ack_id.clone(), until };
+        entry.state = Availability::Leased { ack_id: ack_id.clone(), until };
         self.sent.push((entry.data(), entry.deliveries));
         ReceivedMessage {
             ack_id,
