@@ -5,10 +5,76 @@ use std::any::Any;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_contract::ports::Capabilities;
 
-use crate::{BrokerInfo, EMBEDDED, Provision, ProvisionError, Settings};
+use crate::{Provision, ProvisionError, Settings};
+
+/// The key of the embedded broker. It has one connection, which stays open until the host stops.
+pub const EMBEDDED: &str = "embedded";
+
+/// What the host needs to know about a kind of broker. Start with [`BrokerInfo::new`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BrokerInfo {
+    /// Its key in the configuration. Stored addresses contain it, so it must never change.
+    pub key: &'static str,
+    /// Its name in messages for people.
+    pub name: &'static str,
+    /// The required keys of a source.
+    pub source_keys: &'static [&'static str],
+    /// The required keys of a destination.
+    pub sink_keys: &'static [&'static str],
+    /// Its keys in `native`. `None` if it has no dead-letter policy.
+    pub native_keys: Option<NativeKeys>,
+    /// What two subscriptions must not share if each should get all messages, such as `queue`.
+    pub reader_noun: &'static str,
+    /// How to get a source that keeps the order of messages.
+    pub ordering_advice: &'static str,
+    /// Why a source may have no delivery count, and what to do about it (F-3).
+    pub counting_advice: &'static str,
+    /// Whether a delivery says when its message was first delivered (S-3).
+    pub reports_first_delivery: bool,
+    /// Whether a queue's sink can count the messages that a reader would get.
+    pub reports_depth: bool,
+    /// How long receives may return nothing although messages are available. Zero if one empty
+    /// receive proves that there are none.
+    pub max_silence: Duration,
+    /// Directives as in `RUST_LOG`, to silence its client library. Usually empty.
+    pub log_filter: &'static str,
+}
+
+impl BrokerInfo {
+    /// A broker that has plain queues, and reports nothing about them.
+    #[must_use]
+    pub const fn new(key: &'static str) -> Self {
+        Self {
+            key,
+            name: key,
+            source_keys: &["queue"],
+            sink_keys: &["queue"],
+            native_keys: None,
+            reader_noun: "queue",
+            ordering_advice: "use a source that keeps the order",
+            counting_advice: "the source reports no delivery count; use `retry.window`",
+            reports_first_delivery: false,
+            reports_depth: false,
+            max_silence: Duration::from_secs(2),
+            log_filter: "",
+        }
+    }
+}
+
+/// A broker's names for the keys of `native`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NativeKeys {
+    /// The key of the delivery limit.
+    pub limit: &'static str,
+    /// The key of the destination, within `native.dead_letter`.
+    pub dead_letter: &'static str,
+    /// Its other keys.
+    pub others: &'static [&'static str],
+}
 
 /// The section of one connection, as `Broker::read_section` has read it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -68,6 +68,8 @@
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
+//!
+//! Imports point one way: from `broker` to `connection`, to `config`, to `settings` and `error`.
 
 pub mod attributes;
 pub mod batch;
@@ -82,9 +84,10 @@ mod settings;
 use std::fmt;
 use std::time::Duration;
 
-pub use broker::{Broker, BrokerInfo, Brokers, EMBEDDED, NativeKeys, SubscriptionView};
+pub use broker::{Broker, Brokers, SubscriptionView};
 pub use config::{
-    ConnectionConfig, Endpoint, NativePolicy, Resource, Section, SinkConfig, SourceConfig,
+    BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource, Section,
+    SinkConfig, SourceConfig,
 };
 pub use connection::{ConnectContext, Connection, OpenError, OpenSource, SourceInfo};
 pub use error::{

@@ -1,18 +1,23 @@
-//! Pub/Sub as a broker of a host.
+//! Reads `[pubsub]` and the keys of sources and destinations, and connects.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
-    OpenError, OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig,
-    SourceInfo, SubscriptionView, Timeouts,
+    NativePolicy, OpenError, Provision, Section, Settings, SinkConfig, SourceConfig,
+    SubscriptionView, Timeouts,
 };
-use pumphouse_contract::ports::{BoxFuture, Sink};
-use pumphouse_reader::{Report, Table};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::{TextError, text_error};
+use pumphouse_reader::parser::{boolean, integer, is_name, one_of, string, url};
+use pumphouse_reader::{Code, Parser, Problem, Report, Table};
 
-use crate::settings::MAX_MESSAGE_BYTES;
-use crate::{Pubsub, PubsubSettings, SinkSpec, SourceSpec, config};
+use crate::config::{to_sink, to_source, to_topic};
+use crate::{Mode, NativeDeadLetter, Pubsub, PubsubSettings, SinkSpec, SourceSpec};
+
+const MIN_ID_LEN: usize = 3;
+const MAX_ID_LEN: usize = 255;
 
 /// Pub/Sub as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
@@ -41,42 +46,108 @@ impl Broker for PubsubBroker {
         }
     }
 
-    fn read_section(&self, section: &Table<'_>) -> Section {
-        config::read_section(section, self.timeouts)
+    fn read_section(&self, table: &Table<'_>) -> Section {
+        let settings = PubsubSettings {
+            project: table.optional("project", string("project id", parse_project)),
+            endpoint: table.optional("endpoint", url()),
+            credentials_file: table.optional_path("credentials_file"),
+            timeouts: self.timeouts,
+            ..PubsubSettings::default()
+        };
+
+        // Without a project, the credentials provide one.
+        let file = settings.credentials_file.as_ref().map(|path| path.display().to_string());
+        Section {
+            servers: settings.endpoint.iter().cloned().collect(),
+            identity: vec![settings.project.clone().or(file)],
+            settings: Settings::new(settings),
+            is_volatile: false,
+        }
     }
 
     fn read_source(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<SourceConfig> {
-        config::read_source(keys, connection)
+        let subscription = table.required("subscription", resource("subscription"));
+        let modes = one_of([("stream", Mode::Stream), ("pull", Mode::Pull)]);
+        let defaults = SourceSpec::new("", connection.provision);
+        let ordered = table.optional("ordered", boolean()).unwrap_or(defaults.ordered);
+        // An ordered stream costs the messages behind a deferred one their deliveries.
+        let default_mode = if ordered { Mode::Pull } else { defaults.mode };
+        let spec = SourceSpec {
+            topic: table.optional("topic", resource("topic")),
+            mode: table.optional("mode", modes).unwrap_or(default_mode),
+            ordered,
+            max_buffered: table
+                .optional("max_buffered", integer(1..=100_000))
+                .unwrap_or(defaults.max_buffered),
+            ..defaults
+        };
+
+        if spec.mode == Mode::Pull && table.has("max_buffered") {
+            let message =
+                "`max_buffered` needs `mode = \"stream\"`: pulled messages aren't buffered";
+            table.key_error("max_buffered", Problem::new(Code::Contradiction, message));
+        }
+        if spec.provision == Provision::Create && table.exists() && !table.has("topic") {
+            let message =
+                "`topic` is missing: `provision = \"create\"` needs it to create the subscription";
+            table.error("topic", Problem::new(Code::Missing, message));
+        }
+        Some(to_source(connection, SourceSpec { subscription: subscription?, ..spec }))
     }
 
     fn read_sink(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
         _source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
-        config::read_sink(keys, connection)
+        let topic = table.required("topic", resource("topic"));
+        let subscription = table.optional("subscription", resource("subscription"));
+        let spec = SinkSpec { subscription, ..SinkSpec::new(topic?, connection.provision) };
+        Some(to_sink(connection, spec))
     }
 
     fn read_publish_grant(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<Endpoint> {
-        config::read_publish_grant(keys, connection)
+        let topic = table.required("topic", resource("topic"))?;
+        let spec = SinkSpec { is_for_handlers: true, ..SinkSpec::new(topic, connection.provision) };
+        Some(to_topic(connection, &spec))
     }
 
-    fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
-        config::read_native(native, source);
+    fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
+        let limit = table.optional("max_delivery_attempts", integer(5..=100));
+        let topic = table.table("dead_letter").optional("topic", resource("topic"));
+        let service_agent = table.optional("service_agent", service_account());
+        let (Some(source), Some(limit)) = (source, limit) else { return };
+        let Some(spec) = source.endpoint.settings.get::<SourceSpec>() else { return };
+
+        if topic.is_none() {
+            let message = "`native.dead_letter.topic` is missing: Pub/Sub requires it";
+            table.table_error(Problem::new(Code::Missing, message));
+        }
+
+        let sink = topic.as_ref().map(|topic| SinkSpec::new(topic, spec.provision));
+        let dead_letter = sink.map(|sink| Box::new(to_sink(&source.endpoint.connection, sink)));
+        let native = topic.map(|dead_letter| NativeDeadLetter {
+            max_delivery_attempts: limit,
+            dead_letter,
+            service_agent,
+        });
+        source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
+        source.native = Some(NativePolicy { limit, dead_letter });
+        source.capabilities.count_advances = true;
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
         for subscription in subscriptions {
-            config::review(subscription, report);
+            review(subscription, report);
         }
     }
 
@@ -88,101 +159,87 @@ impl Broker for PubsubBroker {
         Box::pin(async {
             let settings = config.settings::<PubsubSettings>()?.clone();
             let pubsub = Pubsub::connect(settings, context.clock.clone()).await;
-            Ok(Arc::new(PubsubConnection(pubsub.map_err(OpenError::fatal)?)) as Arc<dyn Connection>)
+            Ok(Arc::new(pubsub.map_err(OpenError::fatal)?) as Arc<dyn Connection>)
         })
     }
 }
 
-struct PubsubConnection(Pubsub);
+/// Gives a source the lease and the concurrency of its subscription, and checks its mode.
+fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
+    let endpoint = &mut subscription.source.endpoint;
+    let Some(spec) = endpoint.settings.get::<SourceSpec>() else { return };
 
-impl PubsubConnection {
-    /// Boxed, because the client's futures are large and it's called in several places.
-    fn open<'a>(&'a self, spec: &'a SourceSpec) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let source = self.0.source(spec.clone()).await?;
+    if let Some(limit @ 2..) = subscription.delivery_limit
+        && spec.ordered
+        && spec.mode == Mode::Stream
+    {
+        let message = format!(
+            "on an ordered stream, each deferral also costs the later messages of its key one of their {limit} deliveries; use `mode = \"pull\"`"
+        );
+        let key = format!("{}.source.pubsub.mode", subscription.path);
+        report.warn(&key, Problem::new(Code::OrderedStream, message));
+    }
 
-            let mut info =
-                SourceInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), ..SourceInfo::default() };
-            if spec.provision != Provision::Assume {
-                let properties = self.0.properties(spec).await?;
-                info.native_limit = properties.native_limit;
-                info.retention = properties.retention;
+    endpoint.settings = Settings::new(SourceSpec {
+        lease: subscription.lease.unwrap_or(spec.lease),
+        concurrency: subscription.concurrency,
+        ..spec.clone()
+    });
+}
+
+/// An id or a full name. `kind` is `topic` or `subscription`.
+fn resource(kind: &'static str) -> Parser<String> {
+    let full_name = format!("`projects/PROJECT/{kind}s/ID`");
+    string(&format!("{kind} id or {full_name}"), move |text| {
+        let id = find_id(text, kind)
+            .ok_or_else(|| text_error!("invalid name {text:?}; use an id or {full_name}"))?;
+        check_id(id)?;
+        Ok(text.to_owned())
+    })
+}
+
+/// The address of a service account. Returns it as an IAM member.
+fn service_account() -> Parser<String> {
+    string("email address of a service account", |text| {
+        let address = text.strip_prefix("serviceAccount:").unwrap_or(text);
+        let is_part = |part| is_name(part, "-._", MAX_ID_LEN);
+        match address.split_once('@') {
+            Some((user, domain)) if is_part(user) && is_part(domain) => {
+                Ok(format!("serviceAccount:{address}"))
             }
-            Ok(OpenSource { source, info })
-        })
+            _ => Err(text_error!("invalid service account {text:?}")),
+        }
+    })
+}
+
+/// The id in a name. `None` if the name has the wrong form.
+fn find_id<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
+    match *text.split('/').collect::<Vec<_>>() {
+        [id] => Some(id),
+        ["projects", project, collection, id] if collection == format!("{kind}s") => {
+            parse_project(project).is_ok().then_some(id)
+        }
+        _ => None,
     }
 }
 
-impl Connection for PubsubConnection {
-    fn open_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let mut opened = self.open(spec).await?;
-
-            opened.info.native_queue = spec.native.as_ref().map(|native| {
-                let topic = SinkSpec::new(&native.dead_letter, Provision::Assume);
-                config::to_topic(&source.endpoint.connection, &topic)
-            });
-            Ok(opened)
-        })
+fn check_id(id: &str) -> Result<(), TextError> {
+    let starts_with_letter = id.starts_with(|c: char| c.is_ascii_alphabetic());
+    if id.len() < MIN_ID_LEN || !is_name(id, "-._~+%", MAX_ID_LEN) || !starts_with_letter {
+        return Err(text_error!(
+            "invalid id {id:?}; use {MIN_ID_LEN} to {MAX_ID_LEN} letters, digits, `-`, `.`, `_`, `~`, `+` and `%`, starting with a letter"
+        ));
     }
-
-    fn open_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async {
-            let spec: &SinkSpec = sink.settings()?;
-            self.0.sink(spec.clone()).await.map_err(|error| {
-                // The next stage of a pipeline may be creating the topic's subscription right now.
-                let may_appear = spec.is_for_handlers
-                    && spec.provision == Provision::Create
-                    && matches!(error, ProvisionError::Differs { .. });
-                let error = OpenError::from(error);
-                OpenError { is_retryable: error.is_retryable || may_appear, ..error }
-            })
-        })
+    if id.starts_with("goog") {
+        return Err(text_error!("invalid id {id:?}; Google reserves ids that start with `goog`"));
     }
+    Ok(())
+}
 
-    /// Tries both kinds of subscription, because the configuration doesn't say whether it's
-    /// ordered.
-    fn open_reader<'a>(
-        &'a self,
-        reader: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let spec: &SourceSpec = reader.endpoint.settings()?;
-            match self.open(spec).await {
-                Err(error) if !error.is_retryable => {
-                    let ordered = SourceSpec { ordered: true, ..spec.clone() };
-                    self.open(&ordered).await.or(Err(error))
-                }
-                result => result,
-            }
-        })
+/// Accepts more than Google does: emulators allow it, and some old ids start with a domain.
+fn parse_project(id: &str) -> Result<String, TextError> {
+    if !is_name(id, "-.:_", MAX_ID_LEN) {
+        return Err(text_error!("invalid project id {id:?}"));
     }
-
-    fn validate_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async { self.0.validate_source(source.endpoint.settings()?).await })
-    }
-
-    fn validate_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async { self.0.validate_sink(sink.settings()?).await })
-    }
-
-    fn other_reader<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<Option<String>, ProvisionError>> {
-        Box::pin(async { self.0.other_reader(source.endpoint.settings()?).await })
-    }
+    Ok(id.to_owned())
 }

@@ -1,5 +1,6 @@
 //! Connects to Pub/Sub.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::Su
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
+use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
 use pumphouse_contract::{Clock, TextError};
@@ -20,7 +22,6 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 use crate::calls::{CallError, call_grpc};
-use crate::sink::UnsubscribedTopics;
 use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 
 const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
@@ -67,7 +68,10 @@ pub struct Pubsub {
     /// Shared by the startup checks of all subscriptions.
     pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
     pub(crate) credentials: Credentials,
-    pub(crate) unsubscribed: Arc<UnsubscribedTopics>,
+    /// The full names of topics that were last seen missing or without a subscription. Pub/Sub
+    /// confirms and discards what is published to a topic without one, so sinks check these topics
+    /// before they publish.
+    pub(crate) unsubscribed: Arc<Mutex<HashSet<String>>>,
     /// The project for ids without one.
     project: Option<String>,
     /// The URL of Pub/Sub.

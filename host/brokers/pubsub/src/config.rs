@@ -1,144 +1,19 @@
-//! `[pubsub]`, and sources and destinations on Pub/Sub.
+//! Describes sources and destinations as the plain data that the host works with.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::{
-    ConnectionConfig, Endpoint, NativePolicy, Provision, Resource, Section, Settings, SinkConfig,
-    SourceConfig, SubscriptionView, Timeouts,
+    ConnectionConfig, Endpoint, Provision, Resource, Settings, SinkConfig, SourceConfig,
 };
 use pumphouse_contract::ports::Capabilities;
-use pumphouse_contract::{TextError, text_error};
-use pumphouse_reader::parser::{boolean, integer, is_name, one_of, string, url};
-use pumphouse_reader::{Code, Parser, Problem, Report, Table};
 
-use crate::{Mode, NativeDeadLetter, PubsubSettings, SinkSpec, SourceSpec, capabilities};
-
-const MIN_ID_LEN: usize = 3;
-const MAX_ID_LEN: usize = 255;
+use crate::{Mode, PubsubSettings, SinkSpec, SourceSpec, capabilities};
 
 /// The shortest acknowledgement deadline, so that dead letters can be read from every subscription.
 const READER_LEASE: Duration = Duration::from_secs(10);
 
-pub(crate) fn read_section(table: &Table<'_>, timeouts: Timeouts) -> Section {
-    let settings = PubsubSettings {
-        project: table.optional("project", string("project id", parse_project)),
-        endpoint: table.optional("endpoint", url()),
-        credentials_file: table.optional_path("credentials_file"),
-        timeouts,
-        ..PubsubSettings::default()
-    };
-
-    // Without a project, the credentials provide one.
-    let file = settings.credentials_file.as_ref().map(|path| path.display().to_string());
-    Section {
-        servers: settings.endpoint.iter().cloned().collect(),
-        identity: vec![settings.project.clone().or(file)],
-        settings: Settings::new(settings),
-        is_volatile: false,
-    }
-}
-
-pub(crate) fn read_source(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-) -> Option<SourceConfig> {
-    let subscription = table.required("subscription", resource("subscription"));
-    let modes = one_of([("stream", Mode::Stream), ("pull", Mode::Pull)]);
-    let defaults = SourceSpec::new("", connection.provision);
-    let ordered = table.optional("ordered", boolean()).unwrap_or(defaults.ordered);
-    // An ordered stream costs the messages behind a deferred one their deliveries.
-    let default_mode = if ordered { Mode::Pull } else { defaults.mode };
-    let spec = SourceSpec {
-        topic: table.optional("topic", resource("topic")),
-        mode: table.optional("mode", modes).unwrap_or(default_mode),
-        ordered,
-        max_buffered: table
-            .optional("max_buffered", integer(1..=100_000))
-            .unwrap_or(defaults.max_buffered),
-        ..defaults
-    };
-
-    if spec.mode == Mode::Pull && table.has("max_buffered") {
-        let message = "`max_buffered` needs `mode = \"stream\"`: pulled messages aren't buffered";
-        table.key_error("max_buffered", Problem::new(Code::Contradiction, message));
-    }
-    if spec.provision == Provision::Create && table.exists() && !table.has("topic") {
-        let message =
-            "`topic` is missing: `provision = \"create\"` needs it to create the subscription";
-        table.error("topic", Problem::new(Code::Missing, message));
-    }
-    Some(to_source(connection, SourceSpec { subscription: subscription?, ..spec }))
-}
-
-pub(crate) fn read_sink(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-) -> Option<SinkConfig> {
-    let topic = table.required("topic", resource("topic"));
-    let subscription = table.optional("subscription", resource("subscription"));
-    let spec = SinkSpec { subscription, ..SinkSpec::new(topic?, connection.provision) };
-    Some(to_sink(connection, spec))
-}
-
-pub(crate) fn read_publish_grant(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-) -> Option<Endpoint> {
-    let topic = table.required("topic", resource("topic"))?;
-    let spec = SinkSpec { is_for_handlers: true, ..SinkSpec::new(topic, connection.provision) };
-    Some(to_topic(connection, &spec))
-}
-
-pub(crate) fn read_native(table: &Table<'_>, source: Option<&mut SourceConfig>) -> Option<()> {
-    let limit = table.optional("max_delivery_attempts", integer(5..=100));
-    let topic = table.table("dead_letter").optional("topic", resource("topic"));
-    let service_agent = table.optional("service_agent", service_account());
-    let (source, limit) = (source?, limit?);
-    let spec: &SourceSpec = source.endpoint.settings.get()?;
-
-    if topic.is_none() {
-        let message = "`native.dead_letter.topic` is missing: Pub/Sub requires it";
-        table.table_error(Problem::new(Code::Missing, message));
-    }
-
-    let sink = topic.as_ref().map(|topic| SinkSpec::new(topic, spec.provision));
-    let dead_letter = sink.map(|sink| Box::new(to_sink(&source.endpoint.connection, sink)));
-    let native = topic.map(|dead_letter| NativeDeadLetter {
-        max_delivery_attempts: limit,
-        dead_letter,
-        service_agent,
-    });
-    source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
-    source.native = Some(NativePolicy { limit, dead_letter });
-    source.capabilities.count_advances = true;
-    Some(())
-}
-
-/// Gives a source the lease and the concurrency of its subscription, and checks its mode.
-pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
-    let endpoint = &mut subscription.source.endpoint;
-    let Some(spec) = endpoint.settings.get::<SourceSpec>() else { return };
-
-    if let Some(limit @ 2..) = subscription.delivery_limit
-        && spec.ordered
-        && spec.mode == Mode::Stream
-    {
-        let message = format!(
-            "on an ordered stream, each deferral also costs the later messages of its key one of their {limit} deliveries; use `mode = \"pull\"`"
-        );
-        let key = format!("{}.source.pubsub.mode", subscription.path);
-        report.warn(&key, Problem::new(Code::OrderedStream, message));
-    }
-
-    endpoint.settings = Settings::new(SourceSpec {
-        lease: subscription.lease.unwrap_or(spec.lease),
-        concurrency: subscription.concurrency,
-        ..spec.clone()
-    });
-}
-
-fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
+pub(crate) fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
     // Pub/Sub counts deliveries only if the subscription has a dead-letter policy (C-8).
     let capabilities =
         Capabilities { count_advances: false, ..capabilities(spec.mode, spec.ordered) };
@@ -156,7 +31,7 @@ fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConf
     }
 }
 
-fn to_sink(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> SinkConfig {
+pub(crate) fn to_sink(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> SinkConfig {
     let endpoint = to_topic(connection, &spec);
     let topic_id = &endpoint.resource.name;
     let subscription = spec.subscription.as_ref().unwrap_or(topic_id);
@@ -188,61 +63,4 @@ fn to_resource(connection: &ConnectionConfig, prefix: &'static str, name: &str) 
     let project = crate::project::from_name(name).or_else(|| settings?.project.as_deref());
     let id = name.rsplit('/').next().unwrap_or(name);
     Resource { prefix, name: id.to_owned(), scope: vec![project.map(str::to_owned)] }
-}
-
-/// An id or a full name. `kind` is `topic` or `subscription`.
-fn resource(kind: &'static str) -> Parser<String> {
-    let full_name = format!("`projects/PROJECT/{kind}s/ID`");
-    string(&format!("{kind} id or {full_name}"), move |text| {
-        let id = find_id(text, kind)
-            .ok_or_else(|| text_error!("invalid name {text:?}; use an id or {full_name}"))?;
-        check_id(id)?;
-        Ok(text.to_owned())
-    })
-}
-
-/// The address of a service account. Returns it as an IAM member.
-fn service_account() -> Parser<String> {
-    string("email address of a service account", |text| {
-        let address = text.strip_prefix("serviceAccount:").unwrap_or(text);
-        let is_part = |part| is_name(part, "-._", MAX_ID_LEN);
-        match address.split_once('@') {
-            Some((user, domain)) if is_part(user) && is_part(domain) => {
-                Ok(format!("serviceAccount:{address}"))
-            }
-            _ => Err(text_error!("invalid service account {text:?}")),
-        }
-    })
-}
-
-/// The id in a name. `None` if the name has the wrong form.
-fn find_id<'a>(text: &'a str, kind: &str) -> Option<&'a str> {
-    match *text.split('/').collect::<Vec<_>>() {
-        [id] => Some(id),
-        ["projects", project, collection, id] if collection == format!("{kind}s") => {
-            parse_project(project).is_ok().then_some(id)
-        }
-        _ => None,
-    }
-}
-
-fn check_id(id: &str) -> Result<(), TextError> {
-    let starts_with_letter = id.starts_with(|c: char| c.is_ascii_alphabetic());
-    if id.len() < MIN_ID_LEN || !is_name(id, "-._~+%", MAX_ID_LEN) || !starts_with_letter {
-        return Err(text_error!(
-            "invalid id {id:?}; use {MIN_ID_LEN} to {MAX_ID_LEN} letters, digits, `-`, `.`, `_`, `~`, `+` and `%`, starting with a letter"
-        ));
-    }
-    if id.starts_with("goog") {
-        return Err(text_error!("invalid id {id:?}; Google reserves ids that start with `goog`"));
-    }
-    Ok(())
-}
-
-/// Accepts more than Google does: emulators allow it, and some old ids start with a domain.
-fn parse_project(id: &str) -> Result<String, TextError> {
-    if !is_name(id, "-.:_", MAX_ID_LEN) {
-        return Err(text_error!("invalid project id {id:?}"));
-    }
-    Ok(id.to_owned())
 }

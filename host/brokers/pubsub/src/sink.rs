@@ -1,10 +1,7 @@
 //! Publishes messages to a topic.
 
-use std::collections::HashSet;
-
 use futures_util::FutureExt;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, PubsubMessage};
-use parking_lot::{Mutex, MutexGuard};
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
 use pumphouse_broker_common::{ErrorKind, ProvisionError, with_timeout};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
@@ -16,18 +13,6 @@ use crate::outgoing::{WireMessage, encode};
 use crate::provision::Admin;
 use crate::settings::MAX_MESSAGE_BYTES;
 use crate::{Pubsub, SinkSpec};
-
-/// The full names of topics that were last seen missing or without a subscription. Pub/Sub confirms
-/// and discards what is published to a topic without one, so sinks check these topics before they
-/// publish.
-#[derive(Default)]
-pub(crate) struct UnsubscribedTopics(Mutex<HashSet<String>>);
-
-impl UnsubscribedTopics {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.0.lock()
-    }
-}
 
 pub(crate) struct PubsubSink {
     /// The name in the configuration.
@@ -143,7 +128,7 @@ impl Sink for PubsubSink {
     }
 
     fn system(&self) -> &'static str {
-        crate::SYSTEM
+        crate::capabilities::SYSTEM
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

@@ -1,16 +1,37 @@
-//! RocketMQ as a broker of a host.
+//! Reads `[rocketmq]` and the keys of sources and destinations, and connects.
 
+use std::net::Ipv6Addr;
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError,
-    OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig, SourceInfo,
-    SubscriptionView, Timeouts,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section,
+    Settings, SinkConfig, SourceConfig, SubscriptionView, Timeouts,
 };
-use pumphouse_contract::ports::{BoxFuture, Sink};
-use pumphouse_reader::{Code, Problem, Report, Table};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::{TextError, text_error};
+use pumphouse_reader::parser::{as_strings, is_name, one_of, string};
+use pumphouse_reader::{Code, Parser, Problem, Report, Secret, Setting, Table};
 
-use crate::{Kind, Rocketmq, RocketmqSection, SinkSpec, SourceSpec, config, rules};
+use crate::config::{namespace, to_source, to_topic};
+use crate::connection::RocketmqConnection;
+use crate::settings::{DEAD_LETTER_GROUP, DLQ_PREFIX, RETRY_PREFIX, full_name, split_group_topic};
+use crate::{
+    AccessKeys, Kind, Rocketmq, RocketmqSection, RocketmqSettings, SinkSpec, SourceSpec, Start,
+    Tls, rules,
+};
+
+const MAX_TOPIC_LEN: usize = 127;
+const MAX_GROUP_LEN: usize = 120;
+const MAX_HOST_LEN: usize = 253;
+const RESERVED_TOPICS: [&str; 7] = [
+    "TBW102",
+    "SCHEDULE_TOPIC_XXXX",
+    "BenchmarkTest",
+    "SELF_TEST_TOPIC",
+    "OFFSET_MOVED_EVENT",
+    "TRANS_CHECK_MAX_TIME_TOPIC",
+    "CHECKPOINT_TOPIC",
+];
 
 /// RocketMQ as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
@@ -37,33 +58,99 @@ impl Broker for RocketmqBroker {
         }
     }
 
-    fn read_section(&self, section: &Table<'_>) -> Section {
-        config::read_section(section, self.timeouts)
+    fn read_section(&self, table: &Table<'_>) -> Section {
+        let name_servers = table.required("name_servers", name_servers()).unwrap_or_default();
+        let namespace = string("namespace", |name| parse_name(name, "namespace", MAX_TOPIC_LEN));
+        let settings = RocketmqSettings {
+            namespace: table.optional("namespace", namespace),
+            tls: read_tls(&table.table("tls")),
+            timeouts: self.timeouts,
+            ..RocketmqSettings::new(name_servers)
+        };
+
+        Section {
+            servers: settings.name_servers.clone(),
+            settings: Settings::new(RocketmqSection {
+                settings,
+                access_keys: read_access_keys(table),
+            }),
+            ..Section::default()
+        }
     }
 
     fn read_source(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<SourceConfig> {
-        config::read_source(keys, connection)
+        let namespace = namespace(connection);
+        let topic = read_topic(table, namespace);
+        let group = table
+            .required("group", string("consumer group", parse_group))
+            .inspect(|group| check_length(table, "group", namespace, group, MAX_GROUP_LEN));
+        let starts = one_of([("earliest", Start::Earliest), ("latest", Start::Latest)]);
+        let spec = SourceSpec {
+            kind: read_kind(table),
+            tags: table
+                .optional("tags", string("tags, two vertical bars between them", parse_tags)),
+            start: table.optional("start", starts).unwrap_or_default(),
+            ..SourceSpec::new(topic?, group?, connection.provision)
+        };
+
+        if let Some(owner) = spec.topic.strip_prefix(RETRY_PREFIX)
+            && owner != spec.group
+        {
+            let message = format!(
+                "only group {owner} knows which of its retries were handled; set `group = \"{owner}\"`"
+            );
+            table.error("group", Problem::new(Code::Contradiction, message));
+        }
+        Some(to_source(connection, spec))
     }
 
     fn read_sink(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
         source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
-        config::read_sink(keys, connection, source)
+        let topic = read_topic(table, namespace(connection))?;
+        if topic.starts_with(RETRY_PREFIX) {
+            let message =
+                format!("the group would handle messages in {topic} again; use another topic");
+            table.error("topic", Problem::wrong_value(message));
+        }
+
+        // A destination has the kind of its source, but the broker creates `%DLQ%` topics as normal
+        // ones.
+        let kind = match source.and_then(|source| source.endpoint.settings.get::<SourceSpec>()) {
+            Some(source) if !topic.starts_with(DLQ_PREFIX) => source.kind,
+            _ => Kind::Normal,
+        };
+        let provision = connection.provision;
+        let reader = SourceSpec { kind, ..SourceSpec::new(&topic, DEAD_LETTER_GROUP, provision) };
+        Some(SinkConfig {
+            endpoint: to_topic(connection, SinkSpec { kind, ..SinkSpec::new(topic, provision) }),
+            reader: to_source(connection, reader),
+            has_custom_reader: false,
+        })
     }
 
     fn read_publish_grant(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<Endpoint> {
-        config::read_publish_grant(keys, connection)
+        let (topic, kind) = (read_topic(table, namespace(connection)), read_kind(table));
+        let topic = topic?;
+        if let Some((_, group)) = split_group_topic(&topic) {
+            let message = format!(
+                "{topic} has the retries or dead letters of group {group}; use another topic"
+            );
+            table.error("topic", Problem::wrong_value(message));
+            return None;
+        }
+        Some(to_topic(connection, SinkSpec { kind, ..SinkSpec::new(topic, connection.provision) }))
     }
 
     fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
@@ -102,74 +189,107 @@ impl Broker for RocketmqBroker {
     }
 }
 
-struct RocketmqConnection(Arc<Rocketmq>);
+fn read_access_keys(table: &Table<'_>) -> Option<AccessKeys> {
+    require_both_or_neither(table, "access_key", "secret_key");
+    let key = table.optional("access_key", Setting::parser(table.directory()));
+    let secret = table.optional("secret_key", Secret::parser(table.directory()));
+    Some(AccessKeys { key: key?, secret: secret? })
+}
 
-impl Connection for RocketmqConnection {
-    fn open_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let source = self.0.source(spec.clone()).await?;
+fn read_tls(table: &Table<'_>) -> Option<Tls> {
+    require_both_or_neither(table, "cert_file", "key_file");
+    let path = |key| table.optional_file(key).map(|path| path.display().to_string());
+    let tls =
+        Tls { ca_file: path("ca_file"), cert_file: path("cert_file"), key_file: path("key_file") };
+    table.exists().then_some(tls)
+}
 
-            let mut info = SourceInfo::default();
-            if spec.provision != Provision::Assume {
-                info.advisory_limit = self.0.properties(spec).await?.retry_limit;
-            }
-            Ok(OpenSource { source, info })
-        })
+fn require_both_or_neither(table: &Table<'_>, first: &str, second: &str) {
+    for (key, other) in [(first, second), (second, first)] {
+        if table.has(other) && !table.has(key) {
+            let message = format!("`{key}` is missing: `{other}` needs it");
+            table.error(key, Problem::new(Code::Missing, message));
+        }
     }
+}
 
-    fn open_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.0.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
+fn read_kind(table: &Table<'_>) -> Kind {
+    let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
+    table.optional("kind", kinds).unwrap_or_default()
+}
+
+fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {
+    let topic = table.required("topic", string("topic name", parse_topic));
+    topic.inspect(|topic| check_length(table, "topic", namespace, topic, MAX_TOPIC_LEN))
+}
+
+/// The broker counts the namespace as part of a name.
+fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &str, max: usize) {
+    let name = full_name(namespace, name);
+    if name.len() > max {
+        let message = format!("`{name}` has {} characters; the broker allows {max}", name.len());
+        table.error(key, Problem::wrong_value(message));
     }
+}
 
-    /// Checks the topic with its kind, but reads it as a normal one. If a FIFO topic is read in
-    /// order, one dead letter hides all others in its queue.
-    fn open_reader<'a>(
-        &'a self,
-        reader: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            self.open_source(reader).await?;
-
-            let spec = reader.endpoint.settings::<SourceSpec>()?.clone();
-            let unordered = SourceSpec { kind: Kind::Normal, provision: Provision::Assume, ..spec };
-            Ok(OpenSource::new(self.0.source(unordered).await?))
-        })
+fn parse_topic(name: &str) -> Result<String, TextError> {
+    if let Some((_, group)) = split_group_topic(name) {
+        return parse_group(group).map(|_| name.to_owned());
     }
-
-    fn validate_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
-            self.0.validate_source(source.endpoint.settings::<SourceSpec>()?.clone()).await
-        })
+    if RESERVED_TOPICS.contains(&name) || name.to_ascii_lowercase().starts_with("rmq_sys_") {
+        return Err(text_error!("{name:?} is reserved by the broker"));
     }
+    parse_name(name, "topic", MAX_TOPIC_LEN)
+}
 
-    fn validate_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
-            let spec = sink.settings::<SinkSpec>()?.clone();
-            self.0.sink(SinkSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        })
-    }
+fn parse_group(name: &str) -> Result<String, TextError> {
+    parse_name(name, "consumer group", MAX_GROUP_LEN)
+}
 
-    fn other_reader<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<Option<String>, ProvisionError>> {
-        Box::pin(async { self.0.other_reader(source.endpoint.settings()?).await })
+fn parse_name(name: &str, kind: &str, max_len: usize) -> Result<String, TextError> {
+    if name.contains('%') {
+        Err(text_error!(
+            "invalid {kind} {name:?}; set the namespace with `rocketmq.namespace` instead"
+        ))
+    } else if is_name(name, "-_", max_len) {
+        Ok(name.to_owned())
+    } else {
+        Err(text_error!(
+            "invalid {kind} {name:?}; use letters, digits, `-` and `_`, at most {max_len}"
+        ))
     }
+}
 
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.0.close())
+/// Normalizes tags to `a || b`.
+fn parse_tags(text: &str) -> Result<String, TextError> {
+    let tags: Vec<&str> = text.split("||").map(str::trim).collect();
+    if tags.contains(&"*") {
+        return Err("`*` means every tag; remove `tags`".into());
     }
+    let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '|';
+    if tags.iter().any(|tag| tag.is_empty() || tag.contains(is_invalid)) {
+        return Err(text_error!("invalid tags {text:?}; separate them with `||`"));
+    }
+    Ok(tags.join(" || "))
+}
+
+fn name_servers() -> Parser<Vec<String>> {
+    Parser::new("list of `\"HOST:PORT\"`", |value| {
+        let addresses = as_strings(value)?;
+        match addresses.iter().find(|address| !is_host_and_port(address)) {
+            None => Ok(addresses),
+            Some(address) => Err(Problem::wrong_value(format!(
+                "invalid address {address:?}; use a host with a port, such as `\"127.0.0.1:9876\"`"
+            ))),
+        }
+    })
+}
+
+fn is_host_and_port(address: &str) -> bool {
+    let Some((host, port)) = address.rsplit_once(':') else { return false };
+    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
+        None => is_name(host, "-._", MAX_HOST_LEN),
+    };
+    is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
 }

@@ -1,31 +1,13 @@
-//! `[rocketmq]`, and sources and destinations on RocketMQ.
+//! Describes sources and destinations as the plain data that the host works with.
 
-use std::net::Ipv6Addr;
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    ConnectionConfig, Endpoint, Provision, Resource, Section, Settings, SinkConfig, SourceConfig,
-    Timeouts,
+    ConnectionConfig, Endpoint, Provision, Resource, Settings, SourceConfig,
 };
-use pumphouse_contract::{TextError, text_error};
-use pumphouse_reader::parser::{as_strings, is_name, one_of, string};
-use pumphouse_reader::{Code, Parser, Problem, Secret, Setting, Table};
 
-use crate::settings::{DEAD_LETTER_GROUP, DLQ_PREFIX, RETRY_PREFIX, full_name, split_group_topic};
-use crate::{AccessKeys, Kind, RocketmqSettings, SinkSpec, SourceSpec, Start, Tls, capabilities};
-
-const MAX_TOPIC_LEN: usize = 127;
-const MAX_GROUP_LEN: usize = 120;
-const MAX_HOST_LEN: usize = 253;
-const RESERVED_TOPICS: [&str; 7] = [
-    "TBW102",
-    "SCHEDULE_TOPIC_XXXX",
-    "BenchmarkTest",
-    "SELF_TEST_TOPIC",
-    "OFFSET_MOVED_EVENT",
-    "TRANS_CHECK_MAX_TIME_TOPIC",
-    "CHECKPOINT_TOPIC",
-];
+use crate::settings::{DLQ_PREFIX, RETRY_PREFIX, full_name};
+use crate::{AccessKeys, RocketmqSettings, SinkSpec, SourceSpec, capabilities};
 
 /// `[rocketmq]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,122 +18,11 @@ pub struct RocketmqSection {
     pub access_keys: Option<AccessKeys>,
 }
 
-pub(crate) fn read_section(table: &Table<'_>, timeouts: Timeouts) -> Section {
-    let name_servers = table.required("name_servers", name_servers()).unwrap_or_default();
-    let namespace = string("namespace", |name| parse_name(name, "namespace", MAX_TOPIC_LEN));
-    let settings = RocketmqSettings {
-        namespace: table.optional("namespace", namespace),
-        tls: read_tls(&table.table("tls")),
-        timeouts,
-        ..RocketmqSettings::new(name_servers)
-    };
-
-    Section {
-        servers: settings.name_servers.clone(),
-        settings: Settings::new(RocketmqSection { settings, access_keys: read_access_keys(table) }),
-        ..Section::default()
-    }
-}
-
-fn read_access_keys(table: &Table<'_>) -> Option<AccessKeys> {
-    require_both_or_neither(table, "access_key", "secret_key");
-    let key = table.optional("access_key", Setting::parser(table.directory()));
-    let secret = table.optional("secret_key", Secret::parser(table.directory()));
-    Some(AccessKeys { key: key?, secret: secret? })
-}
-
-fn read_tls(table: &Table<'_>) -> Option<Tls> {
-    require_both_or_neither(table, "cert_file", "key_file");
-    let path = |key| table.optional_file(key).map(|path| path.display().to_string());
-    let tls =
-        Tls { ca_file: path("ca_file"), cert_file: path("cert_file"), key_file: path("key_file") };
-    table.exists().then_some(tls)
-}
-
-fn require_both_or_neither(table: &Table<'_>, first: &str, second: &str) {
-    for (key, other) in [(first, second), (second, first)] {
-        if table.has(other) && !table.has(key) {
-            let message = format!("`{key}` is missing: `{other}` needs it");
-            table.error(key, Problem::new(Code::Missing, message));
-        }
-    }
-}
-
-pub(crate) fn read_source(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-) -> Option<SourceConfig> {
-    let namespace = namespace(connection);
-    let topic = read_topic(table, namespace);
-    let group = table
-        .required("group", string("consumer group", parse_group))
-        .inspect(|group| check_length(table, "group", namespace, group, MAX_GROUP_LEN));
-    let starts = one_of([("earliest", Start::Earliest), ("latest", Start::Latest)]);
-    let spec = SourceSpec {
-        kind: read_kind(table),
-        tags: table.optional("tags", string("tags, two vertical bars between them", parse_tags)),
-        start: table.optional("start", starts).unwrap_or_default(),
-        ..SourceSpec::new(topic?, group?, connection.provision)
-    };
-
-    if let Some(owner) = spec.topic.strip_prefix(RETRY_PREFIX)
-        && owner != spec.group
-    {
-        let message = format!(
-            "only group {owner} knows which of its retries were handled; set `group = \"{owner}\"`"
-        );
-        table.error("group", Problem::new(Code::Contradiction, message));
-    }
-    Some(to_source(connection, spec))
-}
-
-pub(crate) fn read_sink(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-    source: Option<&SourceConfig>,
-) -> Option<SinkConfig> {
-    let topic = read_topic(table, namespace(connection))?;
-    if topic.starts_with(RETRY_PREFIX) {
-        let message =
-            format!("the group would handle messages in {topic} again; use another topic");
-        table.error("topic", Problem::wrong_value(message));
-    }
-
-    // A destination has the kind of its source, but the broker creates `%DLQ%` topics as normal
-    // ones.
-    let kind = match source.and_then(|source| source.endpoint.settings.get::<SourceSpec>()) {
-        Some(source) if !topic.starts_with(DLQ_PREFIX) => source.kind,
-        _ => Kind::Normal,
-    };
-    let provision = connection.provision;
-    let reader = SourceSpec { kind, ..SourceSpec::new(&topic, DEAD_LETTER_GROUP, provision) };
-    Some(SinkConfig {
-        endpoint: to_topic(connection, SinkSpec { kind, ..SinkSpec::new(topic, provision) }),
-        reader: to_source(connection, reader),
-        has_custom_reader: false,
-    })
-}
-
-pub(crate) fn read_publish_grant(
-    table: &Table<'_>,
-    connection: &Arc<ConnectionConfig>,
-) -> Option<Endpoint> {
-    let (topic, kind) = (read_topic(table, namespace(connection)), read_kind(table));
-    let topic = topic?;
-    if let Some((_, group)) = split_group_topic(&topic) {
-        let message =
-            format!("{topic} has the retries or dead letters of group {group}; use another topic");
-        table.error("topic", Problem::wrong_value(message));
-        return None;
-    }
-    Some(to_topic(connection, SinkSpec { kind, ..SinkSpec::new(topic, connection.provision) }))
-}
-
 pub(crate) fn namespace(connection: &ConnectionConfig) -> Option<&str> {
     connection.section.settings.get::<RocketmqSection>()?.settings.namespace.as_deref()
 }
 
-fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
+pub(crate) fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
     let assumed = |topic| SinkSpec::new(topic, Provision::Assume);
     let publisher =
         to_topic(connection, SinkSpec { kind: spec.kind, ..assumed(spec.topic.clone()) });
@@ -171,92 +42,11 @@ fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConf
     }
 }
 
-fn to_topic(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Endpoint {
+pub(crate) fn to_topic(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Endpoint {
     Endpoint {
         resource: Resource::new(full_name(namespace(connection), &spec.topic)),
         provision: spec.provision,
         settings: Settings::new(spec.clone()),
         ..Endpoint::new(connection, &spec.topic)
     }
-}
-
-fn read_kind(table: &Table<'_>) -> Kind {
-    let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
-    table.optional("kind", kinds).unwrap_or_default()
-}
-
-fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {
-    let topic = table.required("topic", string("topic name", parse_topic));
-    topic.inspect(|topic| check_length(table, "topic", namespace, topic, MAX_TOPIC_LEN))
-}
-
-/// The broker counts the namespace as part of a name.
-fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &str, max: usize) {
-    let name = full_name(namespace, name);
-    if name.len() > max {
-        let message = format!("`{name}` has {} characters; the broker allows {max}", name.len());
-        table.error(key, Problem::wrong_value(message));
-    }
-}
-
-fn parse_topic(name: &str) -> Result<String, TextError> {
-    if let Some((_, group)) = split_group_topic(name) {
-        return parse_group(group).map(|_| name.to_owned());
-    }
-    if RESERVED_TOPICS.contains(&name) || name.to_ascii_lowercase().starts_with("rmq_sys_") {
-        return Err(text_error!("{name:?} is reserved by the broker"));
-    }
-    parse_name(name, "topic", MAX_TOPIC_LEN)
-}
-
-fn parse_group(name: &str) -> Result<String, TextError> {
-    parse_name(name, "consumer group", MAX_GROUP_LEN)
-}
-
-fn parse_name(name: &str, kind: &str, max_len: usize) -> Result<String, TextError> {
-    if name.contains('%') {
-        Err(text_error!(
-            "invalid {kind} {name:?}; set the namespace with `rocketmq.namespace` instead"
-        ))
-    } else if is_name(name, "-_", max_len) {
-        Ok(name.to_owned())
-    } else {
-        Err(text_error!(
-            "invalid {kind} {name:?}; use letters, digits, `-` and `_`, at most {max_len}"
-        ))
-    }
-}
-
-/// Normalizes tags to `a || b`.
-fn parse_tags(text: &str) -> Result<String, TextError> {
-    let tags: Vec<&str> = text.split("||").map(str::trim).collect();
-    if tags.contains(&"*") {
-        return Err("`*` means every tag; remove `tags`".into());
-    }
-    let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '|';
-    if tags.iter().any(|tag| tag.is_empty() || tag.contains(is_invalid)) {
-        return Err(text_error!("invalid tags {text:?}; separate them with `||`"));
-    }
-    Ok(tags.join(" || "))
-}
-
-fn name_servers() -> Parser<Vec<String>> {
-    Parser::new("list of `\"HOST:PORT\"`", |value| {
-        let addresses = as_strings(value)?;
-        match addresses.iter().find(|address| !is_host_and_port(address)) {
-            None => Ok(addresses),
-            Some(address) => Err(Problem::wrong_value(format!(
-                "invalid address {address:?}; use a host with a port, such as `\"127.0.0.1:9876\"`"
-            ))),
-        }
-    })
-}
-
-fn is_host_and_port(address: &str) -> bool {
-    let Some((host, port)) = address.rsplit_once(':') else { return false };
-    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
-        None => is_name(host, "-._", MAX_HOST_LEN),
-    };
-    is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
 }

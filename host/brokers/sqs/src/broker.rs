@@ -1,16 +1,19 @@
-//! SQS as a broker of a host.
+//! Reads `[sqs]` and the keys of sources and destinations, and connects.
 
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
-    OpenError, OpenSource, Provision, ProvisionError, Section, SinkConfig, SourceConfig,
-    SourceInfo, SubscriptionView, Timeouts,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, NativeKeys, NativePolicy,
+    OpenError, Provision, Section, Settings, SinkConfig, SourceConfig, SubscriptionView, Timeouts,
 };
-use pumphouse_contract::ports::{BoxFuture, Sink};
-use pumphouse_reader::{Report, Table};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_reader::parser::{integer, one_of, string, url};
+use pumphouse_reader::{Code, Problem, Report, Table};
 
-use crate::{SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials, config};
+use crate::config::{parse_topic, queue, to_sink, to_source};
+use crate::name::is_fifo;
+use crate::settings::short_name;
+use crate::{Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials};
 
 /// SQS as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
@@ -37,34 +40,81 @@ impl Broker for SqsBroker {
         }
     }
 
-    fn read_section(&self, section: &Table<'_>) -> Section {
-        config::read_section(section, self)
+    fn read_section(&self, table: &Table<'_>) -> Section {
+        let text = |allowed| string(allowed, |text| Ok(text.to_owned()));
+        let settings = SqsSettings {
+            region: table.optional("region", text("text")),
+            endpoint: table.optional("endpoint", url()),
+            profile: table.optional("profile", text("profile name")),
+            credentials: self.credentials.clone(),
+            timeouts: self.timeouts,
+        };
+
+        Section {
+            servers: settings.endpoint.iter().cloned().collect(),
+            identity: vec![settings.region.clone(), settings.profile.clone()],
+            settings: Settings::new(settings),
+            is_volatile: false,
+        }
     }
 
     fn read_source(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
     ) -> Option<SourceConfig> {
-        config::read_source(keys, connection)
+        let queue = table.required("queue", queue());
+        let envelopes = one_of([("raw", Envelope::Raw), ("enveloped", Envelope::Enveloped)]);
+        let spec = SourceSpec {
+            topic: table.optional("topic", string("topic name or ARN", parse_topic)),
+            envelope: table.optional("envelope", envelopes).unwrap_or_default(),
+            ..SourceSpec::new(queue?, connection.provision)
+        };
+
+        if let Some(topic) = &spec.topic
+            && is_fifo(topic) != is_fifo(&spec.queue)
+        {
+            let (topic, queue) = (short_name(topic), short_name(&spec.queue));
+            let message = format!(
+                "topic {topic} and queue {queue} must both be FIFO, ending in `.fifo`, or neither"
+            );
+            table.error("topic", Problem::new(Code::Contradiction, message));
+        }
+        Some(to_source(connection, spec))
     }
 
     fn read_sink(
         &self,
-        keys: &Table<'_>,
+        table: &Table<'_>,
         connection: &Arc<ConnectionConfig>,
         _source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
-        config::read_sink(keys, connection)
+        Some(to_sink(connection, &table.required("queue", queue())?, Envelope::Raw))
     }
 
-    fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
-        config::read_native(native, source);
+    fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
+        let limit = table.optional("max_receive_count", integer(1..=1_000));
+        let queue = table.table("dead_letter").optional("queue", queue());
+        let (Some(source), Some(limit)) = (source, limit) else { return };
+        let Some(spec) = source.endpoint.settings.get::<SourceSpec>() else { return };
+
+        if queue.is_none() && spec.provision == Provision::Create {
+            let message = "`native.dead_letter.queue` is missing: `provision = \"create\"` needs it to create the redrive policy";
+            table.table_error(Problem::new(Code::Missing, message));
+        }
+
+        // SQS moves a message with its SNS envelope.
+        let connection = &source.endpoint.connection;
+        let dead_letter = queue.as_ref().map(|queue| to_sink(connection, queue, spec.envelope));
+        let native =
+            queue.map(|dead_letter| NativeRedrive { max_receive_count: limit, dead_letter });
+        source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
+        source.native = Some(NativePolicy { limit, dead_letter: dead_letter.map(Box::new) });
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
         for subscription in subscriptions {
-            config::check_fifo(subscription, report);
+            check_fifo(subscription, report);
         }
     }
 
@@ -76,73 +126,25 @@ impl Broker for SqsBroker {
         Box::pin(async {
             let settings = config.settings::<SqsSettings>()?.clone();
             let sqs = Sqs::connect(settings, context.clock.clone()).await;
-            Ok(Arc::new(SqsConnection(sqs.map_err(OpenError::fatal)?)) as Arc<dyn Connection>)
+            Ok(Arc::new(sqs.map_err(OpenError::fatal)?) as Arc<dyn Connection>)
         })
     }
 }
 
-struct SqsConnection(Sqs);
+/// A FIFO queue needs FIFO destinations, and a standard queue needs standard ones.
+fn check_fifo(subscription: &SubscriptionView<'_>, report: &Report<'_>) {
+    let Some(source) = subscription.source.endpoint.settings.get::<SourceSpec>() else { return };
+    let native = subscription.source.native_dead_letter().map(|sink| ("native.dead_letter", sink));
 
-impl Connection for SqsConnection {
-    fn open_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let connection = &source.endpoint.connection;
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let (source, properties) = self.0.source_with_properties(spec.clone()).await?;
-
-            let configured = spec.native.as_ref().map(|native| &native.dead_letter);
-            let native_queue = properties.native_dead_letter.as_ref().or(configured);
-            let info = SourceInfo {
-                native_limit: properties.native_limit,
-                advisory_limit: None,
-                retention: properties.retention,
-                native_queue: native_queue
-                    .map(|queue| config::to_endpoint(connection, queue, Provision::Assume)),
-                max_message_bytes: properties.max_message_bytes,
-            };
-            Ok(OpenSource { source, info })
-        })
-    }
-
-    fn open_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.0.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
-    }
-
-    fn validate_source<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
-            let spec = source.endpoint.settings::<SourceSpec>()?.clone();
-            self.0.source(SourceSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        })
-    }
-
-    fn validate_sink<'a>(
-        &'a self,
-        sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
-            // Also updates the size limit of the sinks that are open.
-            self.0.sink(SinkSpec::new(&sink.name, Provision::Validate)).await.map(drop)
-        })
-    }
-
-    fn moves_messages<'a>(
-        &'a self,
-        source: &'a SourceConfig,
-        destination: &'a Endpoint,
-    ) -> BoxFuture<'a, bool> {
-        Box::pin(async {
-            let Some(spec) = source.endpoint.settings.get() else { return false };
-            source.endpoint.connection.has_same_broker(&destination.connection)
-                && self.0.moves_messages(spec, &destination.name).await
-        })
+    for (key, sink) in subscription.sinks.iter().copied().chain(native) {
+        let Some(sink) = sink.endpoint.settings.get::<SinkSpec>() else { continue };
+        let (source, sink) = (short_name(&source.queue), short_name(&sink.queue));
+        if is_fifo(source) != is_fifo(sink) {
+            let message = format!(
+                "source {source} and {key} {sink} must both be FIFO queues, ending in `.fifo`, or neither"
+            );
+            let key = format!("{}.{key}", subscription.path);
+            report.error(&key, Problem::new(Code::Contradiction, message));
+        }
     }
 }

@@ -1,7 +1,9 @@
 //! Connects to SQS and SNS.
 
+use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_config::identity::IdentityCache;
 use aws_config::profile::ProfileFileCredentialsProvider;
@@ -11,13 +13,11 @@ use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
 use aws_sdk_sqs::config::{Credentials, SharedCredentialsProvider, StalledStreamProtectionConfig};
 use aws_smithy_http_client::tls::TrustStore;
-use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
+use pumphouse_broker_common::environment::{check_variables, variable};
 use pumphouse_contract::Clock;
 
 use crate::credentials::RotatingCredentials;
-use crate::settings::region_of;
-use crate::sink::SizeLimits;
-use crate::{SqsSettings, StaticCredentials, Timeouts, http};
+use crate::{SqsError, SqsSettings, StaticCredentials, Timeouts, http};
 
 /// The variables that the SDK uses without trimming them. We trim the region and the keys.
 const UNTRIMMED_VARIABLES: [&str; 13] = [
@@ -36,28 +36,6 @@ const UNTRIMMED_VARIABLES: [&str; 13] = [
     "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 ];
 
-/// Why the connection could not be set up.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum SqsError {
-    /// No region is configured.
-    #[error("sqs has no region: set its region, AWS_REGION, or a region in the profile")]
-    NoRegion,
-    /// The endpoint isn't an HTTP URL.
-    #[error("invalid sqs endpoint {0}: it must begin with http:// or https://")]
-    Endpoint(String),
-    /// A standard variable can't be used.
-    #[error(transparent)]
-    Variable(#[from] InvalidVariable),
-    /// The file with the certificate authorities can't be used.
-    #[error("{path}, from AWS_CA_BUNDLE or the profile's ca_bundle, can't be used: {problem}")]
-    CaBundle {
-        /// The file's path.
-        path: String,
-        /// What is wrong with it.
-        problem: String,
-    },
-}
-
 /// The connection to SQS and SNS. Clones share it.
 ///
 /// Receives use separate connections, so that many long polls never delay a settlement.
@@ -70,6 +48,20 @@ pub struct Sqs {
     pub(crate) region: Region,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) size_limits: Arc<SizeLimits>,
+}
+
+/// The `MaximumMessageSize` of each destination, by URL. A host opens its destinations again to
+/// check them, and the sinks that it uses must see the result.
+#[derive(Default)]
+pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
+
+impl SizeLimits {
+    pub(crate) fn update(&self, url: &str, max_bytes: usize) -> Arc<AtomicUsize> {
+        let mut limits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let limit = limits.entry(url.to_owned()).or_default();
+        limit.store(max_bytes, Ordering::Relaxed);
+        limit.clone()
+    }
 }
 
 impl fmt::Debug for Sqs {

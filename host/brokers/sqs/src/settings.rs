@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use pumphouse_broker_common::environment::InvalidVariable;
 use pumphouse_broker_common::{Provision, Timeouts};
 
 /// How to reach SQS and SNS. Missing settings come from the same places as for other AWS tools:
@@ -138,6 +139,28 @@ pub(crate) fn region_of(resource: &str) -> Option<&str> {
         ["queue", "amazonaws", "com"] => Some("us-east-1"),
         _ => None,
     }
+}
+
+/// Why the connection could not be set up.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SqsError {
+    /// No region is configured.
+    #[error("sqs has no region: set its region, AWS_REGION, or a region in the profile")]
+    NoRegion,
+    /// The endpoint isn't an HTTP URL.
+    #[error("invalid sqs endpoint {0}: it must begin with http:// or https://")]
+    Endpoint(String),
+    /// A standard variable can't be used.
+    #[error(transparent)]
+    Variable(#[from] InvalidVariable),
+    /// The file with the certificate authorities can't be used.
+    #[error("{path}, from AWS_CA_BUNDLE or the profile's ca_bundle, can't be used: {problem}")]
+    CaBundle {
+        /// The file's path.
+        path: String,
+        /// What is wrong with it.
+        problem: String,
+    },
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
 //! Publishes messages to a queue.
 
-use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_broker_common::ErrorKind;
@@ -23,20 +22,6 @@ const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
     QueueAttributeName::ApproximateNumberOfMessagesNotVisible,
     QueueAttributeName::ApproximateNumberOfMessagesDelayed,
 ];
-
-/// The `MaximumMessageSize` of each destination, by URL. A host opens its destinations again to
-/// check them, and the sinks that it uses must see the result.
-#[derive(Default)]
-pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
-
-impl SizeLimits {
-    fn update(&self, url: &str, max_bytes: usize) -> Arc<AtomicUsize> {
-        let mut limits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let limit = limits.entry(url.to_owned()).or_default();
-        limit.store(max_bytes, Ordering::Relaxed);
-        limit.clone()
-    }
-}
 
 pub(crate) struct SqsSink {
     batcher: Batcher<QueueSender>,

@@ -5,13 +5,19 @@ use crate::settings::split_tags;
 use rocketmq_protocol::RequestCode;
 use serde_json::Value;
 
-use super::Warnings;
 use super::admin::{Admin, BrokerNode, Call};
 
 const GET_CONNECTED: Call =
     (RequestCode::GetConsumerConnectionList, "GET_CONSUMER_CONNECTION_LIST");
 const GET_RECENT: Call =
     (RequestCode::QuerySubscriptionByConsumer, "QUERY_SUBSCRIPTION_BY_CONSUMER");
+
+/// Whether a check logs what is only suspicious. Repeated checks don't.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Warnings {
+    Log,
+    Skip,
+}
 
 /// Returns the problem if a connected client has other tags, and logs what is only suspicious. The
 /// names include the namespace.

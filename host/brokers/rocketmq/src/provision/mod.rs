@@ -10,16 +10,10 @@ use pumphouse_broker_common::describe_missing;
 use serde_json::Value;
 
 use self::admin::{Admin, BrokerNode};
+use self::clients::Warnings;
 pub(crate) use self::offsets::backlog;
 use self::topic::Permission;
 use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
-
-/// Whether a check logs what is only suspicious. Repeated checks don't.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Warnings {
-    Log,
-    Skip,
-}
 
 /// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {

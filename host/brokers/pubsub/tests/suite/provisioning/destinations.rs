@@ -88,7 +88,7 @@ async fn a_configured_subscription_must_exist_even_if_the_topic_has_another() {
     pubsub.sink(SinkSpec::new(&id, Provision::Create)).await.expect("a sink");
     let spec =
         SinkSpec { subscription: Some(named.clone()), ..SinkSpec::new(&id, Provision::Create) };
-    assert_differs(pubsub.validate_sink(&spec).await, "does not exist");
+    assert_differs(pubsub.validate_topic(&spec).await, "does not exist");
     pubsub.sink(spec).await.expect("a sink");
     assert!(raw.read(&named).await.is_some());
 }
@@ -102,7 +102,7 @@ async fn a_sink_refuses_messages_while_its_subscription_is_known_to_be_gone() {
     let delete = raw.subscriptions.delete_subscription().set_subscription(subscription(&id));
     delete.send().await.expect("deleted");
 
-    assert_differs(pubsub.validate_sink(&spec).await, "would be lost");
+    assert_differs(pubsub.validate_topic(&spec).await, "would be lost");
     let error = sink.publish(outgoing("kept")).await.expect_err("it would be lost");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 
@@ -124,7 +124,7 @@ async fn a_subscription_that_expires_causes_a_warning_at_the_start() {
     raw.create_subscription(expiring.set_expiration_policy(month)).await;
     let spec = SinkSpec::new(&id, Provision::Validate);
     pubsub.sink(spec.clone()).await.expect("a sink");
-    pubsub.validate_sink(&spec).await.expect("valid");
+    pubsub.validate_topic(&spec).await.expect("valid");
 
     let warnings = logs::take();
     let [warning] = &warnings[..] else { panic!("{warnings:?}") };
