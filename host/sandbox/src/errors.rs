@@ -6,7 +6,7 @@ use std::{fmt, io};
 
 use pumphouse_contract::{Fault, TextError};
 
-use crate::util::{escape, format_size};
+use crate::text::{escape, format_size};
 
 const MAX_COMPILER_ERROR_BYTES: usize = 2_000;
 

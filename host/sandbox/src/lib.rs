@@ -55,6 +55,8 @@
 //! | `worlds` | Checks, links and calls the interfaces that components export. |
 //! | `capabilities` | Implements the interfaces that components import. |
 //! | `guest` | Holds the state, the limits and the log of one instance. |
+//! | `role` | Gets and renews the keys of a handler's AWS role. |
+//! | `redactor` | Removes secrets from texts. |
 //! | `tenant` | Tracks the limits and the usage of tenants. |
 //! | `schedule` | Shares processors and instances fairly among tenants. |
 //! | `compile` | Compiles components in a separate process. |
@@ -62,7 +64,7 @@
 //! | `engine`, `file` | Configures wasmtime; reads files. |
 //! | `files` | Holds the files that a guest sees: bundled and temporary ones. |
 //! | `memory` | Counts the memory of one instance. |
-//! | `settings`, `errors`, `util` | Types and helpers for all of these. |
+//! | `settings`, `util`, `errors`, `text` | Types and helpers for all of these. |
 //! | `confine` | Takes away a process's access to everything outside it. |
 //! | `os` | Holds the differences between Linux and other systems. |
 
@@ -82,6 +84,7 @@ mod os;
 mod pool;
 #[doc(hidden)]
 pub mod protocol;
+mod redactor;
 mod resources;
 mod role;
 mod sandbox;
@@ -90,6 +93,7 @@ mod settings;
 mod supervisor;
 mod system;
 mod tenant;
+mod text;
 mod util;
 mod worker;
 mod worlds;
@@ -100,9 +104,9 @@ use pumphouse_features as _;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::Fingerprint;
 pub use files::FILES_SECTION;
-pub use guest::MIN_SECRET_BYTES;
 pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpMock, HttpRule, HttpScheme};
+pub use redactor::MIN_SECRET_BYTES;
 pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::guest::Redactor;
+use crate::redactor::Redactor;
 
 const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -101,7 +101,7 @@ impl AssumedRole {
 #[derive(Debug, Default)]
 pub(crate) struct RoleKeys {
     endpoint: Arc<AwsEndpoint>,
-    redactor: ArcSwap<Redactor>,
+    redactor: Arc<ArcSwap<Redactor>>,
     region: OnceLock<String>,
     /// The current keys come first.
     recent: watch::Sender<Vec<AwsKeys>>,
@@ -131,9 +131,9 @@ impl RoleKeys {
         &self.endpoint
     }
 
-    /// Masks the current and the previous keys.
-    pub(crate) fn redactor(&self) -> Arc<Redactor> {
-        self.redactor.load_full()
+    /// Masks the current and the previous keys. Its content is replaced with each renewal.
+    pub(crate) fn redactor(&self) -> Arc<ArcSwap<Redactor>> {
+        self.redactor.clone()
     }
 
     /// The host's region. `None` before the first keys.

@@ -1,7 +1,7 @@
 //! What the requests of one call share.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -11,6 +11,7 @@ use crate::client::HttpClient;
 use crate::log::RequestLog;
 use crate::open_requests::OpenRequests;
 use crate::trace::CallTrace;
+use crate::traffic::Traffic;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
@@ -21,7 +22,7 @@ pub(crate) struct Call {
     pub(crate) deadline: Instant,
     /// Limits the requests that have no response yet.
     pub(crate) pending_requests: Semaphore,
-    pub(crate) traffic: Traffic,
+    pub(crate) traffic: Arc<Traffic>,
     pub(crate) trace: CallTrace,
     pub(crate) log: Box<dyn RequestLog>,
     logged_requests: AtomicUsize,
@@ -42,7 +43,7 @@ impl Call {
             requests,
             deadline,
             pending_requests: Semaphore::new(max_requests),
-            traffic: Traffic::default(),
+            traffic: Arc::default(),
             trace,
             log,
             logged_requests: AtomicUsize::new(0),
@@ -64,30 +65,5 @@ impl Call {
 
     pub(crate) fn last_refusal(&self) -> Option<String> {
         self.last_refusal.lock().clone()
-    }
-}
-
-/// Counts the bytes that one call sent and received.
-#[derive(Debug, Default)]
-pub(crate) struct Traffic {
-    sent: AtomicU64,
-    received: AtomicU64,
-}
-
-impl Traffic {
-    pub(crate) fn add_sent(&self, bytes: usize) {
-        self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
-    }
-
-    pub(crate) fn add_received(&self, bytes: usize) {
-        self.received.fetch_add(bytes as u64, Ordering::Relaxed);
-    }
-
-    pub(crate) fn sent(&self) -> u64 {
-        self.sent.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn received(&self) -> u64 {
-        self.received.load(Ordering::Relaxed)
     }
 }

@@ -9,17 +9,20 @@ use parking_lot::Mutex;
 use pumphouse_contract::TextError;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
+use tokio::time::{Instant, timeout_at};
 
 use crate::aws::AwsEndpoint;
 use crate::connect::Connector;
-use crate::dialer::Dialer;
+use crate::dialer::{Cause, DialError, Dialer, Socket, SocketRequest};
 use crate::dns::Resolvers;
+use crate::errors::{Failure, Refusal, shorten_names};
 use crate::grant::{HttpGrant, HttpScheme};
-use crate::limit::{Limit, Limits};
+use crate::limit::{Limit, Limits, Permit};
 use crate::mock::HttpMock;
 use crate::pool::Pool;
 use crate::proxy::Proxies;
 use crate::reserved::ReservedServers;
+use crate::target::Target;
 use crate::tls;
 
 /// Maximum number of connections in use, for the host and for one tenant. The same numbers may be
@@ -204,6 +207,49 @@ impl HttpClient {
     pub fn with_dialer(mut self, dialer: impl Dialer + 'static) -> Self {
         self.connector.dialer = Some(Box::new(dialer));
         self
+    }
+
+    /// Connects for a worker. The request is untrusted, so this checks it against the grant again.
+    /// Keep the permit as long as the connection is open.
+    ///
+    /// # Errors
+    /// No rule allows the server, or it can't be reached.
+    pub async fn dial(&self, request: SocketRequest) -> Result<(Socket, Permit), DialError> {
+        let SocketRequest { scheme, host, port, allows_private, timeout } = request;
+        let target = Target { scheme, host: host.to_ascii_lowercase(), port };
+        let rules = self.grant.rules.iter().filter(|rule| target.matches(rule));
+        let rule = rules.max_by_key(|rule| rule.allows_private());
+        let rule = rule.ok_or(Failure::Refused(Refusal::NoRule))?;
+        let allows_private = allows_private && rule.allows_private();
+
+        let deadline = Instant::now().checked_add(timeout).ok_or(DialError(Cause::Timeout))?;
+        // The host doesn't know when the connection is idle, so either kind of permit will do.
+        let permit = async {
+            tokio::select! {
+                permit = self.active_limit.acquire() => permit,
+                permit = self.pool.limit.acquire() => permit,
+            }
+        };
+        let permit = timeout_at(deadline, permit).await;
+        let permit = permit.ok().flatten().ok_or(DialError(Cause::LimitReached))?;
+
+        Ok((self.connector.dial(&target, allows_private, deadline).await?, permit))
+    }
+
+    /// Tells the handler's author why a request failed, and what to change if the grant is the
+    /// reason.
+    pub(crate) fn explain(&self, failure: &Failure, method: &str, target: &Target) -> String {
+        let (method, host) = shorten_names(method, &target.host);
+        let target = Target { host, ..*target };
+        let reason = match failure {
+            Failure::Refused(refusal) => {
+                // Don't advise a rule that wouldn't help.
+                let refusal = self.connector.reserved.find_by_url(&target).unwrap_or(*refusal);
+                refusal.explain(&method, &target, &self.grant)
+            }
+            Failure::Failed(_) => format!("failed: {failure}"),
+        };
+        format!("{method} {}://{} {reason}", target.scheme, target.host_header())
     }
 
     /// Whether a rule allows HTTPS.

@@ -1,6 +1,5 @@
 //! Opens connections, but only to addresses that it has checked.
 
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -20,6 +19,7 @@ use crate::grant::{HttpRule, HttpScheme};
 use crate::proxy::Proxies;
 use crate::reserved::ReservedServers;
 use crate::target::Target;
+use crate::tcp::{self, convert_error, try_each};
 use crate::{address, tls};
 
 /// Tokio lets a task take 128 steps before it must yield. Reading this many bytes counts as one.
@@ -114,7 +114,7 @@ impl Connector {
         let server = SocketAddr::new(address, target.port);
         match self.proxies.find(target, address)? {
             Some(proxy) => proxy.open_tunnel(server, &self.resolver, deadline).await,
-            None => tcp(server).await,
+            None => tcp::connect(server).await,
         }
     }
 }
@@ -132,47 +132,6 @@ fn count_steps(received: &[u8]) {
 /// One private address makes the whole host private.
 fn has_private(addresses: &[IpAddr]) -> bool {
     !addresses.iter().all(|ip| address::is_public(*ip))
-}
-
-/// Connects to the first address that answers. Divides the remaining time equally among the
-/// remaining addresses.
-pub(crate) async fn try_each<F: Future<Output = Result<TcpStream, Error>>>(
-    addresses: &[IpAddr],
-    deadline: Instant,
-    open: impl Fn(IpAddr) -> F,
-) -> Result<TcpStream, Error> {
-    let mut last_error = Error::DestinationNotFound;
-    for (index, address) in addresses.iter().enumerate() {
-        let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
-        let now = Instant::now();
-        let attempt_deadline = now + deadline.saturating_duration_since(now) / remaining;
-
-        match timeout_at(attempt_deadline, open(*address)).await {
-            Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(error)) => last_error = error,
-            Err(_) => last_error = Error::ConnectionTimeout,
-        }
-    }
-
-    Err(last_error)
-}
-
-pub(crate) async fn tcp(address: SocketAddr) -> Result<TcpStream, Error> {
-    let stream = TcpStream::connect(address).await.map_err(|error| convert_error(&error))?;
-    // Otherwise a small request may wait for the acknowledgement of the previous one.
-    let _ = stream.set_nodelay(true);
-    Ok(stream)
-}
-
-fn convert_error(error: &io::Error) -> Error {
-    match error.kind() {
-        io::ErrorKind::ConnectionRefused => Error::ConnectionRefused,
-        io::ErrorKind::NetworkUnreachable | io::ErrorKind::HostUnreachable => {
-            Error::DestinationIpUnroutable
-        }
-        io::ErrorKind::TimedOut => Error::ConnectionTimeout,
-        _ => Error::DestinationUnavailable,
-    }
 }
 
 #[cfg(test)]

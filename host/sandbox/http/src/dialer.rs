@@ -7,16 +7,12 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::BoxFuture;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout_at};
 use wasmtime_wasi_http::Error;
 
-use crate::client::HttpClient;
 use crate::errors::{Failure, Refusal};
 use crate::grant::HttpScheme;
-use crate::limit::Permit;
-use crate::target::Target;
 
-/// Passes a worker's requests for sockets to [`HttpClient::dial`] in the host.
+/// Passes a worker's requests for sockets to `HttpClient::dial` in the host.
 pub trait Dialer: fmt::Debug + Send + Sync {
     /// Returns a connected socket. Dropping the future withdraws the request.
     fn dial(&self, request: SocketRequest) -> BoxFuture<'_, Result<Socket, DialError>>;
@@ -50,11 +46,11 @@ pub struct Socket {
 
 /// Why there is no connection.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct DialError(Cause);
+pub struct DialError(pub(crate) Cause);
 
 /// The failures that connecting can have. The library's own type can't be serialized.
 #[derive(Debug, Serialize, Deserialize)]
-enum Cause {
+pub(crate) enum Cause {
     NotAllowed(Refusal),
     Dns(Option<String>),
     DnsTimeout,
@@ -99,34 +95,5 @@ impl From<DialError> for Failure {
             Cause::Proxy(text) => Error::InternalError(text),
             Cause::Unavailable => Error::DestinationUnavailable,
         })
-    }
-}
-
-impl HttpClient {
-    /// Connects for a worker. The request is untrusted, so this checks it against the grant again.
-    /// Keep the permit as long as the connection is open.
-    ///
-    /// # Errors
-    /// No rule allows the server, or it can't be reached.
-    pub async fn dial(&self, request: SocketRequest) -> Result<(Socket, Permit), DialError> {
-        let SocketRequest { scheme, host, port, allows_private, timeout } = request;
-        let target = Target { scheme, host: host.to_ascii_lowercase(), port };
-        let rules = self.grant.rules.iter().filter(|rule| target.matches(rule));
-        let rule = rules.max_by_key(|rule| rule.allows_private());
-        let rule = rule.ok_or(Failure::Refused(Refusal::NoRule))?;
-        let allows_private = allows_private && rule.allows_private();
-
-        let deadline = Instant::now().checked_add(timeout).ok_or(DialError(Cause::Timeout))?;
-        // The host doesn't know when the connection is idle, so either kind of permit will do.
-        let permit = async {
-            tokio::select! {
-                permit = self.active_limit.acquire() => permit,
-                permit = self.pool.limit.acquire() => permit,
-            }
-        };
-        let permit = timeout_at(deadline, permit).await;
-        let permit = permit.ok().flatten().ok_or(DialError(Cause::LimitReached))?;
-
-        Ok((self.connector.dial(&target, allows_private, deadline).await?, permit))
     }
 }

@@ -10,7 +10,6 @@ use wasmtime_wasi_http::Error;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 
 use crate::address;
-use crate::client::HttpClient;
 use crate::grant::{HttpGrant, HttpRule};
 use crate::target::Target;
 
@@ -90,22 +89,6 @@ impl Failure {
             _ => "_OTHER",
         }
     }
-
-    /// Tells the handler's author why a request failed, and what to change if the grant is the
-    /// reason.
-    pub(crate) fn explain(&self, method: &str, target: &Target, client: &HttpClient) -> String {
-        let (method, host) = shorten_names(method, &target.host);
-        let target = Target { host, ..*target };
-        let reason = match self {
-            Self::Refused(refusal) => {
-                // Don't advise a rule that wouldn't help.
-                let refusal = client.connector.reserved.find_by_url(&target).unwrap_or(*refusal);
-                refusal.explain(&method, &target, &client.grant)
-            }
-            Self::Failed(_) => format!("failed: {self}"),
-        };
-        format!("{method} {}://{} {reason}", target.scheme, target.host_header())
-    }
 }
 
 impl Refusal {
@@ -116,7 +99,7 @@ impl Refusal {
         }
     }
 
-    fn explain(self, method: &str, target: &Target, grant: &HttpGrant) -> String {
+    pub(crate) fn explain(self, method: &str, target: &Target, grant: &HttpGrant) -> String {
         // Advise no change to the rule for any host: that would allow much more than this request.
         let is_for_target = |rule: &&HttpRule| target.matches(rule) && !rule.host.is_any();
         let is_private = matches!(self, Self::Private);

@@ -25,6 +25,7 @@ use crate::log::LoggedRequest;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
+use crate::traffic::header_size;
 use crate::{mock, pool, receipt_handles};
 
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
@@ -53,7 +54,7 @@ pub(crate) async fn run(
     }
 
     if let Err(refusal @ Failure::Refused(_)) = &result {
-        call.report_refusal(refusal.explain(method.as_str(), &target, &call.client));
+        call.report_refusal(call.client.explain(refusal, method.as_str(), &target));
     }
     if call.log.logs_requests() && call.may_log_request() {
         log(call, &method, &target, result.as_ref().map(|(response, _)| response));
@@ -110,7 +111,8 @@ impl Exchange<'_> {
 
         // `source` lives until the response arrives, so that the guest can still flush its stream.
         let (mut head, mut source) = request.into_parts();
-        let body = RequestBody::read(&head.method, &mut head.headers, &mut source, call).await?;
+        let body =
+            RequestBody::read(&head.method, &mut head.headers, &mut source, &call.traffic).await?;
         if let Some(response) = receipt_handles::answer(&head.headers, body.start()) {
             return Ok((response, Box::new(ready(Ok(())))));
         }
@@ -271,9 +273,4 @@ async fn wait_for_idle_timeout(timeout: Option<Duration>, progress: Option<Progr
         let silence = progress.as_ref().map_or(timeout, |progress| progress.lock().elapsed());
         remaining = timeout.saturating_sub(silence);
     }
-}
-
-/// The approximate size of the headers in a request or response.
-pub(crate) fn header_size(headers: &HeaderMap) -> usize {
-    headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum()
 }

@@ -46,7 +46,7 @@ pub(crate) async fn fetch(
     let request = parse_request(request)?;
     let target = Target::parse(request.uri()).map_err(|_| INVALID_URL)?;
     let method = request.method().clone();
-    let explain = |failure: Failure| failure.explain(method.as_str(), &target, &call.client);
+    let explain = |failure: Failure| call.client.explain(&failure, method.as_str(), &target);
 
     let response = exchange::run(call, request, Default::default()).await;
     let (response, driver) = response.map_err(explain)?;

@@ -13,6 +13,14 @@
 //!
 //! A worker can't open sockets. It does all of this except connecting, for which it has a `dialer`.
 //!
+//! Each layer uses only the layers after it:
+//!
+//! 1. `wasi` and `fetch`: the guest's interfaces.
+//! 2. `exchange` and `response_body`: one request.
+//! 3. `call` and `client`: what the requests of a call, and of a handler, share.
+//! 4. `connect`, `pool`, `proxy`, `tls` and `connection`: connections.
+//! 5. All other modules: checks, counters and errors.
+//!
 //! # Example
 //!
 //! A handler version has one [`HttpClient`], each of its instances one [`OpenRequests`], and each
@@ -64,8 +72,10 @@ mod request_body;
 mod reserved;
 mod response_body;
 mod target;
+mod tcp;
 mod tls;
 mod trace;
+mod traffic;
 mod unsent;
 mod wasi;
 

@@ -3,8 +3,6 @@
 //! The library hides its buffers, so each one counts as if it were full.
 
 use std::any::Any;
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use http::Request;
 use http_body::Body as _;
@@ -15,8 +13,7 @@ use wasmtime_wasi_http::p2::types::{
 use wasmtime_wasi_http::{FieldMap, WasiBody, p3};
 
 use crate::errors::MAX_HEADER_BYTES;
-use crate::exchange::header_size;
-use crate::open_requests::OpenRequests;
+use crate::traffic::header_size;
 
 /// Maximum size of one write to a body. The library queues two of them.
 pub(crate) const BODY_CHUNK: usize = 32 * 1024;
@@ -32,25 +29,6 @@ pub(crate) const READ_BUFFER: usize = MAX_HEADER_BYTES;
 
 /// The futures and channels of a request.
 const REQUEST_OVERHEAD: usize = 4 * 1024;
-
-/// Counts towards an instance's memory until it is dropped.
-pub(crate) struct MemoryGuard {
-    requests: Arc<OpenRequests>,
-    bytes: usize,
-}
-
-impl MemoryGuard {
-    pub(crate) fn new(requests: &Arc<OpenRequests>, bytes: usize) -> Self {
-        requests.reserved_bytes.fetch_add(bytes, Relaxed);
-        Self { requests: requests.clone(), bytes }
-    }
-}
-
-impl Drop for MemoryGuard {
-    fn drop(&mut self) {
-        self.requests.reserved_bytes.fetch_sub(self.bytes, Relaxed);
-    }
-}
 
 /// The bytes of a request that was started.
 pub(crate) fn of_request(request: &Request<WasiBody>) -> usize {

@@ -1,6 +1,7 @@
 //! The open requests of one instance. The guest's call runs them, so they count as its time.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
@@ -18,7 +19,7 @@ pub struct OpenRequests {
     /// `None` before the first request of a call.
     running: Mutex<Option<FuturesUnordered<BoxFuture<'static, ()>>>>,
     /// The bytes of the requests that were started, and of their responses.
-    pub(crate) reserved_bytes: AtomicUsize,
+    reserved_bytes: AtomicUsize,
     /// The bytes behind the guest's handles, when they were last counted.
     handle_bytes: AtomicUsize,
 }
@@ -55,5 +56,24 @@ impl OpenRequests {
 impl fmt::Debug for OpenRequests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("OpenRequests").field("memory", &self.memory()).finish_non_exhaustive()
+    }
+}
+
+/// Counts towards an instance's memory until it is dropped.
+pub(crate) struct MemoryGuard {
+    requests: Arc<OpenRequests>,
+    bytes: usize,
+}
+
+impl MemoryGuard {
+    pub(crate) fn new(requests: &Arc<OpenRequests>, bytes: usize) -> Self {
+        requests.reserved_bytes.fetch_add(bytes, Relaxed);
+        Self { requests: requests.clone(), bytes }
+    }
+}
+
+impl Drop for MemoryGuard {
+    fn drop(&mut self) {
+        self.requests.reserved_bytes.fetch_sub(self.bytes, Relaxed);
     }
 }

@@ -16,10 +16,10 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use wasmtime_wasi_http::Error;
 
-use crate::connect;
 use crate::dns::Resolver;
 use crate::errors::MAX_HEADER_BYTES;
 use crate::target::Target;
+use crate::tcp;
 
 /// The proxies for HTTP and HTTPS, and their exceptions. `Debug` omits their credentials.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl Proxy {
     async fn connect(&self, resolver: &Resolver, deadline: Instant) -> Result<TcpStream, Error> {
         let Target { host, port, .. } = Target::parse(self.0.uri())?;
         let addresses = resolver.resolve(&host).await?;
-        connect::try_each(&addresses, deadline, |ip| connect::tcp(SocketAddr::new(ip, port))).await
+        tcp::try_each(&addresses, deadline, |ip| tcp::connect(SocketAddr::new(ip, port))).await
     }
 }
 

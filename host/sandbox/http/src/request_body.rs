@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 use wasmtime_wasi_http::{Error, WasiBody};
 
-use crate::call::Call;
+use crate::traffic::Traffic;
 
 /// A body of up to this size is collected first. It is then sent together with the headers, and
 /// can be sent again.
@@ -39,7 +39,7 @@ struct Rest {
     source: WasiBody,
     length: Length,
     progress: Progress,
-    call: Arc<Call>,
+    traffic: Arc<Traffic>,
 }
 
 impl RequestBody {
@@ -49,7 +49,7 @@ impl RequestBody {
         method: &Method,
         headers: &mut HeaderMap,
         source: &mut WasiBody,
-        call: &Arc<Call>,
+        traffic: &Arc<Traffic>,
     ) -> Result<Self, Error> {
         let mut length = Length { announced: take_length(headers)?, seen: 0 };
         // As in other hosts, these methods have a body only if they announce one.
@@ -63,7 +63,7 @@ impl RequestBody {
             let start = timeout(MAX_WAIT_FOR_START, read_start(source, &mut length)).await;
             start.unwrap_or(Ok((Bytes::new(), false)))?
         };
-        call.traffic.add_sent(start.len());
+        traffic.add_sent(start.len());
 
         let is_expected = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
         if let Some(length) = length.announced.or((is_whole && is_expected).then_some(0)) {
@@ -74,7 +74,7 @@ impl RequestBody {
             source: std::mem::take(source),
             length,
             progress: Arc::new(Mutex::new(Instant::now())),
-            call: call.clone(),
+            traffic: traffic.clone(),
         });
         Ok(Self { start, rest })
     }
@@ -168,7 +168,7 @@ impl Body for RequestBody {
         match frame.as_ref().and_then(Frame::data_ref) {
             Some(data) => {
                 rest.length.add(data.len())?;
-                rest.call.traffic.add_sent(data.len());
+                rest.traffic.add_sent(data.len());
             }
             None => rest.length.end()?,
         }

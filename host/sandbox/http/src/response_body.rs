@@ -16,7 +16,8 @@ use wasmtime_wasi_http::Error;
 
 use crate::call::Call;
 use crate::errors;
-use crate::memory::{MemoryGuard, READ_BUFFER};
+use crate::memory::READ_BUFFER;
+use crate::open_requests::MemoryGuard;
 
 /// A response of up to this size frees its connection before the guest reads it. Otherwise calls
 /// that await all responses first could hold all of a tenant's connections, and wait for each other.

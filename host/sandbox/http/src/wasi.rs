@@ -21,8 +21,8 @@ use crate::errors;
 use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
 use crate::log::RequestLog;
-use crate::memory::{self, BODY_CHUNK, MemoryGuard};
-use crate::open_requests::OpenRequests;
+use crate::memory::{self, BODY_CHUNK};
+use crate::open_requests::{MemoryGuard, OpenRequests};
 use crate::trace::CallTrace;
 use crate::unsent;
 

@@ -14,9 +14,9 @@ use pumphouse_contract::{Count, HeaderValue, Headers, Message};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
 
-use super::{Capability, Versions, WIT_VERSION, environment};
-use crate::guest::Guest;
+use super::{Capability, Versions, WIT_VERSION};
 use crate::guest::bindings::pumphouse::handler::lambda;
+use crate::guest::{Guest, Services, environment};
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:handler/lambda"],
@@ -27,7 +27,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl lambda::Host for Guest {
     fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
-        let region = environment::region(self.services()).unwrap_or_default();
+        let Services { spec, role, .. } = self.services();
+        let region = environment::region(spec, role.as_deref()).unwrap_or_default();
         let call = self.log.context();
         let record =
             record(&call.message, &call.source, call.count, call.queue_arn.as_deref(), region);

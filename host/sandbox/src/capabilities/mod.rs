@@ -1,10 +1,10 @@
-//! What guests can import. Each module implements one capability, and has a row in [`ALL`].
+//! What guests can import. Each module implements one capability, and has a row in `all.rs`.
 //!
 //! Every capability is always linked, because toolchains import many that a handler never calls.
 //! Each call checks its grant.
 
+mod all;
 mod config;
-mod environment;
 mod filesystem;
 mod http;
 mod lambda;
@@ -20,27 +20,11 @@ use wasmtime::component::Linker;
 
 use crate::guest::Guest;
 
-pub(crate) use environment::warn_about_missing_variables;
+pub(crate) use all::{add_to_linker, add_wasi_0_3};
 pub(crate) use native::InputTooLarge;
 
 /// The supported version of the package `pumphouse:handler`.
 pub(crate) const WIT_VERSION: &str = "1.0.0";
-
-/// In the order of linking: a later row may replace functions of an earlier one.
-pub(crate) const ALL: &[Capability] = &[
-    wasi::CAPABILITY,
-    filesystem::CAPABILITY,
-    http::WASI,
-    http::FETCH,
-    logging::CAPABILITY,
-    config::CAPABILITY,
-    secrets::CAPABILITY,
-    publisher::CAPABILITY,
-    sql::CAPABILITY,
-    subscription::CAPABILITY,
-    lambda::CAPABILITY,
-    native::CAPABILITY,
-];
 
 /// A group of functions that guests can import.
 pub(crate) struct Capability {
@@ -65,29 +49,6 @@ pub(crate) enum Versions {
     },
     /// The releases of WASI that the engine implements.
     Wasi,
-}
-
-impl Capability {
-    /// Finds the capability for an interface, by its name without a version.
-    pub(crate) fn find(interface: &str) -> Option<&'static Self> {
-        if http::SERVER_INTERFACES.contains(&interface) {
-            return None;
-        }
-
-        let package = interface.split_once('/').map_or(interface, |(package, _)| package);
-        ALL.iter().find(|it| it.names.contains(&interface) || it.names.contains(&package))
-    }
-}
-
-pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    ALL.iter().try_for_each(|capability| (capability.link)(linker))
-}
-
-/// WASI 0.3 works on the same state as WASI 0.2, so it has the same limits and grants. It has no
-/// files.
-pub(crate) fn add_wasi_0_3(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    wasmtime_wasi::p3::add_to_linker(linker)?;
-    wasmtime_wasi_http::p3::add_to_linker(linker)
 }
 
 /// Quotes a name if the configuration file requires it.

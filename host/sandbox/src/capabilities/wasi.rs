@@ -12,8 +12,8 @@ use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
 
-use super::{Capability, Versions, environment};
-use crate::guest::{Guest, GuestLog, Stream};
+use super::{Capability, Versions};
+use crate::guest::{Guest, GuestLog, Stream, environment};
 use crate::util::{as_nanos, truncate_to_millis};
 
 const MAX_RANDOM_BYTES: u64 = 64 * 1024;
@@ -40,7 +40,7 @@ impl WasiView for Guest {
 /// Gives access to none of the host's variables, arguments, folders or network.
 fn wasi_context(log: &Arc<GuestLog>, clocks: CoarseClocks) -> WasiCtx {
     WasiCtx::builder()
-        .envs(&environment::variables(&log.services))
+        .envs(&environment::variables(&log.services.spec, log.services.role.as_deref()))
         .monotonic_clock(clocks)
         .wall_clock(clocks)
         .stdout(StdioStream { log: log.clone(), stream: Stream::Out })

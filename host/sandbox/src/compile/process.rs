@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::protocol::{Response, WorkerArgs, read_frame, read_response};
 use crate::errors::{CompilerFailure, ComponentError};
 use crate::settings::CompileWorker;
-use crate::util::escape;
+use crate::text::escape;
 
 /// Limits an artifact's size relative to its component. The usual ratio is three, or ten for small
 /// components.

@@ -5,15 +5,16 @@
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod linux;
+mod steps;
 
 use std::cell::Cell;
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::RawFd;
 
-use rustix::process::Resource;
+use crate::os::OPEN_FILES;
 
-use crate::os::{OPEN_FILES, set_limit};
+pub(crate) use steps::Confinement;
 
 /// A part of the confinement, and its name in reports.
 type Step = (&'static str, fn() -> io::Result<()>);
@@ -28,38 +29,6 @@ mod linux {
 thread_local! {
     /// What the next attempt to open a file returns in a confined process. See [`with_path`].
     static NEXT_FILE: Cell<Option<RawFd>> = const { Cell::new(None) };
-}
-
-/// A process that is partly confined, and can still start threads.
-#[must_use]
-pub(crate) struct Confinement {
-    missing: Vec<String>,
-}
-
-impl Confinement {
-    /// The process must have only one thread, and need no descriptor except the standard three.
-    pub(crate) fn begin() -> Self {
-        let confinement = Self { missing: Vec::new() };
-        confinement.apply(&[("resource limits", forbid_writing_files)]).apply(linux::FIRST_STEPS)
-    }
-
-    /// Confines all threads, and forbids new ones. Returns the parts that the system has refused, as
-    /// `PART: ERROR`.
-    pub(crate) fn finish(self) -> Vec<String> {
-        self.apply(linux::LAST_STEPS).missing
-    }
-
-    fn apply(mut self, steps: &[Step]) -> Self {
-        for (name, step) in steps {
-            self.missing.extend(step().err().map(|error| format!("{name}: {error}")));
-        }
-        self
-    }
-}
-
-fn forbid_writing_files() -> io::Result<()> {
-    set_limit(Resource::Fsize, 0, 0)?;
-    set_limit(Resource::Core, 0, 0)
 }
 
 /// Gives `open` a path that leads to the file, even in a confined process. The engine can map a

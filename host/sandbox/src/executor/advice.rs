@@ -6,7 +6,7 @@
 use pumphouse_contract::{Fault, FaultKind};
 
 use crate::settings::{Grants, HandlerSpec};
-use crate::util::escape;
+use crate::text::escape;
 
 const MAX_NAMES_BYTES: usize = 200;
 

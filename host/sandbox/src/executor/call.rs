@@ -1,38 +1,15 @@
 //! Runs a guest within its limits, and reports its answer or its fault.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome};
-use serde::{Deserialize, Serialize};
 
 use super::advice::{add_advice, add_refusal};
 use super::faults::FaultContext;
-use super::{Code, Instance};
+use super::{Code, GuestCall, Instance, Purpose};
 use crate::guest::{Guest, Services, run_with_requests};
 use crate::schedule::{Meter, Overrun, TimeSlicer};
-use crate::tenant::LogSink;
-
-/// What a call does with its instance.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Purpose {
-    /// Passes it a message, and drops it.
-    HandleOnce,
-    /// Passes it a message, and keeps it for the next one if it is healthy.
-    HandleAndKeep,
-    /// Only starts it. The answer `ack` means that it has started.
-    CheckStart,
-}
-
-/// The input of one call.
-pub(crate) struct GuestCall<'a> {
-    pub(crate) purpose: Purpose,
-    pub(crate) services: &'a Arc<Services>,
-    pub(crate) invocation: &'a Invocation,
-    pub(crate) log: Arc<dyn LogSink>,
-}
 
 /// The result of one call.
 pub(crate) struct FinishedCall {

@@ -1,8 +1,8 @@
 //! Turns the error that a handler returns into one line, for logs and dead letters.
 
-use super::faults::MAX_DETAIL_BYTES;
-use crate::util::escape;
+use crate::text::escape;
 
+pub(super) const MAX_DETAIL_BYTES: usize = 600;
 /// With the message and the host's own words, it fits into a dead letter's description.
 const MAX_CAUSE_BYTES: usize = 300;
 /// A shortened text keeps its end, which has the file and line.

@@ -9,20 +9,21 @@ use wasmtime::{
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
-use super::error_text;
+use super::error_text::{self, MAX_DETAIL_BYTES};
 use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
 use crate::guest::{
-    DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor, RequestsTooLarge, ResultTooLarge,
+    DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, RequestsTooLarge, ResultTooLarge,
 };
+use crate::redactor::Redactor;
 use crate::schedule::{LimitedBy, Meter, Overrun};
 use crate::settings::Limits;
-use crate::util::{escape, format_size, truncate_to_millis};
+use crate::text::{escape, format_size};
+use crate::util::truncate_to_millis;
 use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
 
 const MAX_NAME_BYTES: usize = 200;
-pub(super) const MAX_DETAIL_BYTES: usize = 600;
 
 /// A backtrace of maximum length with at most this many different functions indicates a recursion.
 const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;

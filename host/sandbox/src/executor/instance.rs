@@ -1,17 +1,39 @@
-//! An instance of a component, with its store.
+//! An instance of a component, with its store, and the input of its calls.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
+use serde::{Deserialize, Serialize};
 use wasmtime::Store;
 
-use super::{Code, GuestCall};
-use crate::guest::Guest;
+use super::Code;
+use crate::guest::{Guest, Services};
+use crate::tenant::LogSink;
 use crate::worlds::{Exports, LinkedComponent};
 
 /// An instance's memory may grow during this many messages without counting as a leak.
 const WARM_UP_MESSAGES: u32 = 10;
+
+/// What a call does with its instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    /// Passes it a message, and drops it.
+    HandleOnce,
+    /// Passes it a message, and keeps it for the next one if it is healthy.
+    HandleAndKeep,
+    /// Only starts it. The answer `ack` means that it has started.
+    CheckStart,
+}
+
+/// The input of one call.
+pub(crate) struct GuestCall<'a> {
+    pub(crate) purpose: Purpose,
+    pub(crate) services: &'a Arc<Services>,
+    pub(crate) invocation: &'a Invocation,
+    pub(crate) log: Arc<dyn LogSink>,
+}
 
 pub(crate) struct Instance {
     store: Store<Guest>,

@@ -24,9 +24,9 @@ use crate::errors::{ComponentError, SandboxError};
 use crate::util::read_whole;
 use crate::worlds::{LinkedComponent, Linkers};
 
-pub use call::Purpose;
-pub(crate) use call::{FinishedCall, GuestCall};
-pub(crate) use instance::Instance;
+pub(crate) use call::FinishedCall;
+pub use instance::Purpose;
+pub(crate) use instance::{GuestCall, Instance};
 
 pub(crate) struct Executor {
     sizes: PoolSizes,

@@ -3,20 +3,20 @@
 //! They are a tar archive in the component's last section. It isn't compressed, because the host
 //! would have to unpack it in calls that no tick can interrupt.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize};
 use wasmparser::BinaryReader;
 
+use super::content::{BundledFile, Storage};
 use super::tree::{Entry, MAX_PATH_BYTES, Tree, resolve};
 use super::{ErrorCode, File, is_temporary};
 use crate::errors::ComponentError;
 use crate::os;
-use crate::util::escape;
+use crate::text::escape;
 
 /// The name of the custom section with a handler's files. It must be the component's last section,
 /// and hold a tar archive of regular files.
@@ -175,53 +175,6 @@ fn list(archive: &[u8], storage: &Arc<Storage>) -> io::Result<Tree> {
     }
 
     Ok(tree)
-}
-
-/// A file's place in its archive.
-#[derive(Debug, Clone)]
-pub(crate) struct BundledFile {
-    storage: Arc<Storage>,
-    pub(super) offset: u64,
-    pub(super) size: u64,
-}
-
-impl BundledFile {
-    /// The range must be within the file.
-    pub(super) fn read(&self, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
-        let start = self.offset + offset;
-        match &*self.storage {
-            Storage::Disk(file) => file.read_exact_at(bytes, start),
-            Storage::Memory(archive) => {
-                let mut rest = archive.get(start as usize..).unwrap_or_default();
-                io::Read::read_exact(&mut rest, bytes)
-            }
-        }
-    }
-}
-
-/// A copy of the archive, because the component's file may be overwritten.
-enum Storage {
-    /// A file without a name. Most of an archive is never read, so it shouldn't occupy memory.
-    Disk(std::fs::File),
-    Memory(Vec<u8>),
-}
-
-impl Storage {
-    fn new(archive: &[u8], folder: Option<&Path>) -> Self {
-        let write = |folder| {
-            let mut file = tempfile::tempfile_in(folder).ok()?;
-            file.write_all(archive).ok()?;
-            Some(Self::Disk(file))
-        };
-        // A full disk must not stop a deployment.
-        folder.and_then(write).unwrap_or_else(|| Self::Memory(archive.to_vec()))
-    }
-}
-
-impl std::fmt::Debug for Storage {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Storage")
-    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 //! A path here has no slash at either end, and the root's path is empty.
 
 mod bundle;
+mod content;
 mod temporary;
 mod tree;
 
@@ -14,64 +15,13 @@ use std::sync::Arc;
 use wasmtime_wasi::p2::bindings::filesystem::types::ErrorCode;
 
 use crate::memory::MemoryBudget;
-use bundle::BundledFile;
 use temporary::TemporaryFolder;
+use tree::TEMPORARY;
 
 pub(crate) use bundle::{Bundle, split};
 pub use bundle::{BundleIndex, FILES_SECTION};
-pub(crate) use temporary::TemporaryFile;
-pub(crate) use tree::{Entry, resolve};
-
-const TEMPORARY: &str = "tmp";
-
-/// The most that one read returns, because a tick can't interrupt it.
-const MAX_READ_BYTES: usize = 64 * 1024;
-
-pub(crate) type Result<T> = std::result::Result<T, ErrorCode>;
-
-/// A file's content. It stays readable after the file is removed.
-#[derive(Debug, Clone)]
-pub(crate) enum File {
-    Bundled(BundledFile),
-    Temporary(Arc<TemporaryFile>),
-}
-
-impl File {
-    pub(crate) fn size(&self) -> u64 {
-        match self {
-            Self::Bundled(file) => file.size,
-            Self::Temporary(file) => file.size(),
-        }
-    }
-
-    /// Differs from that of every other file that the instance can reach.
-    pub(crate) fn id(&self) -> u64 {
-        match self {
-            Self::Bundled(file) => file.offset,
-            // Offsets in a bundle never reach the highest bit.
-            Self::Temporary(file) => file.number | 1 << 63,
-        }
-    }
-
-    /// May return fewer bytes than requested. Returns none at the end of the file.
-    pub(crate) fn read(&self, offset: u64, max_bytes: u64) -> Result<Vec<u8>> {
-        let length = self.size().saturating_sub(offset).min(max_bytes).min(MAX_READ_BYTES as u64);
-        let mut bytes = vec![0; length as usize];
-        match self {
-            _ if length == 0 => {}
-            Self::Bundled(file) => file.read(offset, &mut bytes).map_err(|_| ErrorCode::Io)?,
-            Self::Temporary(file) => file.read(offset, &mut bytes),
-        }
-        Ok(bytes)
-    }
-
-    pub(crate) fn writable(&self) -> Result<&Arc<TemporaryFile>> {
-        match self {
-            Self::Bundled(_) => Err(ErrorCode::ReadOnly),
-            Self::Temporary(file) => Ok(file),
-        }
-    }
-}
+pub(crate) use content::{File, Result, TemporaryFile};
+pub(crate) use tree::{Entry, is_temporary, resolve};
 
 /// All files of one instance.
 #[derive(Debug)]
@@ -111,9 +61,4 @@ impl FileSystem {
     fn tree(&self, path: &str) -> &tree::Tree {
         if is_temporary(path) { &self.temporary.tree } else { &self.bundle.tree }
     }
-}
-
-/// Whether this is the temporary folder, or something in it.
-pub(crate) fn is_temporary(path: &str) -> bool {
-    path.split('/').next() == Some(TEMPORARY)
 }

@@ -1,11 +1,8 @@
 //! The temporary folder of one instance.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::SystemTime;
 
-use parking_lot::Mutex;
-
+use super::content::{PAGE_BYTES, TemporaryFile};
 use super::tree::{self, Entry, MAX_PATH_BYTES, Tree};
 use super::{ErrorCode, File, Result};
 use crate::memory::MemoryBudget;
@@ -13,11 +10,8 @@ use crate::memory::MemoryBudget;
 /// Renaming a folder moves all its entries, and a tick can't interrupt that.
 const MAX_ENTRIES: usize = 1_000;
 
-const PAGE_BYTES: u64 = 4_096;
 /// What a file or folder counts without its content. It covers the longest path.
 const ENTRY_BYTES: u64 = PAGE_BYTES;
-/// Only limits the holes of a file. Its content is limited by the instance's memory.
-const MAX_FILE_BYTES: u64 = 1 << 32;
 
 /// All paths must be inside the folder.
 #[derive(Debug)]
@@ -43,12 +37,8 @@ impl TemporaryFolder {
 
     pub(crate) fn create_file(&mut self, path: &str) -> Result<File> {
         self.created_files += 1;
-        let content = Content { pages: BTreeMap::new(), size: 0, modified: SystemTime::now() };
-        let file = File::Temporary(Arc::new(TemporaryFile {
-            number: self.created_files,
-            memory: self.memory.clone(),
-            content: Mutex::new(content),
-        }));
+        let file = TemporaryFile::new(self.created_files, self.memory.clone());
+        let file = File::Temporary(Arc::new(file));
         self.create(path, Entry::File(file.clone()))?;
         Ok(file)
     }
@@ -109,108 +99,6 @@ impl TemporaryFolder {
         }
         Ok(())
     }
-}
-
-/// A file in memory. Its pages count towards the instance's memory until it is dropped.
-#[derive(Debug)]
-pub(crate) struct TemporaryFile {
-    pub(super) number: u64,
-    memory: Arc<MemoryBudget>,
-    content: Mutex<Content>,
-}
-
-#[derive(Debug)]
-struct Content {
-    /// By their number. Missing pages and bytes after `size` are zeros. With pages, a growing file
-    /// is never copied.
-    pages: BTreeMap<u64, Box<[u8; PAGE_BYTES as usize]>>,
-    size: u64,
-    modified: SystemTime,
-}
-
-impl TemporaryFile {
-    pub(crate) fn size(&self) -> u64 {
-        self.content.lock().size
-    }
-
-    pub(crate) fn modified(&self) -> SystemTime {
-        self.content.lock().modified
-    }
-
-    pub(crate) fn set_modified(&self, time: SystemTime) {
-        self.content.lock().modified = time;
-    }
-
-    /// Copies the content into bytes that are all zero.
-    pub(super) fn read(&self, offset: u64, mut bytes: &mut [u8]) {
-        let content = self.content.lock();
-        for (number, range) in pages(offset, bytes.len()) {
-            let part = bytes.split_off_mut(..range.len()).unwrap_or_default();
-            if let Some(source) = content.pages.get(&number).and_then(|page| page.get(range)) {
-                part.copy_from_slice(source);
-            }
-        }
-    }
-
-    /// Writes all bytes or none.
-    pub(crate) fn write(&self, offset: u64, mut bytes: &[u8]) -> Result<()> {
-        let end = offset.saturating_add(bytes.len() as u64);
-        if end > MAX_FILE_BYTES {
-            return Err(ErrorCode::FileTooLarge);
-        }
-        if bytes.is_empty() {
-            return Ok(());
-        }
-
-        let mut content = self.content.lock();
-        let missing = pages(offset, bytes.len()).filter(|(n, _)| !content.pages.contains_key(n));
-        if !self.memory.reserve(missing.count() as u64 * PAGE_BYTES) {
-            return Err(ErrorCode::InsufficientSpace);
-        }
-
-        for (number, range) in pages(offset, bytes.len()) {
-            let part = bytes.split_off(..range.len()).unwrap_or_default();
-            let page = content.pages.entry(number).or_insert_with(|| Box::new([0; _]));
-            if let Some(destination) = page.get_mut(range) {
-                destination.copy_from_slice(part);
-            }
-        }
-        content.size = content.size.max(end);
-        content.modified = SystemTime::now();
-        Ok(())
-    }
-
-    pub(crate) fn set_size(&self, size: u64) -> Result<()> {
-        if size > MAX_FILE_BYTES {
-            return Err(ErrorCode::FileTooLarge);
-        }
-
-        let mut content = self.content.lock();
-        let removed = content.pages.split_off(&size.div_ceil(PAGE_BYTES));
-        self.memory.release(removed.len() as u64 * PAGE_BYTES);
-        if let Some(last) = content.pages.get_mut(&(size / PAGE_BYTES)) {
-            last.get_mut((size % PAGE_BYTES) as usize..).unwrap_or_default().fill(0);
-        }
-
-        content.size = size;
-        content.modified = SystemTime::now();
-        Ok(())
-    }
-}
-
-impl Drop for TemporaryFile {
-    fn drop(&mut self) {
-        self.memory.release(self.content.get_mut().pages.len() as u64 * PAGE_BYTES);
-    }
-}
-
-/// Splits a part of a file into the numbers of its pages, each with the range in that page.
-fn pages(offset: u64, length: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
-    let end = offset + length as u64;
-    (offset / PAGE_BYTES..end.div_ceil(PAGE_BYTES)).map(move |number| {
-        let start = number * PAGE_BYTES;
-        (number, offset.saturating_sub(start) as usize..(end - start).min(PAGE_BYTES) as usize)
-    })
 }
 
 #[cfg(test)]

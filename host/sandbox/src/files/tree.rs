@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use super::{ErrorCode, File, Result, TEMPORARY};
+use super::{ErrorCode, File, Result};
 
+pub(super) const TEMPORARY: &str = "tmp";
 pub(super) const MAX_PATH_BYTES: usize = 1_024;
 
 #[derive(Debug, Clone)]
@@ -130,6 +131,11 @@ pub(crate) fn resolve(folder: &str, relative: &str) -> Result<String> {
 
     let path = names.join("/");
     if path.len() > MAX_PATH_BYTES { Err(ErrorCode::NameTooLong) } else { Ok(path) }
+}
+
+/// Whether this is the temporary folder, or something in it.
+pub(crate) fn is_temporary(path: &str) -> bool {
+    path.split('/').next() == Some(TEMPORARY)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use pumphouse_http::{LoggedRequest, RequestLog};
 
 use super::services::Services;
 use crate::tenant::{LogContext, LogEntry, LogLevel, LogSink, MAX_LINE_BYTES};
-use crate::util::escape;
+use crate::text::escape;
 
 // Limits for the last lines, which become part of a fault.
 const MAX_LAST_LINES: usize = 20;

@@ -1,17 +1,15 @@
 //! The host's side of one instance: its limits, its log, and the state of its capabilities.
 
 pub(crate) mod bindings;
+pub(crate) mod environment;
 mod limiter;
 mod log;
-mod redactor;
 mod requests;
 mod services;
 mod state;
 
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, HttpLog, MAX_TAIL_LINE_BYTES, Stream};
-pub use redactor::MIN_SECRET_BYTES;
-pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
 pub(crate) use services::Services;
 pub(crate) use state::{

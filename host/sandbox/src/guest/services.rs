@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use pumphouse_http::HttpClient;
 
-use super::Redactor;
-use crate::capabilities::warn_about_missing_variables;
+use super::environment::warn_about_missing_variables;
 use crate::files::Bundle;
+use crate::redactor::Redactor;
 use crate::role::RoleKeys;
 use crate::settings::HandlerSpec;
 
@@ -30,7 +30,7 @@ impl Services {
         http: HttpClient,
     ) -> Self {
         let http = Arc::new(http.with_aws(role.as_ref().map(|role| role.endpoint().clone())));
-        let redactor = Redactor::from_grants(&spec.grants, role.clone());
+        let redactor = Redactor::from_grants(&spec.grants, role.as_deref().map(RoleKeys::redactor));
         if !redactor.too_short.is_empty() {
             tracing::warn!(
                 handler = spec.name,

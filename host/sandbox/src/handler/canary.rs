@@ -7,9 +7,8 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::canary::{CanaryRecorder, RunningCanary};
 
-use super::LoadedHandler;
 use super::component::LazyComponent;
-use super::version::{LoadedVersion, PreparedVersion};
+use super::version::LoadedVersion;
 use crate::errors::ComponentError;
 use crate::settings::HandlerSpec;
 
@@ -35,7 +34,12 @@ impl CanarySlot {
         }
     }
 
-    fn set(
+    pub(super) fn clear(&self) {
+        self.active.store(None);
+        *self.component.lock() = None;
+    }
+
+    pub(super) fn set(
         &self,
         component: Arc<LazyComponent>,
         spec: &Arc<HandlerSpec>,
@@ -53,30 +57,5 @@ impl fmt::Debug for CanarySlot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let canary = self.get();
         f.debug_tuple("CanarySlot").field(&canary.as_ref().map(|it| it.version.digest())).finish()
-    }
-}
-
-impl LoadedHandler {
-    /// Gives a share of the later messages to this version, instead of any earlier canary. It has
-    /// the limits and grants of the current version.
-    ///
-    /// # Errors
-    /// Another handler prepared the version, or the host can't provide the grants.
-    pub fn start_canary(
-        &self,
-        version: PreparedVersion,
-        percent: u8,
-        recorder: Arc<CanaryRecorder>,
-    ) -> Result<(), ComponentError> {
-        let component = self.own_component(version)?;
-        let grants = self.grants.lock();
-        self.canary.set(component, &grants.spec, percent, recorder)
-    }
-
-    /// Gives all later messages to the current version. Running calls finish.
-    pub fn stop_canary(&self) {
-        let _grants = self.grants.lock();
-        self.canary.active.store(None);
-        *self.canary.component.lock() = None;
     }
 }

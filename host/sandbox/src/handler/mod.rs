@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use pumphouse_contract::canary::RunningCanary;
+use pumphouse_contract::canary::{CanaryRecorder, RunningCanary};
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
@@ -185,6 +185,28 @@ impl LoadedHandler {
             None => tracing::info!(handler, version = to, "handler loaded"),
         }
         Ok(())
+    }
+
+    /// Gives a share of the later messages to this version, instead of any earlier canary. It has
+    /// the limits and grants of the current version.
+    ///
+    /// # Errors
+    /// Another handler prepared the version, or the host can't provide the grants.
+    pub fn start_canary(
+        &self,
+        version: PreparedVersion,
+        percent: u8,
+        recorder: Arc<CanaryRecorder>,
+    ) -> Result<(), ComponentError> {
+        let component = self.own_component(version)?;
+        let grants = self.grants.lock();
+        self.canary.set(component, &grants.spec, percent, recorder)
+    }
+
+    /// Gives all later messages to the current version. Running calls finish.
+    pub fn stop_canary(&self) {
+        let _grants = self.grants.lock();
+        self.canary.clear();
     }
 
     /// The component of a version, if this handler has prepared it.

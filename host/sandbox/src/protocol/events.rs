@@ -17,7 +17,7 @@ use super::{Id, LoadError, LogEntry};
 use crate::executor::FinishedCall;
 use crate::guest::{MAX_RESULT_BYTES, MAX_TAIL_LINE_BYTES};
 use crate::tenant::MAX_LINE_BYTES;
-use crate::util::escape;
+use crate::text::escape;
 
 /// PostgreSQL allows fewer, and says so.
 const MAX_PARAMETERS: usize = 100_000;
@@ -235,4 +235,11 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for BoundedVisitor
         }
         Ok(Bounded(items))
     }
+}
+
+/// Decodes a worker's frame, without its length. The event needs at most a few MiB more than the
+/// frame.
+pub fn decode_event(bytes: &[u8]) -> Option<Event> {
+    let (event, rest) = postcard::take_from_bytes(bytes).ok()?;
+    rest.is_empty().then_some(event)
 }

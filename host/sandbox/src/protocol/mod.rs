@@ -21,6 +21,7 @@ pub use crate::tenant::{LogEntry, LogLevel};
 pub use commands::{CallData, Command, InvocationData, Object, Reply, Setup, VersionData};
 pub use events::{
     Answer, Bounded, Event, FaultData, Publication, Request, SpanOperation, SpanResult,
+    decode_event,
 };
 
 /// Names a component, a version, an instance, a call or a request.
@@ -45,13 +46,6 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
         *length = u32::try_from(value.len()).unwrap_or(u32::MAX).to_le_bytes();
     }
     frame
-}
-
-/// Decodes a worker's frame, without its length. The event needs at most a few MiB more than the
-/// frame.
-pub fn decode_event(bytes: &[u8]) -> Option<Event> {
-    let (event, rest) = postcard::take_from_bytes(bytes).ok()?;
-    rest.is_empty().then_some(event)
 }
 
 /// Reads one of the host's frames.

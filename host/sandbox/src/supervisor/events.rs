@@ -3,31 +3,31 @@
 //! An event names no tenant, handler or database, only ids. The host looks them up in the tables of
 //! this worker, so an event can reach only what the host has given to it.
 
-use std::collections::HashMap;
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::FaultKind;
-use pumphouse_contract::ports::{ChildSpan, Effects, Operation, OperationResult, Statement};
+use pumphouse_contract::ports::{Operation, OperationResult, Statement};
 use pumphouse_http::{FAILURE_KINDS, HttpClient, Socket, SocketRequest};
 use tokio::io::BufReader;
 use tokio::net::unix::ReadHalf;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::yield_now;
 use tokio_util::task::JoinMap;
 
-use super::connection::{BUFFER_BYTES, Frame, read_event_frame};
+use super::connection::{BUFFER_BYTES, Frame, read_event_frame, write_frames};
+use super::process::{Exit, Launched};
 use super::socket::WorkerSocket;
-use super::worker::Worker;
+use super::worker::{OpenCall, Worker};
 use crate::executor::LoadError;
 use crate::protocol::{
     Answer, Command, Event, FaultData, Id, Reply, Request, SpanOperation, SpanResult, decode_event,
 };
 use crate::schedule::{CallObserver as _, Stopwatch};
-use crate::tenant::{LogSink, MAX_LINE_BYTES};
-use crate::util::escape;
+use crate::tenant::MAX_LINE_BYTES;
+use crate::text::escape;
 
 /// With this many unwritten replies, the host stops reading. An honest worker asks for at most 1,024
 /// connections at a time.
@@ -38,16 +38,6 @@ const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
 /// How long the host works on one worker's events before other tasks get the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);
 
-/// What a worker's events may use while a call runs.
-pub(super) struct OpenCall {
-    pub(super) answer: oneshot::Sender<Option<Box<Answer>>>,
-    pub(super) log: Arc<dyn LogSink>,
-    pub(super) effects: Effects,
-    /// `None` without a transaction.
-    pub(super) queries: Option<mpsc::Sender<(Id, Statement)>>,
-    pub(super) spans: HashMap<Id, Box<dyn ChildSpan>>,
-}
-
 /// No honest worker sends this event.
 struct Violation;
 
@@ -57,8 +47,25 @@ struct Reader<'a> {
     connections: JoinMap<Id, ()>,
 }
 
+/// Exchanges frames until the worker ends. Returns its processor time since the last check.
+pub(super) async fn serve(
+    worker: &Arc<Worker>,
+    launched: Launched,
+    frames: mpsc::UnboundedReceiver<Frame>,
+) -> (Exit, Duration) {
+    let Launched { process, mut socket } = launched;
+    let (input, output) = socket.split();
+    let result = tokio::select! {
+        () = worker.stop.cancelled() => Ok(()),
+        result = read(worker, input) => result,
+        result = write_frames(output, frames) => result,
+    };
+
+    worker.finish(process, result).await
+}
+
 /// Reads until the socket closes. Fails with `InvalidData` if the worker breaks the protocol.
-pub(super) async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
+async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
     let mut input = BufReader::with_capacity(BUFFER_BYTES, socket);
     let mut reader = Reader { worker, connections: JoinMap::new() };
     let requests = Arc::new(Semaphore::new(MAX_OPEN_REQUESTS));

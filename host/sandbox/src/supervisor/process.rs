@@ -22,7 +22,7 @@ use super::connection::read_event_frame;
 use crate::engine::PoolSizes;
 use crate::protocol::{Event, Setup, decode_event, encode};
 use crate::settings::{SandboxSettings, WorkerProgram};
-use crate::util::escape;
+use crate::text::escape;
 
 /// The first argument of a tenant's worker. The tenant's name follows, only so that `ps` shows it.
 pub(crate) const TENANT_ARGUMENT: &str = "tenant";

@@ -20,10 +20,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::Frame;
-use super::events::OpenCall;
 use super::tenant::TenantWorkers;
 use super::watchdog::{Budget, MIB};
-use super::worker::{ObjectEntry, Worker};
+use super::worker::{ObjectEntry, OpenCall, Worker};
 use crate::engine::Profile;
 use crate::executor::{Artifact, FinishedCall, GuestCall, LoadError, Purpose, warn_about_noexec};
 use crate::guest::Services;

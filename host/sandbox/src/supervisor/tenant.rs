@@ -14,6 +14,7 @@ use pumphouse_contract::{Fault, FaultKind, TenantStatus, TextError, Timestamp};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep_until;
 
+use super::events;
 use super::process::{Exit, Launcher};
 use super::sharing::Contender;
 use super::worker::{End, Worker};
@@ -173,7 +174,7 @@ impl TenantWorkers {
 
         let guard = WorkerGuard { tenant: self.clone(), worker: worker.clone() };
         self.launcher.runtime.spawn(async move {
-            let (exit, used) = guard.worker.serve(launched, frames).await;
+            let (exit, used) = events::serve(&guard.worker, launched, frames).await;
             guard.tenant.record_end(&guard.worker, &exit, used);
             drop(permit);
         });

@@ -10,22 +10,22 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::WorkerFailure;
+use pumphouse_contract::ports::{ChildSpan, Effects, Statement};
 use pumphouse_http::HttpClient;
 use rustix::process::Signal;
-use tokio::sync::SetOnce;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::connection::{Frame, write_frames};
-use super::events::{self, OpenCall};
-use super::process::{Exit, Launched, ProcessId};
+use super::connection::Frame;
+use super::process::{Exit, Process, ProcessId};
 use super::socket::{Sockets, WorkerSocket};
 use super::watchdog::{Budget, Watchdog};
 use crate::executor::LoadError;
-use crate::protocol::{Command, Id};
+use crate::protocol::{Answer, Command, Id};
 use crate::schedule::{CallObserver as _, Stopwatch};
-use crate::tenant::Tenant;
+use crate::tenant::{LogSink, Tenant};
 
 /// How long a worker without instances waits for another message.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -54,7 +54,7 @@ pub(super) struct Worker {
     pub(super) max_running: usize,
     commands: UnboundedSender<Frame>,
     pub(super) state: Mutex<WorkerState>,
-    stop: CancellationToken,
+    pub(super) stop: CancellationToken,
     /// Cancelled when the process is gone.
     pub(super) exited: CancellationToken,
 }
@@ -82,6 +82,16 @@ pub(super) struct WorkerState {
     memory_read_at: (Instant, Duration),
     pub(super) sockets: Sockets,
     sockets_read_at: Instant,
+}
+
+/// What a worker's events may use while a call runs.
+pub(super) struct OpenCall {
+    pub(super) answer: oneshot::Sender<Option<Box<Answer>>>,
+    pub(super) log: Arc<dyn LogSink>,
+    pub(super) effects: Effects,
+    /// `None` without a transaction.
+    pub(super) queries: Option<mpsc::Sender<(Id, Statement)>>,
+    pub(super) spans: HashMap<Id, Box<dyn ChildSpan>>,
 }
 
 /// In bytes.
@@ -153,20 +163,13 @@ impl Worker {
         (Arc::new(Self { tenant, pid, max_running, commands, state, stop, exited }), frames)
     }
 
-    /// Exchanges frames until the worker ends. Returns its processor time since the last check.
-    pub(super) async fn serve(
-        self: &Arc<Self>,
-        launched: Launched,
-        frames: UnboundedReceiver<Frame>,
+    /// Ends the process after its socket's `result`, and records why. Returns its processor time
+    /// since the last check.
+    pub(super) async fn finish(
+        &self,
+        process: Process,
+        result: io::Result<()>,
     ) -> (Exit, Duration) {
-        let Launched { process, mut socket } = launched;
-        let (input, output) = socket.split();
-        let result = tokio::select! {
-            () = self.stop.cancelled() => Ok(()),
-            result = events::read(self, input) => result,
-            result = write_frames(output, frames) => result,
-        };
-
         let is_invalid = result.is_err_and(|error| error.kind() == io::ErrorKind::InvalidData);
         let failure = if is_invalid { WorkerFailure::Protocol } else { WorkerFailure::Killed };
         self.state.lock().record_end(Some(failure));
@@ -200,7 +203,7 @@ impl Worker {
 
     fn end_locked(&self, state: &mut WorkerState, failure: Option<WorkerFailure>) {
         if state.end.is_none() {
-            // `serve` kills it too, but a worker can keep that task busy, and grow in the meantime.
+            // `finish` kills it too, but a worker can keep that task busy, and grow in the meantime.
             self.pid.signal(Signal::KILL);
             state.record_end(failure);
         }

@@ -14,7 +14,7 @@ use tracing::{Level, Span};
 
 use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
-use crate::util::escape;
+use crate::text::escape;
 
 const TARGET: &str = "pumphouse::handler";
 const HTTP_TARGET: &str = "pumphouse_http";

@@ -13,7 +13,7 @@ use crate::engine::{HEAVY, Profile};
 use crate::errors::ComponentError;
 use crate::guest::Guest;
 use crate::settings::Grants;
-use crate::util::{escape, format_size};
+use crate::text::{escape, format_size};
 
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };

@@ -23,8 +23,8 @@ mod bindings {
         path: "../../wit/worlds/messaging",
         world: "messaging",
         with: {
-            "wasi:messaging/types.message": super::MessageResource,
-            "wasi:messaging/types.client": super::Client,
+            "wasi:messaging/types.message": crate::worlds::messaging::MessageResource,
+            "wasi:messaging/types.client": crate::worlds::messaging::Client,
         },
         imports: { default: trappable },
         exports: { default: async },

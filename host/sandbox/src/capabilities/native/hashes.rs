@@ -5,17 +5,8 @@ use ring::{digest, hmac};
 use wasmtime::component::Resource;
 
 use super::wit::hashes::{Algorithm, Host, HostHasher};
-use super::{MAX_INPUT_BYTES, check_sizes};
+use super::{Hasher, MAX_INPUT_BYTES, check_sizes};
 use crate::guest::Guest;
-
-/// Has a fixed size, and counts as one of the guest's handles.
-#[derive(Clone)]
-#[allow(unreachable_pub, reason = "the generated bindings export it")]
-pub enum Hasher {
-    Md5(Md5),
-    Sha(Box<digest::Context>),
-    Hmac(Box<hmac::Context>),
-}
 
 impl Hasher {
     fn new(algorithm: Algorithm, key: Option<&[u8]>) -> Result<Self, String> {

@@ -18,11 +18,13 @@ mod bindings {
     wasmtime::component::bindgen!({
         path: "../../wit/native",
         imports: { default: trappable },
-        with: { "pumphouse:native/hashes.hasher": super::hashes::Hasher },
+        with: { "pumphouse:native/hashes.hasher": super::Hasher },
     });
 }
 
 use bindings::pumphouse::native as wit;
+use md5::Md5;
+use ring::{digest, hmac};
 
 /// Hashing this much takes about as long as a tick.
 const MAX_INPUT_BYTES: usize = 256 * 1024;
@@ -33,6 +35,15 @@ pub(super) const CAPABILITY: Capability = Capability {
     grant: None,
     link: |linker| bindings::Native::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
+
+/// Has a fixed size, and counts as one of the guest's handles.
+#[derive(Clone)]
+#[allow(unreachable_pub, reason = "the generated bindings export it")]
+pub enum Hasher {
+    Md5(Md5),
+    Sha(Box<digest::Context>),
+    Hmac(Box<hmac::Context>),
+}
 
 #[derive(Debug, thiserror::Error)]
 #[error("the handler passed more than {max_kib}KiB to a function of `pumphouse:native`")]

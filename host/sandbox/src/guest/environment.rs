@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::guest::Services;
+use crate::role::RoleKeys;
 use crate::settings::HandlerSpec;
 
 /// Python's SDK reads only the second, and JavaScript's only the first.
@@ -17,11 +17,14 @@ fn granted(spec: &HandlerSpec) -> BTreeMap<&str, &str> {
 }
 
 /// Returns the names and values.
-pub(super) fn variables(services: &Services) -> Vec<(&str, &str)> {
-    let mut by_name = granted(&services.spec);
-    if let Some(role) = &services.role {
+pub(crate) fn variables<'a>(
+    spec: &'a HandlerSpec,
+    role: Option<&'a RoleKeys>,
+) -> Vec<(&'a str, &'a str)> {
+    let mut by_name = granted(spec);
+    if let Some(role) = role {
         by_name.extend(role.endpoint().variables());
-        if let Some(region) = region(services) {
+        if let Some(region) = region(spec, Some(role)) {
             for name in REGION_VARIABLES {
                 by_name.entry(name).or_insert(region);
             }
@@ -31,13 +34,13 @@ pub(super) fn variables(services: &Services) -> Vec<(&str, &str)> {
 }
 
 /// The handler's own region, or else the host's if the handler has a role.
-pub(super) fn region(services: &Services) -> Option<&str> {
-    let grants = &services.spec.grants;
+pub(crate) fn region<'a>(spec: &'a HandlerSpec, role: Option<&'a RoleKeys>) -> Option<&'a str> {
+    let grants = &spec.grants;
     let own_region = REGION_VARIABLES.iter().find_map(|name| match grants.secrets.get(*name) {
         Some(secret) => Some(secret.expose()),
         None => Some(grants.config.as_ref()?.get(*name)?.as_str()),
     });
-    own_region.or_else(|| services.role.as_ref()?.region())
+    own_region.or_else(|| role?.region())
 }
 
 /// Guests store variables as `NAME=value`, ended by a zero byte. They would misread the others,

@@ -6,9 +6,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind, Input, MatchKind};
+use arc_swap::ArcSwap;
 use pumphouse_contract::{Fault, Outcome};
 
-use crate::role::RoleKeys;
 use crate::settings::Grants;
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
@@ -30,14 +30,14 @@ pub(crate) struct Redactor {
     /// The replacement for each of the searcher's patterns.
     placeholders: Vec<Arc<str>>,
     /// The names of secrets that are too short to redact.
-    pub(super) too_short: Vec<String>,
-    /// Its keys change while a version runs, so it has a separate redactor.
-    role: Option<Arc<RoleKeys>>,
+    pub(crate) too_short: Vec<String>,
+    /// The keys of an AWS role change while a version runs, so they have a separate redactor.
+    role: Option<Arc<ArcSwap<Self>>>,
 }
 
 impl Redactor {
     /// Redacts secrets, and settings that were read from a variable or a file.
-    pub(super) fn from_grants(grants: &Grants, role: Option<Arc<RoleKeys>>) -> Self {
+    pub(crate) fn from_grants(grants: &Grants, role: Option<Arc<ArcSwap<Self>>>) -> Self {
         let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.expose()));
         let config = grants.config.iter().flatten();
         let references = config.filter(|(name, _)| grants.config_references.contains(*name));
@@ -69,13 +69,13 @@ impl Redactor {
     /// The length of the longest value in bytes, or 0 if there is none.
     pub(crate) fn max_secret_len(&self) -> usize {
         let own = self.searcher.as_ref().map_or(0, AhoCorasick::max_pattern_len);
-        own.max(self.role.as_ref().map_or(0, |role| role.redactor().max_secret_len()))
+        own.max(self.role.as_ref().map_or(0, |role| role.load_full().max_secret_len()))
     }
 
     /// Replaces all secrets in a text.
     pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let text = match &self.role {
-            Some(role) => role.redactor().redact(text),
+            Some(role) => role.load_full().redact(text),
             None => Cow::Borrowed(text),
         };
         self.replace_own(&text).map_or(text, Cow::Owned)

@@ -1,0 +1,49 @@
+//! Opens sockets. The caller must have checked the addresses.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout_at};
+use wasmtime_wasi_http::Error;
+
+/// Connects to the first address that answers. Divides the remaining time equally among the
+/// remaining addresses.
+pub(crate) async fn try_each<F: Future<Output = Result<TcpStream, Error>>>(
+    addresses: &[IpAddr],
+    deadline: Instant,
+    open: impl Fn(IpAddr) -> F,
+) -> Result<TcpStream, Error> {
+    let mut last_error = Error::DestinationNotFound;
+    for (index, address) in addresses.iter().enumerate() {
+        let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
+        let now = Instant::now();
+        let attempt_deadline = now + deadline.saturating_duration_since(now) / remaining;
+
+        match timeout_at(attempt_deadline, open(*address)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => last_error = error,
+            Err(_) => last_error = Error::ConnectionTimeout,
+        }
+    }
+
+    Err(last_error)
+}
+
+pub(crate) async fn connect(address: SocketAddr) -> Result<TcpStream, Error> {
+    let stream = TcpStream::connect(address).await.map_err(|error| convert_error(&error))?;
+    // Otherwise a small request may wait for the acknowledgement of the previous one.
+    let _ = stream.set_nodelay(true);
+    Ok(stream)
+}
+
+pub(crate) fn convert_error(error: &io::Error) -> Error {
+    match error.kind() {
+        io::ErrorKind::ConnectionRefused => Error::ConnectionRefused,
+        io::ErrorKind::NetworkUnreachable | io::ErrorKind::HostUnreachable => {
+            Error::DestinationIpUnroutable
+        }
+        io::ErrorKind::TimedOut => Error::ConnectionTimeout,
+        _ => Error::DestinationUnavailable,
+    }
+}

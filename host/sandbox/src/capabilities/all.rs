@@ -1,0 +1,48 @@
+//! Lists and links all capabilities.
+
+use wasmtime::component::Linker;
+
+use super::{
+    Capability, config, filesystem, http, lambda, logging, native, publisher, secrets, sql,
+    subscription, wasi,
+};
+use crate::guest::Guest;
+
+/// In the order of linking: a later row may replace functions of an earlier one.
+const ALL: &[Capability] = &[
+    wasi::CAPABILITY,
+    filesystem::CAPABILITY,
+    http::WASI,
+    http::FETCH,
+    logging::CAPABILITY,
+    config::CAPABILITY,
+    secrets::CAPABILITY,
+    publisher::CAPABILITY,
+    sql::CAPABILITY,
+    subscription::CAPABILITY,
+    lambda::CAPABILITY,
+    native::CAPABILITY,
+];
+
+impl Capability {
+    /// Finds the capability for an interface, by its name without a version.
+    pub(crate) fn find(interface: &str) -> Option<&'static Self> {
+        if http::SERVER_INTERFACES.contains(&interface) {
+            return None;
+        }
+
+        let package = interface.split_once('/').map_or(interface, |(package, _)| package);
+        ALL.iter().find(|it| it.names.contains(&interface) || it.names.contains(&package))
+    }
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    ALL.iter().try_for_each(|capability| (capability.link)(linker))
+}
+
+/// WASI 0.3 works on the same state as WASI 0.2, so it has the same limits and grants. It has no
+/// files.
+pub(crate) fn add_wasi_0_3(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    wasmtime_wasi::p3::add_to_linker(linker)?;
+    wasmtime_wasi_http::p3::add_to_linker(linker)
+}
