@@ -4,8 +4,8 @@
 //! Only its acknowledgements count. After any other result, the active version gets the message in
 //! the same delivery. [`is_chosen`] selects the messages, and [`verdict`] ends the trial.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,6 @@ use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use crate::Message;
-use crate::ports::Version;
 
 /// A canary is rolled back when it has failed this many messages.
 pub const MAX_FAILURES: u64 = 3;
@@ -101,26 +100,6 @@ pub struct CanaryFailure {
     pub backtrace: Vec<String>,
 }
 
-/// A canary on one host.
-pub struct RunningCanary {
-    /// The new version, with the current secrets.
-    pub version: Arc<dyn Version>,
-    /// Its share of the messages.
-    pub percent: u8,
-    /// Its results. They outlast new secrets and reloads.
-    pub recorder: Arc<CanaryRecorder>,
-}
-
-impl RunningCanary {
-    /// Whether the canary gets this message. One that has failed too often gets no more, even if
-    /// the store is unavailable and its rollback has to wait.
-    #[must_use]
-    pub fn accepts(&self, message: &Message) -> bool {
-        self.recorder.failed.load(Ordering::Relaxed) < MAX_FAILURES
-            && is_chosen(message, self.percent)
-    }
-}
-
 /// Counts the results of a canary on one host.
 #[derive(Debug, Default)]
 pub struct CanaryRecorder {
@@ -157,6 +136,10 @@ impl CanaryRecorder {
     #[must_use]
     pub fn is_current_failing(&self) -> bool {
         self.is_current_failing.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn has_failed_too_often(&self) -> bool {
+        self.failed.load(Ordering::Relaxed) >= MAX_FAILURES
     }
 
     /// The counts so far.

@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use crate::decide::RejectionCause;
 use crate::message::TYPE_HEADER;
-use crate::ports::{PublishError, Sink};
 use crate::{Count, Headers, Message, Reason, Timestamp};
 
 /// The names of the rejection metadata. They are the same on every broker. `publish` refuses
@@ -332,21 +331,6 @@ fn deduplication_id(message: &Message, reason: Reason, origin: RejectionOrigin<'
     match origin.position {
         Some(position) => format!("{id}/{position}"),
         None => id,
-    }
-}
-
-/// Publishes a dead letter. If the destination refuses it, tries again with less metadata.
-/// Returns the copy that was published.
-///
-/// # Errors
-/// The error of the last attempt.
-pub async fn publish_copy(sink: &dyn Sink, mut copy: Outgoing) -> Result<Outgoing, PublishError> {
-    loop {
-        match sink.publish(copy.clone()).await {
-            Ok(_) => return Ok(copy),
-            Err(PublishError::CopyRefused(..)) if copy.reduce_metadata() => {}
-            Err(error) => return Err(error),
-        }
     }
 }
 

@@ -119,6 +119,9 @@ pub const COMMITTED_MARKER: &str =
 
 impl RejectionCause {
     /// Finds the fault's own text in the text of a cause. `None` if the cause has no fault.
+    ///
+    /// A dead letter that is read from its broker has only this text (C-11). The result groups
+    /// dead letters with the same fault, and no delivery depends on it.
     pub fn fault_in(text: &str) -> Option<&str> {
         let prefixes = ["max_deliveries reached: ", "retry.window is over: ", "handler failed ("];
         let is_from_host = prefixes.iter().any(|prefix| text.starts_with(prefix));

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::Mono;
-use crate::ports::Capabilities;
+use crate::capabilities::Capabilities;
 
 /// The maximum lease if the host can renew it. The messages of a host that dies stay hidden for
 /// this long.

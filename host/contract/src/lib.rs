@@ -4,6 +4,15 @@
 //! and [`decide()`] decide what happens to a message. The [`ports`] are the traits that connect a
 //! pump to everything else.
 //!
+//! Imports point one way, in this order:
+//!
+//! 1. [`ports`] has the traits.
+//! 2. The rules are in `decide`, `copy`, `hold`, `canary` and `findings`.
+//! 3. Their plain data is in `message`, `lease`, `outcome`, `policy`, `count` and `time`.
+//!
+//! The other modules have types that several crates need, although none of those crates may depend
+//! on another.
+//!
 //! # Example
 //!
 //! With `max_deliveries = 3`, a deferred message is retried twice and then rejected:
@@ -34,6 +43,7 @@
 
 pub mod activity;
 pub mod canary;
+mod capabilities;
 pub mod copy;
 pub mod count;
 mod dead_letter_result;

@@ -4,9 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::copy::{publish_copy, shorten};
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::{Event, Observer, Operation, PublishError, Sink, Version};
+use pumphouse_contract::ports::{
+    Event, Observer, Operation, PublishError, Sink, Version, publish_copy,
+};
 use pumphouse_contract::{
     Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
 };

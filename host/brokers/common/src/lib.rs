@@ -84,6 +84,9 @@ mod settings;
 use std::fmt;
 use std::time::Duration;
 
+use pumphouse_contract::Receipt;
+use pumphouse_contract::ports::{Action, SettleError, Settlement, Source};
+
 pub use broker::{Broker, Brokers, SubscriptionView};
 pub use config::{
     BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource, Section,
@@ -157,6 +160,20 @@ pub fn ceil_seconds(time: Duration) -> u64 {
 /// Converts a count or a number of seconds to the type that brokers' APIs use.
 pub fn saturating_i32(number: impl TryInto<i32>) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
+}
+
+/// Implements [`Source::extend`] for brokers that extend a lease and delay a release by the same
+/// request, and whose receipts stay valid during the delay: SQS and Pub/Sub.
+///
+/// # Errors
+/// Those of [`Source::settle`].
+pub async fn extend_by_release(
+    source: &dyn Source,
+    receipt: Receipt,
+    lease: Duration,
+) -> Result<(), SettleError> {
+    let extension = Settlement { receipt, action: Action::Release(lease) };
+    source.settle(vec![extension]).await.pop().unwrap_or(Ok(()))
 }
 
 #[cfg(test)]

@@ -188,9 +188,4 @@ impl Source for QueueSource {
     fn set_paused(&self, is_paused: bool) {
         self.is_paused.send_replace(is_paused);
     }
-
-    /// There is no connection to close. `EmbeddedQueues::close` closes the broker.
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
-    }
 }

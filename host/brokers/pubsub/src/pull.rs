@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PullRequest, ReceivedMessage};
-use pumphouse_broker_common::saturating_i32;
+use pumphouse_broker_common::{extend_by_release, saturating_i32};
 use pumphouse_contract::ports::{
     BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError, Settlement,
-    Source, extend_by_release,
+    Source,
 };
 use pumphouse_contract::{Delivery, Lease, Receipt};
 use tokio::time::Instant;
@@ -111,10 +111,4 @@ impl Source for PullSource {
     }
 
     // No `interrupt`: a cancelled pull may have leased a message, and the pump's waits are short.
-
-    /// Does nothing: subscriptions share the connections, which close when the last client is
-    /// dropped.
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
-    }
 }

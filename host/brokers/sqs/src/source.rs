@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
-use pumphouse_broker_common::{ceil_seconds, saturating_i32};
+use pumphouse_broker_common::{ceil_seconds, extend_by_release, saturating_i32};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    Settlement, Source, extend_by_release,
+    Settlement, Source,
 };
 use pumphouse_contract::{Delivery, Lease, Message, Receipt, TextError};
 
@@ -146,11 +146,6 @@ impl Source for SqsSource {
 
     fn decode_again(&self, message: &Message) -> Option<Result<Message, TextError>> {
         Some(decode_again(message.clone(), self.envelope))
-    }
-
-    /// Does nothing: queues share the connections, which close when the last client is dropped.
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
     }
 }
 

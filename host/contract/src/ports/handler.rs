@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use super::{ParentSpan, Queryable};
-use crate::canary::RunningCanary;
+use crate::canary::{CanaryRecorder, is_chosen};
 use crate::future::BoxFuture;
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
@@ -128,5 +128,24 @@ where
 {
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
         Box::pin((*self)(invocation))
+    }
+}
+
+/// A canary on one host.
+pub struct RunningCanary {
+    /// The new version, with the current secrets.
+    pub version: Arc<dyn Version>,
+    /// Its share of the messages.
+    pub percent: u8,
+    /// Its results. They outlast new secrets and reloads.
+    pub recorder: Arc<CanaryRecorder>,
+}
+
+impl RunningCanary {
+    /// Whether the canary gets this message. One that has failed too often gets no more, even if
+    /// the store is unavailable and its rollback has to wait.
+    #[must_use]
+    pub fn accepts(&self, message: &Message) -> bool {
+        !self.recorder.has_failed_too_often() && is_chosen(message, self.percent)
     }
 }

@@ -25,6 +25,7 @@ pub use self::sink::*;
 pub use self::source::*;
 pub use self::tracer::*;
 pub use crate::activity::{Activity, Deliveries, UnreadQueue};
+pub use crate::capabilities::{Capabilities, Counter, Ordering};
 pub use crate::effective_limits::{
     EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
 };

@@ -81,3 +81,18 @@ pub trait Sink: Send + Sync {
         None
     }
 }
+
+/// Publishes a dead letter. If the destination refuses it, tries again with less metadata.
+/// Returns the copy that was published.
+///
+/// # Errors
+/// The error of the last attempt.
+pub async fn publish_copy(sink: &dyn Sink, mut copy: Outgoing) -> Result<Outgoing, PublishError> {
+    loop {
+        match sink.publish(copy.clone()).await {
+            Ok(_) => return Ok(copy),
+            Err(PublishError::CopyRefused(..)) if copy.reduce_metadata() => {}
+            Err(error) => return Err(error),
+        }
+    }
+}

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::capabilities::Capabilities;
 use crate::future::BoxFuture;
 use crate::{Delivery, Message, Receipt, TextError};
 
@@ -15,62 +16,6 @@ pub struct ReceiveRequest {
     pub wait: Duration,
     /// How long the broker must not deliver the messages to anyone else.
     pub lease: Duration,
-}
-
-/// How precise a source's delivery counter is (C-3).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Counter {
-    /// The n-th delivery says n.
-    Exact,
-    /// The n-th delivery says n or more.
-    Approximate,
-}
-
-/// The order that a source keeps (S-6).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ordering {
-    /// None.
-    None,
-    /// Messages with the same ordering key stay in order, also when they are delivered again.
-    Key,
-}
-
-/// What a source can do. The conformance suite tests each of these.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Capabilities {
-    /// OpenTelemetry's `messaging.system`.
-    pub system: &'static str,
-    /// The maximum number of messages in one receive.
-    pub receive_batch: usize,
-    /// The maximum number of settlements in one request.
-    pub settle_batch: usize,
-    /// How long a settlement waits for others, to share a request. Zero if batches save nothing.
-    pub settle_linger: Duration,
-    /// How long a receive for less than a full batch waits for handlers to finish. Zero if receives
-    /// are cheap.
-    pub receive_linger: Duration,
-    /// The maximum wait of one receive.
-    pub max_wait: Duration,
-    /// The maximum delay of a release.
-    pub max_delay: Duration,
-    /// Whether the maximum delay counts from the receive, so that the handler's time reduces it
-    /// (SQS).
-    pub delay_counts_from_receive: bool,
-    /// The maximum lease.
-    pub max_lease: Duration,
-    /// Whether [`Source::extend`] can extend a lease without raising the delivery count. If not, a
-    /// pump receives only what its handler can start immediately, and messages wait only briefly.
-    pub extends_lease: bool,
-    /// How precise the delivery counter is.
-    pub counter: Counter,
-    /// Whether the count increases at all (C-8).
-    pub count_advances: bool,
-    /// The order that the source keeps.
-    pub ordering: Ordering,
-    /// Whether one receive may return several messages with the same key. A pump then receives one
-    /// message at a time: if the first were deferred, the others would lose a delivery without
-    /// having been handled (C-18).
-    pub batch_may_share_key: bool,
 }
 
 /// What to do with a delivery at its source.
@@ -229,21 +174,9 @@ pub trait Source: Send + Sync {
         0
     }
 
-    /// Closes connections. Deliveries that aren't settled are delivered again when their leases
-    /// end.
-    fn close(&self) -> BoxFuture<'_, ()>;
-}
-
-/// Implements [`Source::extend`] for brokers that extend a lease and delay a release by the same
-/// request, and whose receipts stay valid during the delay: SQS and Pub/Sub.
-///
-/// # Errors
-/// Those of [`Source::settle`].
-pub async fn extend_by_release(
-    source: &dyn Source,
-    receipt: Receipt,
-    lease: Duration,
-) -> Result<(), SettleError> {
-    let extension = Settlement { receipt, action: Action::Release(lease) };
-    source.settle(vec![extension]).await.pop().unwrap_or(Ok(()))
+    /// Closes the source's own connections, if it has any. Deliveries that aren't settled are
+    /// delivered again when their leases end.
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
 }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use futures_util::future::OptionFuture;
-use pumphouse_contract::canary::{CanaryFailure, RunningCanary};
+use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::{RetryCause, Version};
+use pumphouse_contract::ports::{RetryCause, RunningCanary, Version};
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
 
 use super::effects::DatabaseDetour;

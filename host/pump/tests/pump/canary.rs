@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::activity::Deliveries;
-use pumphouse_contract::canary::{CanaryFailure, RunningCanary, is_chosen};
-use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Condition, Handler, Version};
+use pumphouse_contract::canary::{CanaryFailure, is_chosen};
+use pumphouse_contract::ports::{
+    BoxFuture, Call, Capabilities, Condition, Handler, RunningCanary, Version,
+};
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
 use pumphouse_pump::RateLimiter;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use pumphouse_contract::canary::{CanaryRecorder, RunningCanary};
+use pumphouse_contract::canary::CanaryRecorder;
+use pumphouse_contract::ports::RunningCanary;
 
 use super::component::LazyComponent;
 use super::version::LoadedVersion;

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use pumphouse_contract::canary::{CanaryRecorder, RunningCanary};
+use pumphouse_contract::canary::CanaryRecorder;
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
+use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, RunningCanary, Version};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 

@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::extend_by_release;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Depth, Ordering, PublishError, ReceiveError,
-    ReceiveRequest, SettleError, SettleFailure, Settlement, Sink, Source, extend_by_release,
+    ReceiveRequest, SettleError, SettleFailure, Settlement, Sink, Source,
 };
 use pumphouse_contract::{
     BrokerCount, Clock, Count, Delivery, Lease, Message, Outgoing, Receipt, Timestamp,

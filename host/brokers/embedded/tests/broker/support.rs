@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use pumphouse_contract::copy::publish_copy;
 use pumphouse_contract::ports::{
-    Action, PublishError, ReceiveRequest, SettleFailure, Settlement, Sink, Source,
+    Action, PublishError, ReceiveRequest, SettleFailure, Settlement, Sink, Source, publish_copy,
 };
 use pumphouse_contract::{
     Clock, Delivery, Message, Mono, Outgoing, Reason, RejectionMetadata, Timestamp,

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1 as api;
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::copy::{is_dead_letter, publish_copy};
-use pumphouse_contract::ports::{Depth, PublishError};
+use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::ports::{Depth, PublishError, publish_copy};
 use pumphouse_pubsub::{Provision, Pubsub, SinkSpec};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};

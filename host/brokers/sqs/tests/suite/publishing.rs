@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::copy::{is_dead_letter, publish_copy};
-use pumphouse_contract::ports::PublishError;
+use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::ports::{PublishError, publish_copy};
 use pumphouse_sqs::{PACKED, Provision, SinkSpec};
 use serde_json::{Value, json};
 

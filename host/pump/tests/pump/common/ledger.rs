@@ -6,11 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
     Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Queryable,
-    RunawayStatement, Sink, SqlError, Statement, StoredMark, Transaction, Version,
+    RunawayStatement, RunningCanary, Sink, SqlError, Statement, StoredMark, Transaction, Version,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{

@@ -3,7 +3,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::PACKED;
-use pumphouse_contract::copy::{is_dead_letter, publish_copy};
+use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::ports::publish_copy;
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, Outgoing};
 use pumphouse_rocketmq::Kind;
 use pumphouse_test_brokers::JavaMessage;
