@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::{Clock, with_causes};
 use rocketmq_client_rust::{
     ClientConfig, ClientInstanceHandle, ClientResult, ClientRpcHook, ClientRuntime,
@@ -97,7 +97,7 @@ impl Rocketmq {
     /// Stops the client, its connections and its threads within 3 seconds. Later calls fail.
     pub async fn close(&self) {
         let deadline = ShutdownDeadline::after(CLOSE_TIMEOUT);
-        let idle = std::mem::take(&mut *self.client.idle());
+        let idle = std::mem::take(&mut *self.client.idle.lock());
         for handle in idle {
             let _ = tokio::time::timeout(deadline.remaining(), handle.shutdown_owned()).await;
         }
@@ -124,7 +124,7 @@ impl Rocketmq {
 
     /// Takes a handle for one request.
     pub(crate) fn take_handle(&self) -> ClientResult<PooledHandle> {
-        let idle = self.client.idle().pop();
+        let idle = self.client.idle.lock().pop();
         let handle = match idle {
             Some(handle) => handle,
             None => self.client.create_handle()?,
@@ -171,7 +171,7 @@ impl Client {
     }
 
     fn return_handle(&self, handle: Arc<ClientInstanceHandle>) {
-        let mut idle = self.idle();
+        let mut idle = self.idle.lock();
         if idle.len() < MAX_IDLE_HANDLES {
             idle.push(handle);
             return;
@@ -181,10 +181,6 @@ impl Client {
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move { handle.shutdown_owned().await });
         }
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Vec<Arc<ClientInstanceHandle>>> {
-        self.idle.lock()
     }
 
     fn take_owner(&self) -> Option<RuntimeOwner> {

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::TextError;
+use pumphouse_contract::names::tenant_of;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use tokio::time::{Instant, timeout_at};
@@ -108,7 +109,7 @@ impl HttpClients {
     /// # Errors
     /// A rule requires TLS, but there is no trusted certificate authority.
     pub fn create(&self, handler: &str, grant: &HttpGrant) -> Result<HttpClient, TextError> {
-        let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
+        let tenant = tenant_of(handler);
         let needs_tls =
             self.mock.is_none() && grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
         let connector = Connector {

@@ -18,6 +18,7 @@ use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
 use crate::settings::TenantLimits;
 use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
+use pumphouse_contract::names::tenant_of;
 use usage::UsageRecorder;
 
 pub(crate) use call_log::{CallLog, LogContext, LogSink, MAX_LINE_BYTES, VersionLog};
@@ -114,7 +115,7 @@ impl TenantRegistry {
     /// Returns the owner for a handler's full name, `tenant/name`. It is kept as long as a handler
     /// of that name exists.
     pub(crate) fn owner(&self, handler: &str) -> Arc<Owner> {
-        let tenant = self.get_or_create(handler.split_once('/').map_or("", |(tenant, _)| tenant));
+        let tenant = self.get_or_create(tenant_of(handler));
         let mut handlers = tenant.handlers.lock();
         if let Some(owner) = handlers.get(handler).and_then(Weak::upgrade) {
             return owner;

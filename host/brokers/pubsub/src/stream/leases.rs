@@ -32,7 +32,7 @@ impl Stream {
         });
         let pushed = pushed.collect();
         let _guard = self.release_lock.lock().await;
-        let result = self.state().backlog.push(pushed, now);
+        let result = self.state.lock().backlog.push(pushed, now);
         self.changed.notify_waiters();
         self.apply_push_result(result).await;
     }
@@ -90,7 +90,7 @@ impl Stream {
     pub(super) async fn abandon(&self, ack_ids: &[String], lease: LeaseState) {
         let _guard = self.release_lock.lock().await;
         for id in ack_ids {
-            let releases = self.state().backlog.abandon(id, lease, self.now());
+            let releases = self.state.lock().backlog.abandon(id, lease, self.now());
             self.release(releases).await;
         }
     }
@@ -98,7 +98,7 @@ impl Stream {
     /// Updates the buffer after an attempt to release a message.
     pub(super) async fn finish_release(&self, ack_id: &str, outcome: ReleaseOutcome) {
         let _guard = self.release_lock.lock().await;
-        let result = self.state().backlog.finish_release(ack_id, outcome, self.now());
+        let result = self.state.lock().backlog.finish_release(ack_id, outcome, self.now());
         self.apply_push_result(result).await;
     }
 
@@ -112,7 +112,7 @@ impl Stream {
                 self.settler.modify_ack_deadline(chunk.to_vec(), delay_seconds(self.lease)).await;
             extensions.extend(chunk.iter().map(|id| (id.clone(), !failed.contains_key(id))));
         }
-        self.state().backlog.record_extensions(&extensions, requested_at, lease_end);
+        self.state.lock().backlog.record_extensions(&extensions, requested_at, lease_end);
         let messages = extensions.values().filter(|extended| **extended).count();
         let requested = extensions.len();
         tracing::debug!(subscription = self.name(), requested, messages, "leases extended");
@@ -127,7 +127,7 @@ impl Stream {
             tick.tick().await;
             let guard = self.release_lock.lock().await;
             let LeaseCheck { extend, releases, expired } =
-                self.state().backlog.check_leases(self.now(), self.min_remaining);
+                self.state.lock().backlog.check_leases(self.now(), self.min_remaining);
             if expired > 0 {
                 tracing::debug!(subscription = self.name(), messages = expired, "leases ended");
                 self.changed.notify_waiters();
@@ -142,7 +142,7 @@ impl Stream {
 
     pub(super) async fn release_all(&self) {
         let _guard = self.release_lock.lock().await;
-        let releases = self.state().backlog.close(self.now());
+        let releases = self.state.lock().backlog.close(self.now());
         self.release(releases).await;
     }
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, SettleFailure,
     Settlement, Source,
@@ -141,10 +141,6 @@ impl Stream {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, StreamState> {
-        self.state.lock()
-    }
-
     fn now(&self) -> Mono {
         self.settler.pubsub.clock.mono()
     }
@@ -154,7 +150,7 @@ impl Stream {
     }
 
     fn set_connection(&self, connection: Connection) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let is_stopped = matches!(state.connection, Connection::Paused | Connection::Closed);
         if !is_stopped && state.connection != connection {
             state.connection = connection;
@@ -165,7 +161,7 @@ impl Stream {
 
     /// Ends the current stream. The background task then releases all buffered messages.
     fn stop(&self, connection: Connection) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.connection != Connection::Closed {
             state.connection = connection;
         }
@@ -175,7 +171,7 @@ impl Stream {
     }
 
     fn resume(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.connection == Connection::Paused {
             state.connection = Connection::Opening;
         }
@@ -184,7 +180,7 @@ impl Stream {
     }
 
     fn poll_backlog(&self, max: usize) -> PollResult {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match &state.connection {
             Connection::Failed(error) => return PollResult::Failed(error.clone()),
             Connection::Paused | Connection::Closed => return PollResult::Ready(Vec::new()),
@@ -293,7 +289,7 @@ impl Stream {
     /// The buffered messages that must be released together with this one.
     fn take_followers(&self, settlement: &Settlement) -> Vec<Settlement> {
         let Action::Release(delay) = settlement.action else { return Vec::new() };
-        let ids = self.state().backlog.begin_release(&ack_id(&settlement.receipt), delay);
+        let ids = self.state.lock().backlog.begin_release(&ack_id(&settlement.receipt), delay);
         let action = settlement.action;
         ids.into_iter().map(|id| Settlement { receipt: id.into(), action }).collect()
     }
@@ -301,7 +297,7 @@ impl Stream {
     async fn record_settlement(&self, settlement: &Settlement, failure: Option<SettleFailure>) {
         let id = ack_id(&settlement.receipt);
         match (settlement.action, failure) {
-            (Action::Ack, None) => self.state().backlog.acknowledge(&id, self.now()),
+            (Action::Ack, None) => self.state.lock().backlog.acknowledge(&id, self.now()),
             (Action::Ack, Some(SettleFailure::Retry)) => {}
             (Action::Ack, Some(SettleFailure::Gone)) => {
                 self.abandon(&[id], LeaseState::Expired).await
@@ -378,7 +374,7 @@ impl Source for StreamSource {
     }
 
     fn buffered(&self) -> usize {
-        self.stream.state().backlog.len()
+        self.stream.state.lock().backlog.len()
     }
 
     fn duplicates(&self) -> u64 {

@@ -59,7 +59,7 @@ impl Stream {
         loop {
             let changed = self.changed.notified();
             {
-                let mut state = self.state();
+                let mut state = self.state.lock();
                 if state.connection == Connection::Closed {
                     return None;
                 }
@@ -88,7 +88,7 @@ impl Stream {
             if start.elapsed() >= STABLE_AFTER {
                 failures = 0;
             }
-            let was_connected = self.state().connection == Connection::Connected;
+            let was_connected = self.state.lock().connection == Connection::Connected;
             self.set_connection(
                 match was_connected && failures == 0 && error.kind.is_retryable() {
                     true => Connection::Opening,

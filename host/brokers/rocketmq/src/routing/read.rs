@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, saturating_i32};
 use rocketmq_protocol::protocol::route::topic_route_data::TopicRouteData;
 use tokio::time::Instant;
@@ -62,7 +62,7 @@ impl ReadRoute {
     /// The name server has no route, and none is known from before.
     pub(crate) async fn readable_brokers(self: &Arc<Self>) -> Result<Vec<BrokerNode>, CallError> {
         let brokers = self.current().await?;
-        let cache = self.cache();
+        let cache = self.cache.lock();
         Ok(cache
             .failed_brokers
             .usable(&brokers, |broker| &broker.name)
@@ -92,14 +92,14 @@ impl ReadRoute {
     /// # Errors
     /// The broker doesn't accept a connection.
     pub(crate) async fn probe(&self, broker: &BrokerNode) -> Result<(), CallError> {
-        let failed = self.cache().failed_brokers.contains(&broker.name);
+        let failed = self.cache.lock().failed_brokers.contains(&broker.name);
         if failed { probe(&broker.address).await } else { Ok(()) }
     }
 
     /// Records that a broker didn't answer. The next call asks the name server again.
     pub(crate) fn record_failure(&self, broker: &BrokerNode) {
         let was_working = {
-            let mut cache = self.cache();
+            let mut cache = self.cache.lock();
             cache.is_stale = true;
             cache.failed_brokers.add(&broker.name)
         };
@@ -109,7 +109,7 @@ impl ReadRoute {
     }
 
     pub(crate) fn record_success(&self, broker: &BrokerNode) {
-        let had_failed = self.cache().failed_brokers.remove(&broker.name);
+        let had_failed = self.cache.lock().failed_brokers.remove(&broker.name);
         if had_failed {
             tracing::info!(topic = %self.topic, broker = %broker.name, "broker answering again");
         }
@@ -117,19 +117,19 @@ impl ReadRoute {
 
     /// Makes the next call ask the name server again.
     pub(crate) fn invalidate(&self) {
-        self.cache().is_stale = true;
+        self.cache.lock().is_stale = true;
     }
 
     /// The current route. If a broker has failed, waits briefly for a new one. If the route is only
     /// old, renews it in the background.
     async fn current(self: &Arc<Self>) -> Result<Arc<[BrokerNode]>, CallError> {
         let (brokers, refresh_at, is_stale) = {
-            let cache = self.cache();
+            let cache = self.cache.lock();
             (Arc::clone(&cache.brokers), cache.refresh_at, cache.is_stale)
         };
         if brokers.is_empty() {
             self.refresh(self.rocketmq.timeouts.admin).await?;
-            return Ok(Arc::clone(&self.cache().brokers));
+            return Ok(Arc::clone(&self.cache.lock().brokers));
         }
         if is_stale {
             let _ = self.refresh(REFRESH_TIMEOUT.min(self.rocketmq.timeouts.admin)).await;
@@ -137,28 +137,28 @@ impl ReadRoute {
             self.refresh_in_background();
             return Ok(brokers);
         }
-        Ok(Arc::clone(&self.cache().brokers))
+        Ok(Arc::clone(&self.cache.lock().brokers))
     }
 
     fn refresh_in_background(self: &Arc<Self>) {
         // Later calls must not ask too.
-        self.cache().refresh_at = Some(Instant::now() + RETRY_DELAY);
+        self.cache.lock().refresh_at = Some(Instant::now() + RETRY_DELAY);
         let route = Arc::clone(self);
         tokio::spawn(async move { route.refresh(route.rocketmq.timeouts.admin).await });
     }
 
     /// Asks the name server, or waits for a call that is already asking.
     async fn refresh(&self, timeout: Duration) -> Result<(), CallError> {
-        let before = self.cache().refresh_at;
+        let before = self.cache.lock().refresh_at;
         let refresh_lock = tokio::time::timeout(timeout, self.refresh_lock.lock()).await;
         let Ok(_guard) = refresh_lock else {
             return Err(CallError::unavailable("the name server does not answer"));
         };
-        if self.cache().refresh_at != before && !self.cache().brokers.is_empty() {
+        if self.cache.lock().refresh_at != before && !self.cache.lock().brokers.is_empty() {
             return Ok(());
         }
         let response = self.fetch(timeout).await;
-        let mut cache = self.cache();
+        let mut cache = self.cache.lock();
         cache.refresh_at =
             Some(Instant::now() + if response.is_ok() { MAX_ROUTE_AGE } else { RETRY_DELAY });
         cache.is_stale = false;
@@ -181,10 +181,6 @@ impl ReadRoute {
     fn missing_error(&self) -> CallError {
         let text = format!("the name server has no readable queue of topic {}", self.topic);
         CallError::new(ErrorKind::Missing, text)
-    }
-
-    fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock()
     }
 }
 

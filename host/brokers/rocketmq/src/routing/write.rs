@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, saturating_i32};
 use rocketmq_client_rust::JavaHashCode;
 use rocketmq_protocol::protocol::route::topic_route_data::TopicRouteData;
@@ -71,7 +71,7 @@ impl WriteRoute {
     /// did.
     pub(crate) async fn next(&self) -> Result<Queue, CallError> {
         let queues = self.current().await?;
-        let cache = self.cache();
+        let cache = self.cache.lock();
         let usable = cache.failed_brokers.usable(&queues, |queue| &queue.broker);
         let index = self.next.fetch_add(1, Ordering::Relaxed).checked_rem(usable.len());
         index
@@ -81,7 +81,7 @@ impl WriteRoute {
 
     /// Records that a publish failed. The next one asks the name server again.
     pub(crate) fn record_failure(&self, queue: &Queue, error: &CallError) {
-        let mut cache = self.cache();
+        let mut cache = self.cache.lock();
         cache.refresh_at = None;
         if matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Throttled | ErrorKind::Denied) {
             cache.failed_brokers.add(&queue.broker);
@@ -89,12 +89,12 @@ impl WriteRoute {
     }
 
     pub(crate) fn record_success(&self, queue: &Queue) {
-        self.cache().failed_brokers.remove(&queue.broker);
+        self.cache.lock().failed_brokers.remove(&queue.broker);
     }
 
     /// Checks whether a broker that failed accepts connections again. Doesn't check other brokers.
     pub(crate) async fn probe(&self, queue: &Queue) -> Result<(), CallError> {
-        let failed = self.cache().failed_brokers.contains(&queue.broker);
+        let failed = self.cache.lock().failed_brokers.contains(&queue.broker);
         if failed { probe(&queue.address).await } else { Ok(()) }
     }
 
@@ -102,7 +102,7 @@ impl WriteRoute {
         if let Some(queues) = self.cached_if_fresh() {
             return Ok(queues);
         }
-        let previous = Arc::clone(&self.cache().queues);
+        let previous = Arc::clone(&self.cache.lock().queues);
         let full_timeout = self.rocketmq.timeouts.publish;
         let timeout =
             if previous.is_empty() { full_timeout } else { REFRESH_TIMEOUT.min(full_timeout / 2) };
@@ -115,7 +115,7 @@ impl WriteRoute {
         match self.fetch(timeout, &previous).await {
             Ok(queues) => {
                 let queues: Arc<[Queue]> = queues.into();
-                let mut cache = self.cache();
+                let mut cache = self.cache.lock();
                 cache.refresh_at = Some(Instant::now() + MAX_ROUTE_AGE);
                 cache.queues = Arc::clone(&queues);
                 Ok(queues)
@@ -123,18 +123,18 @@ impl WriteRoute {
             // Keep the old route: a broker may be back at the same address before the name server
             // knows.
             Err(error) if error.kind != ErrorKind::Missing && !previous.is_empty() => {
-                self.cache().refresh_at = Some(Instant::now() + RETRY_DELAY);
+                self.cache.lock().refresh_at = Some(Instant::now() + RETRY_DELAY);
                 Ok(previous)
             }
             Err(error) => {
-                self.cache().queues = Arc::default();
+                self.cache.lock().queues = Arc::default();
                 Err(error)
             }
         }
     }
 
     fn cached_if_fresh(&self) -> Option<Arc<[Queue]>> {
-        let cache = self.cache();
+        let cache = self.cache.lock();
         let is_fresh = cache.refresh_at.is_some_and(|refresh_at| refresh_at > Instant::now())
             && !cache.queues.is_empty();
         is_fresh.then(|| Arc::clone(&cache.queues))
@@ -169,10 +169,6 @@ impl WriteRoute {
                 format!("the name server has no topic {}", self.topic),
             ),
         }
-    }
-
-    fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock()
     }
 }
 

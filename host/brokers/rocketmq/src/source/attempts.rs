@@ -7,7 +7,7 @@ use std::iter::repeat_n;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::ports::ReceiveRequest;
 use tokio::time::Instant;
 
@@ -63,17 +63,13 @@ impl LostAttempts {
 
     /// The next queue to ask again, if a response of this broker was lost.
     pub(crate) fn next_retry(&self, broker: &BrokerNode) -> Option<PopGuard<'_>> {
-        let (now, mut attempts) = (Instant::now(), self.attempts());
+        let (now, mut attempts) = (Instant::now(), self.0.lock());
         attempts.retain(|lost| lost.expires_at > now);
         let index =
             attempts.iter().position(|lost| lost.broker == broker.name && lost.retry_at <= now)?;
         let attempt = Attempt { retry_at: now + BROKER_MARGIN, ..attempts.swap_remove(index) };
         let queue = *attempt.queues.last()?;
         Some(PopGuard { lost: self, attempt, queue })
-    }
-
-    fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
-        self.0.lock()
     }
 }
 
@@ -99,7 +95,7 @@ impl PopGuard<'_> {
 impl Drop for PopGuard<'_> {
     fn drop(&mut self) {
         if !self.attempt.queues.is_empty() {
-            self.lost.attempts().push(self.attempt.clone());
+            self.lost.0.lock().push(self.attempt.clone());
         }
     }
 }
