@@ -106,14 +106,12 @@ impl Pubsub {
         let is_emulator = endpoint.starts_with("http://");
         let receive_channel = open_channel(&endpoint, &settings.timeouts)?;
         let channel = open_channel(&endpoint, &settings.timeouts)?;
-        let credentials = match &settings.credentials {
-            _ if is_emulator => credentials::anonymous(),
-            Some(json) => credentials::from_json(json).map_err(PubsubError::Credentials)?,
-            None => {
-                check_variables(&UNTRIMMED_VARIABLES)?;
-                let file = settings.credentials_file.clone();
-                credentials::rotating(file).await.map_err(PubsubError::Credentials)?
-            }
+        let credentials = if is_emulator {
+            credentials::anonymous()
+        } else {
+            check_variables(&UNTRIMMED_VARIABLES)?;
+            let file = settings.credentials_file.clone();
+            credentials::rotating(file).await.map_err(PubsubError::Credentials)?
         };
         let project = project::find(&settings, is_emulator).await;
         let PubsubSettings { timeouts, resource_manager, .. } = settings;

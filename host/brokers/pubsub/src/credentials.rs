@@ -144,7 +144,7 @@ impl fmt::Debug for RotatingCredentials {
     }
 }
 
-pub(crate) fn from_json(text: &str) -> Result<Credentials, TextError> {
+fn from_json(text: &str) -> Result<Credentials, TextError> {
     let json: Value = serde_json::from_str(text).map_err(|_| "not valid JSON")?;
     let kind = json.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     match kind.as_str() {

@@ -33,11 +33,7 @@ pub(crate) async fn find(settings: &PubsubSettings, is_emulator: bool) -> Option
     if configured.is_some() || is_emulator {
         return configured;
     }
-    let from_credentials = match &settings.credentials {
-        Some(json) => from_json(json),
-        None => from_credentials_file(settings).await,
-    };
-    match from_credentials {
+    match from_credentials_file(settings).await {
         Some(project) => Some(project),
         None => from_metadata_server().await,
     }

@@ -1,6 +1,5 @@
 //! The settings of connections, sources and destinations.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,7 +9,7 @@ use pumphouse_broker_common::{Provision, Timeouts};
 pub(crate) const MAX_MESSAGE_BYTES: usize = 10_000_000;
 
 /// How to reach Pub/Sub. Missing settings come from the same places as for Google's tools.
-#[derive(Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PubsubSettings {
     /// The project for ids without one. By default, from `PUBSUB_PROJECT_ID`,
     /// `GOOGLE_CLOUD_PROJECT` or similar variables, the credentials, the metadata server, or the
@@ -19,9 +18,8 @@ pub struct PubsubSettings {
     /// The URL of Pub/Sub. By default, the emulator in `PUBSUB_EMULATOR_HOST`, or Google's.
     /// `http://` URLs are called without TLS and credentials.
     pub endpoint: Option<String>,
-    /// The JSON of a credentials file. By default, Application Default Credentials.
-    pub credentials: Option<String>,
-    /// A credentials file, unless `credentials` is set. It's read again when it changes.
+    /// A credentials file, which is read again when it changes. By default, Application Default
+    /// Credentials.
     pub credentials_file: Option<PathBuf>,
     /// The URL of Resource Manager. By default, Google's. Creating a dead-letter policy needs the
     /// project's number from there.
@@ -29,17 +27,6 @@ pub struct PubsubSettings {
     pub resource_manager: Option<String>,
     /// How long calls may take.
     pub timeouts: Timeouts,
-}
-
-impl fmt::Debug for PubsubSettings {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PubsubSettings")
-            .field("project", &self.project)
-            .field("endpoint", &self.endpoint)
-            .field("credentials_file", &self.credentials_file)
-            .field("timeouts", &self.timeouts)
-            .finish_non_exhaustive()
-    }
 }
 
 /// How to receive messages.

@@ -45,7 +45,7 @@ fn expected() -> Option<String> {
 }
 
 fn from_environment() -> PubsubSettings {
-    PubsubSettings { project: None, endpoint: None, credentials: None, ..settings("http://unused") }
+    PubsubSettings { project: None, endpoint: None, ..settings("http://unused") }
 }
 
 /// Checks the project of ids without one, without calling Pub/Sub.
@@ -173,7 +173,7 @@ async fn a_project_is_configured_or_in_a_variable() {
 async fn a_project_is_in_the_credentials() {
     if let Some(expected) = expected() {
         let mut settings = from_environment();
-        settings.credentials = (expected == "given").then(|| USER.replace("payer", "given"));
+        settings.credentials_file = std::env::var_os("PUMPHOUSE_TEST_FILE").map(PathBuf::from);
         return has_project(settings, &expected).await;
     }
     let (test, folder) = ("a_project_is_in_the_credentials", folder("credentials"));
@@ -184,7 +184,8 @@ async fn a_project_is_in_the_credentials() {
     run_in_child(test, "payer", &[("CLOUDSDK_CONFIG", &format!("{home}/.config/gcloud"))]).await;
     let both = [("HOME", home.as_str()), ("GOOGLE_APPLICATION_CREDENTIALS", named.as_str())];
     run_in_child(test, "named", &both).await;
-    run_in_child(test, "given", &both).await;
+    let given = file(&folder, "given.json", &USER.replace("payer", "given"));
+    run_in_child(test, "given", &[both[0], both[1], ("PUMPHOUSE_TEST_FILE", &given)]).await;
     std::fs::remove_dir_all(&folder).expect("removed");
 }
 
@@ -304,22 +305,26 @@ async fn invalid_settings_are_errors() {
         let error = connect(settings(endpoint)).await;
         assert_eq!(error, PubsubError::Endpoint(endpoint.trim_end_matches('/').to_owned()));
     }
+    let folder = folder("invalid");
     for json in ["", "not json", "{}", r#"{"type":"unheard-of"}"#, r#"{"type":"service_account"}"#]
     {
         let mut settings = settings("https://pubsub.googleapis.com");
-        settings.credentials = Some(json.to_owned());
+        settings.credentials_file = Some(file(&folder, "key.json", json).into());
         let error = connect(settings).await;
         assert!(matches!(error, PubsubError::Credentials(_)), "{json}: {error}");
     }
+    std::fs::remove_dir_all(&folder).expect("removed");
 }
 
 #[tokio::test]
 async fn a_secret_is_never_shown() {
-    let mut settings = settings("http://unused");
-    settings.credentials = Some(r#"{"private_key":"very secret"}"#.to_owned());
+    let (mut settings, folder) = (settings("https://unused"), folder("shown"));
+    let json = USER.replace(r#""s""#, r#""very secret""#);
+    settings.credentials_file = Some(file(&folder, "key.json", &json).into());
     let shown = format!("{settings:?}");
-    assert!(shown.contains("http://unused") && !shown.contains("secret"), "{shown}");
+    assert!(shown.contains("https://unused") && !shown.contains("secret"), "{shown}");
     let pubsub =
         Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     assert!(!format!("{pubsub:?}").contains("secret"));
+    std::fs::remove_dir_all(&folder).expect("removed");
 }
