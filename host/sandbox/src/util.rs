@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
-use sha2::Sha256;
+use sha2::{Digest, Sha256};
 
 use crate::errors::SandboxError;
 

@@ -17,7 +17,7 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{Action, ReceiveRequest, SettleError, Settlement, Source};
 use pumphouse_contract::{
     Count, Delivery, HeaderValue, Headers, Message, Outgoing, Reason, RejectionCause,
-    RejectionMetadata, RejectionOrigin, Timestamp, to_dead_letter,
+    RejectionMetadata, RejectionOrigin, TextError, Timestamp, to_dead_letter,
 };
 
 /// Waits for something that would otherwise never happen, or only much later.
@@ -200,7 +200,7 @@ pub fn reject_message(message: &Message, count: Count, description: &str) -> Out
 /// Removes metadata from a copy, as the pump does, until it can be encoded.
 pub fn shrink_until_ok<T>(
     copy: &mut Outgoing,
-    encode: impl Fn(Outgoing) -> Result<T, String>,
+    encode: impl Fn(Outgoing) -> Result<T, TextError>,
 ) -> T {
     loop {
         match encode(copy.clone()) {

@@ -101,7 +101,10 @@ impl LoadedCredentials {
         match load(self.configured_file.as_deref()) {
             Ok(credentials) => self.credentials = credentials,
             Err(error) => {
-                tracing::warn!(error, "Google credentials not reloaded; the old ones stay in use")
+                tracing::warn!(
+                    error = error.to_string(),
+                    "Google credentials not reloaded; the old ones stay in use"
+                )
             }
         }
     }

@@ -230,7 +230,7 @@ proptest! {
 
     #[test]
     fn c_11_every_copy_fits(message in any_copy()) {
-        let wire = encode(message).map_err(TestCaseError::fail)?;
+        let wire = encode(message)?;
         check_limits(&wire).map_err(TestCaseError::fail)?;
     }
 }

@@ -49,7 +49,9 @@ impl AccessKeys {
                     current = access;
                     tracing::info!("rocketmq access keys reloaded");
                 }
-                Err(error) if !warned => tracing::warn!(error, "rocketmq access keys not reloaded"),
+                Err(error) if !warned => {
+                    tracing::warn!(error = error.to_string(), "rocketmq access keys not reloaded")
+                }
                 Ok(_) | Err(_) => {}
             }
             warned = has_failed;

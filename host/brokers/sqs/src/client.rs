@@ -17,6 +17,7 @@ use pumphouse_broker_common::environment::{check_variables, variable};
 use pumphouse_contract::Clock;
 
 use crate::credentials::RotatingCredentials;
+use crate::settings::region_of;
 use crate::{SqsError, SqsSettings, StaticCredentials, Timeouts, http};
 
 /// The variables that the SDK uses without trimming them. We trim the region and the keys.

@@ -8,10 +8,10 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{TextError, text_error};
 use pumphouse_reader::Parser;
-use pumphouse_reader::parser::string;
+use pumphouse_reader::parser::{is_name, string};
 
 use crate::name::is_fifo;
-use crate::settings::short_name;
+use crate::settings::{region_of, short_name};
 use crate::{CAPABILITIES, Envelope, SinkSpec, SourceSpec, SqsSettings};
 
 const FIFO_SUFFIX: &str = ".fifo";

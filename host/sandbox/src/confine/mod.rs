@@ -10,7 +10,7 @@ mod steps;
 use std::cell::Cell;
 use std::fs::File;
 use std::io;
-use std::os::fd::RawFd;
+use std::os::fd::{AsRawFd, RawFd};
 
 use crate::os::OPEN_FILES;
 

@@ -307,7 +307,7 @@ async fn exchange(
         biased;
         answer = answered => match answer {
             Ok(Some(answer)) => Ok(Some(answer)),
-            Ok(None) => Err(host_fault("the sandbox failed during the call; please report this".into())),
+            Ok(None) => Err(host_fault("the sandbox failed during the call; please report this")),
             Err(_) => Ok(None),
         },
         never = run_statements(worker, statements) => match never {},

@@ -227,7 +227,7 @@ mod tests {
     }
 
     /// A connection whose credentials request tokens from this URL. Nothing listens at its own URL.
-    async fn connect(token_uri: &str) -> Pubsub {
+    async fn connect(token_uri: &str, file: &std::path::Path) -> Pubsub {
         let credentials = serde_json::json!({
             "type": "authorized_user",
             "client_id": "nobody",
@@ -235,11 +235,12 @@ mod tests {
             "refresh_token": "none",
             "token_uri": token_uri,
         });
+        std::fs::write(file, credentials.to_string()).expect("a file");
         let admin = Duration::from_secs(2);
         let settings = PubsubSettings {
             project: Some("works".into()),
             endpoint: Some("https://127.0.0.1:9".into()),
-            credentials: Some(credentials.to_string()),
+            credentials_file: Some(file.to_owned()),
             timeouts: Timeouts { admin, ..Timeouts::default() },
             ..PubsubSettings::default()
         };
@@ -248,7 +249,8 @@ mod tests {
 
     #[tokio::test]
     async fn c_16_missing_credentials_are_tolerated() {
-        let pubsub = connect(&start_token_server("400 Bad Request").await).await;
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let pubsub = connect(&start_token_server("400 Bad Request").await, file.path()).await;
         let (subscription, topic) =
             ("projects/works/subscriptions/orders", "projects/works/topics/dead");
         let native = NativeDeadLetter {

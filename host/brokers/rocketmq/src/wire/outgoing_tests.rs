@@ -320,7 +320,7 @@ proptest! {
     #[test]
     fn c_11_every_copy_fits_and_is_read_as_the_original(sent in any_copy(), fifo in any::<bool>()) {
         let kind = if fifo { Kind::Fifo } else { Kind::Normal };
-        let wire = encode(sent.clone(), kind, MESSAGE_ID).map_err(TestCaseError::fail)?;
+        let wire = encode(sent.clone(), kind, MESSAGE_ID)?;
         check_limits(&wire).map_err(TestCaseError::fail)?;
         prop_assert!(!fifo || wire.group.is_some());
         let read = received(&wire);

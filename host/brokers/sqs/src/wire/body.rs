@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn an_invalid_encoding_is_an_error() {
-        assert!(decode(b"%%%", "base64").is_err_and(|error| error.contains("base64")));
+        assert!(decode(b"%%%", "base64").is_err_and(|error| error.to_string().contains("base64")));
         assert!(decode(b"%%%", "rot13").is_err());
     }
 }

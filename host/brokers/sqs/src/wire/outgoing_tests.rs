@@ -188,7 +188,7 @@ proptest! {
         let mut message = sample_copy(headers.into_iter().collect(), b"");
         message.body = Bytes::from(body);
         message.rejection = Some(RejectionMetadata { message: description.clone(), ..sample_metadata() });
-        let wire = encode(message, QueueLimits { is_fifo, max_message_bytes: Some(limit) }).map_err(TestCaseError::fail)?;
+        let wire = encode(message, QueueLimits { is_fifo, max_message_bytes: Some(limit) })?;
         prop_assert!(wire.attributes.len() <= MAX_ATTRIBUTES);
         prop_assert!(wire.size() <= limit);
         prop_assert!(has_valid_chars(&wire.body) && !wire.body.is_empty());
