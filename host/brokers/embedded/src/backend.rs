@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{Depth, ReceiveRequest, Settlement};
 use pumphouse_contract::{Clock, Lease, Timestamp};
 
 use crate::disk::Disk;
-use crate::error::StoreError;
+use crate::error::StorageError;
 use crate::queue::index::{Entry, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
@@ -49,8 +49,8 @@ impl Backend {
         })
     }
 
-    pub(crate) fn ensure_open(&self) -> Result<(), StoreError> {
-        if self.is_closed.load(Ordering::Acquire) { Err(StoreError::Closed) } else { Ok(()) }
+    pub(crate) fn ensure_open(&self) -> Result<(), StorageError> {
+        if self.is_closed.load(Ordering::Acquire) { Err(StorageError::Closed) } else { Ok(()) }
     }
 
     pub(crate) async fn close(&self) {
@@ -69,7 +69,7 @@ impl Backend {
         format!("{id:032x}")
     }
 
-    pub(crate) async fn create_queue(&self, name: &str) -> Result<(), StoreError> {
+    pub(crate) async fn create_queue(&self, name: &str) -> Result<(), StorageError> {
         if let Some(disk) = &self.disk {
             return disk.create_queue(self.queues.clone(), name).await;
         }
@@ -82,7 +82,7 @@ impl Backend {
         &self,
         queue: Arc<Queue>,
         new: NewMessage,
-    ) -> Result<String, StoreError> {
+    ) -> Result<String, StorageError> {
         let quota = self.quota.count(&new.usage, new.size, &new.message.headers);
         if let Some(disk) = &self.disk {
             quota.check_messages(new.admission)?;
@@ -118,7 +118,7 @@ impl Backend {
         &self,
         queue: &Arc<Queue>,
         request: ReceiveRequest,
-    ) -> Result<Vec<TakenMessage>, StoreError> {
+    ) -> Result<Vec<TakenMessage>, StorageError> {
         self.ensure_open()?;
         if let Some(disk) = &self.disk {
             return disk.take(queue, request).await;
@@ -137,7 +137,7 @@ impl Backend {
         &self,
         queue: &Arc<Queue>,
         batch: &[Settlement],
-    ) -> Result<Vec<SettleResult>, StoreError> {
+    ) -> Result<Vec<SettleResult>, StorageError> {
         if let Some(disk) = &self.disk {
             return disk.settle(queue, batch, self.run_id).await;
         }
@@ -153,7 +153,7 @@ impl Backend {
         &self,
         queue: &Queue,
         max: usize,
-    ) -> Result<Vec<PeekedMessage>, StoreError> {
+    ) -> Result<Vec<PeekedMessage>, StorageError> {
         let batch = queue.read(|index| index.peek(max));
         match &self.disk {
             Some(disk) => disk.fetch(batch).await,

@@ -4,6 +4,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use pumphouse_disk::SchemaMismatch;
+
 pub(crate) const NO_SUCH_QUEUE: &str = "no queue has that name";
 
 /// Why the broker couldn't be opened, or a queue couldn't be created.
@@ -29,21 +31,15 @@ pub enum BrokerError {
         /// The system's error.
         source: std::io::Error,
     },
-    /// A newer version of Pumphouse wrote the store.
-    #[error(
-        "broker file {} has schema version {found}, but the newest supported is {supported}; \
-         use a newer version of pumphouse, or another folder",
-        path.display()
-    )]
-    Newer {
-        /// The database.
+    /// Another program or another version of Pumphouse wrote the file.
+    #[error("broker file {}: {mismatch}", path.display())]
+    Schema {
+        /// The file.
         path: PathBuf,
-        /// The schema version found in it.
-        found: i64,
-        /// The newest schema version that this program supports.
-        supported: i64,
+        /// How it differs.
+        mismatch: SchemaMismatch,
     },
-    /// The store can't be opened or read.
+    /// The database can't be opened or read.
     #[error("broker file {} can't be opened", path.display())]
     Open {
         /// The database.
@@ -51,17 +47,17 @@ pub enum BrokerError {
         /// SQLite's error.
         source: rusqlite::Error,
     },
-    /// The store rejected an operation.
+    /// The broker refused an operation.
     #[error(transparent)]
-    Store(#[from] StoreError),
+    Storage(#[from] StorageError),
     /// The name isn't valid for a queue.
     #[error("invalid queue name {0:?}: {1}")]
     InvalidName(String, &'static str),
 }
 
-/// Why the store rejected an operation. No part of the operation was applied.
+/// Why the broker refused an operation. No part of the operation was applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum StoreError {
+pub enum StorageError {
     /// The disk is full. Callers can try again when there is space.
     #[error("the disk of broker file {0} is full: free some space; no confirmed message is lost")]
     DiskFull(Arc<str>),
@@ -74,7 +70,7 @@ pub enum StoreError {
     /// A queue has used its share of the bytes in memory.
     #[error("the queue and its dead letters have used their share of the broker's {0} bytes")]
     MemoryShareUsed(usize),
-    /// A write failed, so the state of the disk is unknown. The store must be opened again to read
+    /// A write failed, so the state of the disk is unknown. The database must be opened again to read
     /// it.
     #[error("broker file {0} failed and is unavailable until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
@@ -83,7 +79,7 @@ pub enum StoreError {
     Closed,
 }
 
-impl StoreError {
+impl StorageError {
     /// Whether the operation can succeed once there is more space.
     pub(crate) fn is_full(&self) -> bool {
         !matches!(self, Self::Failed(..) | Self::Closed)

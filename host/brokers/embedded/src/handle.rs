@@ -11,7 +11,7 @@ use pumphouse_contract::{Clock, Outgoing};
 
 use crate::backend::Backend;
 use crate::disk::Disk;
-use crate::error::{BrokerError, NO_SUCH_QUEUE, StoreError};
+use crate::error::{BrokerError, NO_SUCH_QUEUE, StorageError};
 use crate::limits::{Limits, MAX_PEEK_BYTES, MAX_PEEK_MESSAGES};
 use crate::queue::QueueMap;
 use crate::queue::index::PeekedMessage;
@@ -52,7 +52,7 @@ impl EmbeddedQueues {
     /// continue.
     ///
     /// # Errors
-    /// Fails if another host uses the directory, if the directory can't be used, or if its store is
+    /// Fails if another host uses the directory, if the directory can't be used, or if its database is
     /// damaged or was written by a newer version.
     pub async fn open(directory: &Path, clock: Arc<dyn Clock>) -> Result<Self, BrokerError> {
         Self::open_with_limits(directory, clock, Limits::DURABLE).await
@@ -73,13 +73,13 @@ impl EmbeddedQueues {
             let (disk, queues) = Disk::open(&directory, Arc::clone(&clock), &quota)?;
             Ok(Self(Backend::new(clock, queues, quota, Some(disk))))
         });
-        task.await.map_err(|_| StoreError::Closed)?
+        task.await.map_err(|_| StorageError::Closed)?
     }
 
     /// Creates a queue. Does nothing if it exists.
     ///
     /// # Errors
-    /// Fails if the name isn't valid, or if the store can't save the queue.
+    /// Fails if the name isn't valid, or if the database can't save the queue.
     pub async fn create(&self, queue: &str) -> Result<(), BrokerError> {
         check_name(queue)?;
         self.0.ensure_open()?;
@@ -130,7 +130,7 @@ impl EmbeddedQueues {
         Ok(Arc::new(QueueSink::new(Arc::clone(&self.0), queue)))
     }
 
-    /// Why the store failed. `None` if it works. A failed store works again only after a restart.
+    /// Why the database failed. `None` if it works. A failed store works again only after a restart.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         self.0.disk.as_ref()?.writer.failure().map(ToString::to_string)

@@ -57,7 +57,7 @@ mod sink;
 mod source;
 
 pub use broker::EmbeddedBroker;
-pub use error::{BrokerError, StoreError};
+pub use error::{BrokerError, StorageError};
 pub use handle::EmbeddedQueues;
 pub use limits::Limits;
 pub use sink::message_size;

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use pumphouse_contract::Headers;
 use pumphouse_contract::copy::names;
 
-use crate::error::StoreError;
+use crate::error::StorageError;
 use crate::limits::Limits;
 
 /// The bytes that each message counts in addition to its size, for the metadata of its rejection.
@@ -121,22 +121,22 @@ pub(crate) struct QuotaGuard {
 
 impl QuotaGuard {
     /// Checks the limit on the number of messages.
-    pub(crate) fn check_messages(&self, admission: Admission) -> Result<(), StoreError> {
+    pub(crate) fn check_messages(&self, admission: Admission) -> Result<(), StorageError> {
         let limit = self.quota.limits.messages;
         if admission.fits(self.queue.messages(), self.quota.total.messages(), limit) {
             Ok(())
         } else {
-            Err(StoreError::MessageShareUsed(limit))
+            Err(StorageError::MessageShareUsed(limit))
         }
     }
 
     /// Checks the limit on the bytes of a broker in memory.
-    pub(crate) fn check_memory(&self, admission: Admission) -> Result<(), StoreError> {
+    pub(crate) fn check_memory(&self, admission: Admission) -> Result<(), StorageError> {
         let limit = self.quota.limits.memory_bytes;
         if admission.fits(self.queue.bytes(), self.quota.total.bytes(), limit) {
             Ok(())
         } else {
-            Err(StoreError::MemoryShareUsed(limit))
+            Err(StorageError::MemoryShareUsed(limit))
         }
     }
 
@@ -180,7 +180,7 @@ mod tests {
         assert!(one.try_cache());
 
         let mut two = quota.count(&queue, 1, &Headers::new());
-        assert_eq!(two.check_messages(Admission::New), Err(StoreError::MessageShareUsed(3)));
+        assert_eq!(two.check_messages(Admission::New), Err(StorageError::MessageShareUsed(3)));
         assert!(!two.try_cache());
 
         drop((one, two));

@@ -7,7 +7,7 @@ use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Headers, Message, Outgoing, TextError, text_error};
 
 use crate::backend::Backend;
-use crate::error::{NO_SUCH_QUEUE, StoreError};
+use crate::error::{NO_SUCH_QUEUE, StorageError};
 use crate::limits::MAX_DELAY;
 use crate::queue::{NewMessage, Queue};
 use crate::quota::Admission;
@@ -32,11 +32,11 @@ impl QueueSink {
         self.backend.queues.get(&self.name).ok_or_else(missing)
     }
 
-    fn unavailable(&self, error: &StoreError) -> PublishError {
+    fn unavailable(&self, error: &StorageError) -> PublishError {
         PublishError::Unavailable(self.name.clone(), error.to_string())
     }
 
-    fn full(&self, queue: &Queue, admission: Admission, error: &StoreError) -> PublishError {
+    fn full(&self, queue: &Queue, admission: Admission, error: &StorageError) -> PublishError {
         if admission == Admission::LongCopy {
             // The caller tries again with a short description.
             return PublishError::CopyRefused(self.name.clone(), error.to_string());

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::backend::Backend;
-use crate::error::{NO_SUCH_QUEUE, StoreError};
+use crate::error::{NO_SUCH_QUEUE, StorageError};
 use crate::limits::{MAX_BATCH, MAX_DELAY, MAX_LEASE, MAX_WAIT};
 use crate::queue::Queue;
 use crate::queue::index::TakenMessage;
@@ -66,7 +66,7 @@ impl QueueSource {
         }
     }
 
-    fn unavailable(&self, error: &StoreError) -> ReceiveError {
+    fn unavailable(&self, error: &StorageError) -> ReceiveError {
         ReceiveError::Unavailable(self.name.clone(), error.to_string())
     }
 

@@ -1,9 +1,12 @@
 //! The store of a single host, in its state directory. Hosts that share a store use
 //! `pumphouse-postgres` instead.
 //!
-//! Handled messages, unfinished calls and binding states are in one SQLite file, and the index of
-//! dead letters is in another. A third has what tenants store. Locks are in memory, because no
-//! other process uses the directory.
+//! Three modules have a SQLite file each, so that they don't delay each other: `keys` for marks and
+//! binding states, `dead_letters` for the index, and `tenants` for what tenants store. `pauses` has
+//! plain files. Locks are in memory, because no other process uses the directory.
+//!
+//! These modules don't use each other. `transfer` reads all of them. Below them are `connection`,
+//! `error`, `space` and `time`.
 //!
 //! # Example
 //!
@@ -29,25 +32,24 @@
 //! # }
 //! ```
 
-mod binding_states;
-mod database;
+mod connection;
 mod dead_letters;
-mod locks;
+mod error;
+mod keys;
 mod pauses;
 mod space;
-mod sqlite;
-mod store;
 mod tenants;
+mod time;
 mod transfer;
-mod writer;
 
 use std::path::Path;
 use std::sync::Arc;
 
-pub use database::{DATABASE_FILE, StoreOpenError};
 pub use dead_letters::SqliteIndex;
+pub use error::StoreOpenError;
+pub use keys::SqliteKeyStore;
+pub use keys::database::DATABASE_FILE;
 use pumphouse_store::Store;
-pub use sqlite::SqliteKeyStore;
 pub use transfer::move_to;
 
 use crate::pauses::PauseFiles;
@@ -59,7 +61,7 @@ use crate::tenants::TenantDatabase;
 ///
 /// # Errors
 /// Fails if the directory can't be created, or if a file can't be opened, belongs to another
-/// program or was written by a newer version.
+/// program or was written by another version.
 pub fn open(directory: &Path) -> Result<Store, StoreOpenError> {
     open_with(directory, Some(directory))
 }

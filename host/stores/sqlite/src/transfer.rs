@@ -1,4 +1,4 @@
-//! Moves the state of a single host into a shared store.
+//! Moves the store of a single host into a shared one.
 
 use std::fs;
 use std::path::Path;
@@ -17,9 +17,10 @@ use pumphouse_store::versions::Versions;
 use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
-use crate::binding_states;
-use crate::database::{DATABASE_FILE, Database, describe};
 use crate::dead_letters::{self, Export};
+use crate::error::{describe, failure};
+use crate::keys::binding_states;
+use crate::keys::database::{DATABASE_FILE, Database};
 use crate::pauses::{self, PauseFiles};
 use crate::tenants::{self, TenantDatabase};
 
@@ -214,7 +215,8 @@ async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StoreError
     if !path.exists() {
         return Ok(0);
     }
-    let mut export = Export::open(path).map_err(|error| failure(path, describe(&error)))?;
+    let file = dead_letters::open_file(path).map_err(|error| failure(path, describe(&error)))?;
+    let mut export = Export::new(file);
     let mut entries = 0;
 
     loop {
@@ -256,8 +258,4 @@ fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {
         fs::rename(from.join(name), to.join(name))?;
     }
     Ok(())
-}
-
-fn failure(path: &Path, text: String) -> StoreError {
-    StoreError { location: path.display().to_string(), text }
 }

@@ -1,15 +1,13 @@
 //! The operations of the durable broker.
 //!
-//! Each operation has two parts: one writes to the store, and one updates the queue after the
+//! Each operation has two parts: one writes to the database, and one updates the queue after the
 //! commit. The writer thread runs both, so queues change in commit order, and an operation
 //! completes even if its caller stops waiting.
 
 mod codec;
+mod database;
 mod erase;
-mod files;
 mod lock;
-mod reserve;
-mod store;
 mod writer;
 mod writer_thread;
 
@@ -25,13 +23,13 @@ use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{Clock, Lease};
 use rusqlite::OptionalExtension;
 
-use crate::error::{BrokerError, StoreError};
+use crate::error::{BrokerError, StorageError};
 use crate::limits::MAX_PEEK_BYTES;
 use crate::queue::index::{Entry, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
 use crate::quota::{Admission, Quota, QuotaGuard};
-use store::{Insertion, Store};
+use database::{Database, Insertion};
 use writer::Writer;
 use writer_thread::Insert;
 
@@ -41,7 +39,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Opens the store in `directory` and loads its queues. Blocks.
+    /// Opens the database in `directory` and loads its queues. Blocks.
     pub(crate) fn open(
         directory: &Path,
         clock: Arc<dyn Clock>,
@@ -50,10 +48,11 @@ impl Disk {
         let unusable = |source| BrokerError::Directory { directory: directory.to_owned(), source };
         create_directory(directory).map_err(unusable)?;
         let lock = lock::lock_directory(directory)?;
-        let store = Store::open(directory)?;
-        let queues = load_queues(&store, clock.as_ref(), quota)
-            .map_err(|source| BrokerError::Open { path: store.path().to_owned(), source })?;
-        let writer = Writer::start(store, lock, Arc::clone(&clock)).map_err(unusable)?;
+        let database = Database::open(directory)?;
+        let queues = load_queues(&database, clock.as_ref(), quota).map_err(|source| {
+            BrokerError::Open { path: database.files.path().to_owned(), source }
+        })?;
+        let writer = Writer::start(database, lock, Arc::clone(&clock)).map_err(unusable)?;
         tracing::info!(folder = %directory.display(), "embedded broker started");
         Ok((Self { writer, clock }, queues))
     }
@@ -62,7 +61,7 @@ impl Disk {
         &self,
         queues: QueueMap,
         name: &str,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), StorageError> {
         let insert = Insert { bytes: 0, queue_bytes: 0, admission: Admission::New };
         let committed = self.writer.reserve_insert(insert).await?.commit(
             name.to_owned(),
@@ -77,7 +76,7 @@ impl Disk {
         queue: Arc<Queue>,
         new: NewMessage,
         mut quota: QuotaGuard,
-    ) -> Result<String, StoreError> {
+    ) -> Result<String, StorageError> {
         let queue_id = queue.id;
         let delayed_until = new.delay.map(|delay| self.clock.mono().plus(delay));
         let insert =
@@ -109,7 +108,7 @@ impl Disk {
         &self,
         queue: &Arc<Queue>,
         request: ReceiveRequest,
-    ) -> Result<Vec<TakenMessage>, StoreError> {
+    ) -> Result<Vec<TakenMessage>, StorageError> {
         // Check this even if the queue is empty, so that the subscription notices a failed broker.
         if let Some(failure) = self.writer.failure() {
             return Err(failure.clone());
@@ -165,7 +164,7 @@ impl Disk {
         queue: &Arc<Queue>,
         batch: &[Settlement],
         run_id: u32,
-    ) -> Result<Vec<SettleResult>, StoreError> {
+    ) -> Result<Vec<SettleResult>, StorageError> {
         let permit = self.writer.reserve().await?;
         let now = self.clock.mono();
         let wall = self.clock.wall();
@@ -207,7 +206,7 @@ impl Disk {
     pub(crate) async fn fetch(
         &self,
         batch: Vec<PeekedMessage>,
-    ) -> Result<Vec<PeekedMessage>, StoreError> {
+    ) -> Result<Vec<PeekedMessage>, StorageError> {
         let fetched = self.writer.reserve().await?.commit(
             batch,
             |batch, transaction| {
@@ -237,15 +236,19 @@ fn create_directory(directory: &Path) -> std::io::Result<()> {
     File::open(directory.join(".."))?.sync_all()
 }
 
-fn load_queues(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite::Result<QueueMap> {
+fn load_queues(
+    database: &Database,
+    clock: &dyn Clock,
+    quota: &Arc<Quota>,
+) -> rusqlite::Result<QueueMap> {
     let queues = QueueMap::default();
     let by_id: HashMap<i64, Arc<Queue>> =
-        store.queues()?.into_iter().map(|(id, name)| (id, queues.add(&name, id))).collect();
+        database.queues()?.into_iter().map(|(id, name)| (id, queues.add(&name, id))).collect();
 
     // Messages with the same ordering key share one copy of it.
     let mut keys: HashMap<Arc<str>, Arc<str>> = HashMap::new();
     let now = clock.mono();
-    store.for_each_message(clock.wall(), |row| {
+    database.for_each_message(clock.wall(), |row| {
         let Some(queue) = by_id.get(&row.queue) else { return };
         let origin = queues.origin_of(&row.headers);
         let usage = &origin.as_ref().unwrap_or(queue).usage;

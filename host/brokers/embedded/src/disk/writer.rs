@@ -7,11 +7,11 @@ use std::thread;
 use pumphouse_contract::Clock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use super::store::{Store, Transaction};
+use super::database::{Database, Transaction};
 use super::writer_thread::{
     Insert, MAX_QUEUED_OPERATIONS, Operation, Request, SharedFailure, WriterThread,
 };
-use crate::error::StoreError;
+use crate::error::StorageError;
 
 /// Maximum number of message bytes that wait for the writer.
 const MAX_QUEUED_BYTES: u32 = 64 << 20;
@@ -27,10 +27,14 @@ pub(crate) struct Writer {
 
 impl Writer {
     /// Starts the thread. Blocks while it creates the reserve file.
-    pub(super) fn start(store: Store, lock: File, clock: Arc<dyn Clock>) -> std::io::Result<Self> {
+    pub(super) fn start(
+        database: Database,
+        lock: File,
+        clock: Arc<dyn Clock>,
+    ) -> std::io::Result<Self> {
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_OPERATIONS);
         let failure = SharedFailure::default();
-        let writer = WriterThread::new(store, clock, Arc::clone(&failure))?;
+        let writer = WriterThread::new(database, clock, Arc::clone(&failure))?;
 
         thread::Builder::new()
             .name("broker-writer".to_owned())
@@ -41,27 +45,27 @@ impl Writer {
 
     /// Waits until the thread can accept an operation. Call it before changing a queue, so that the
     /// caller can't be cancelled between that change and sending the operation.
-    pub(super) async fn reserve(&self) -> Result<Permit<'_>, StoreError> {
+    pub(super) async fn reserve(&self) -> Result<Permit<'_>, StorageError> {
         let slot = self.sender.reserve().await.map_err(|_| self.closed_error())?;
         Ok(Permit { writer: self, slot, insert: None })
     }
 
     /// Like [`Self::reserve`], for an operation that adds a message or a queue. It fails if there
     /// is no space for it.
-    pub(super) async fn reserve_insert(&self, insert: Insert) -> Result<Permit<'_>, StoreError> {
+    pub(super) async fn reserve_insert(&self, insert: Insert) -> Result<Permit<'_>, StorageError> {
         let bytes = u32::try_from(insert.bytes).unwrap_or(u32::MAX).min(MAX_QUEUED_BYTES);
         let acquired = Arc::clone(&self.queued_bytes).acquire_many_owned(bytes).await;
         let queued_bytes = acquired.map_err(|_| self.closed_error())?;
         Ok(Permit { insert: Some((insert, queued_bytes)), ..self.reserve().await? })
     }
 
-    /// Why the store failed. `None` while it works.
-    pub(crate) fn failure(&self) -> Option<&StoreError> {
+    /// Why the database failed. `None` while it works.
+    pub(crate) fn failure(&self) -> Option<&StorageError> {
         self.failure.get()
     }
 
-    fn closed_error(&self) -> StoreError {
-        self.failure.get().cloned().unwrap_or(StoreError::Closed)
+    fn closed_error(&self) -> StorageError {
+        self.failure.get().cloned().unwrap_or(StorageError::Closed)
     }
 
     /// Completes the pending operations, closes the database and unlocks the directory.
@@ -92,8 +96,8 @@ impl Permit<'_> {
         self,
         data: D,
         write: impl Fn(&mut D, &mut Transaction<'_>) -> rusqlite::Result<T> + Send + 'static,
-        finish: impl FnOnce(D, Result<T, StoreError>) -> Result<R, StoreError> + Send + 'static,
-    ) -> Result<R, StoreError> {
+        finish: impl FnOnce(D, Result<T, StorageError>) -> Result<R, StorageError> + Send + 'static,
+    ) -> Result<R, StorageError> {
         let Self { writer, slot, insert } = self;
         let (reply, response) = oneshot::channel();
         let finish = move |data, result| drop(reply.send(finish(data, result)));
@@ -116,7 +120,7 @@ struct Steps<D, T, W, F> {
 impl<D: Send, T: Send, W, F> Operation for Steps<D, T, W, F>
 where
     W: Fn(&mut D, &mut Transaction<'_>) -> rusqlite::Result<T> + Send,
-    F: FnOnce(D, Result<T, StoreError>) + Send,
+    F: FnOnce(D, Result<T, StorageError>) + Send,
 {
     fn insert(&self) -> Option<Insert> {
         self.insert.as_ref().map(|(insert, _)| *insert)
@@ -127,8 +131,8 @@ where
         Ok(())
     }
 
-    fn finish(self: Box<Self>, committed: Result<(), StoreError>) {
+    fn finish(self: Box<Self>, committed: Result<(), StorageError>) {
         // A committed operation always has an output.
-        (self.finish)(self.data, committed.and(self.output.ok_or(StoreError::Closed)));
+        (self.finish)(self.data, committed.and(self.output.ok_or(StorageError::Closed)));
     }
 }

@@ -1,23 +1,22 @@
-//! The thread that writes to the store.
+//! The thread that writes to the database.
 //!
 //! It writes all waiting operations in one transaction and answers them after the commit. More
 //! operations arrive during a commit, so many callers share the cost of the next one.
 
 use std::fmt::Display;
 use std::fs::File;
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::{Clock, Mono};
+use pumphouse_disk::Reserve;
 use rusqlite::ErrorCode;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
+use super::database::{Database, RESERVE_BYTES, RESERVE_FILE, Transaction};
 use super::erase;
-use super::reserve::{self, SpaceReserve};
-use super::store::{Store, Transaction};
-use crate::error::StoreError;
+use crate::error::StorageError;
 use crate::quota::Admission;
 
 /// Maximum number of operations that wait for the writer, and maximum size of a transaction.
@@ -50,8 +49,8 @@ impl Insert {
     }
 }
 
-/// Why the store failed. Empty while it works.
-pub(super) type SharedFailure = Arc<OnceLock<StoreError>>;
+/// Why the database failed. Empty while it works.
+pub(super) type SharedFailure = Arc<OnceLock<StorageError>>;
 
 pub(super) enum Request {
     Commit(Box<dyn Operation>),
@@ -63,15 +62,15 @@ pub(super) enum Request {
 pub(super) trait Operation: Send {
     fn insert(&self) -> Option<Insert>;
     fn write(&mut self, transaction: &mut Transaction<'_>) -> rusqlite::Result<()>;
-    fn finish(self: Box<Self>, committed: Result<(), StoreError>);
+    fn finish(self: Box<Self>, committed: Result<(), StorageError>);
 }
 
 type Batch = Vec<Box<dyn Operation>>;
 
 pub(super) struct WriterThread {
-    store: Store,
+    database: Database,
     path: Arc<str>,
-    reserve: SpaceReserve,
+    reserve: Reserve,
     clock: Arc<dyn Clock>,
     failure: SharedFailure,
     /// When the disk was last found full. `None` if it has space.
@@ -85,16 +84,16 @@ pub(super) struct WriterThread {
 impl WriterThread {
     /// Blocks while it creates the reserve file.
     pub(super) fn new(
-        store: Store,
+        database: Database,
         clock: Arc<dyn Clock>,
         failure: SharedFailure,
     ) -> std::io::Result<Self> {
-        let path: Arc<str> = store.path().display().to_string().into();
-        let reserve = SpaceReserve::new(store.path().parent().unwrap_or(Path::new(".")));
+        let path: Arc<str> = database.files.path().display().to_string().into();
+        let reserve = Reserve::new(database.files.path().with_file_name(RESERVE_FILE));
         let timer = runtime::Builder::new_current_thread().enable_time().build()?;
 
         let mut writer = Self {
-            store,
+            database,
             path,
             reserve,
             clock,
@@ -103,7 +102,7 @@ impl WriterThread {
             erase_at: None,
             timer,
         };
-        if !writer.reserve.allocate() {
+        if !writer.reserve.occupy(RESERVE_BYTES) {
             writer.mark_full();
         }
         Ok(writer)
@@ -141,7 +140,7 @@ impl WriterThread {
 
     /// Waits until there are requests or it is time to erase. Returns false if no more can arrive.
     fn wait(&mut self, receiver: &mut mpsc::Receiver<Request>, into: &mut Vec<Request>) -> bool {
-        if !self.store.needs_erasing {
+        if !self.database.needs_erasing {
             return receiver.blocking_recv_many(into, MAX_QUEUED_OPERATIONS) > 0;
         }
 
@@ -157,11 +156,11 @@ impl WriterThread {
             return;
         }
 
-        let is_done = erase::step(&mut self.store);
+        let is_done = erase::step(&mut self.database);
         match self.check(is_done) {
             Some(false) => {}
             Some(true) => {
-                self.store.needs_erasing = false;
+                self.database.needs_erasing = false;
                 self.erase_at = None;
             }
             None => self.erase_at = None,
@@ -169,7 +168,7 @@ impl WriterThread {
     }
 
     fn can_erase(&mut self) -> bool {
-        if self.failure.get().is_some() || !self.store.is_in_place() {
+        if self.failure.get().is_some() || !self.database.files.is_in_place() {
             return false;
         }
 
@@ -180,12 +179,12 @@ impl WriterThread {
 
     /// Closes the database after emptying its log.
     fn close(mut self) {
-        if self.store.needs_erasing {
+        if self.database.needs_erasing {
             self.erase();
         }
 
         if self.failure.get().is_none()
-            && let Err(error) = self.store.truncate_wal()
+            && let Err(error) = self.database.truncate_wal()
         {
             tracing::warn!(%error, "broker file not closed cleanly");
         }
@@ -193,8 +192,8 @@ impl WriterThread {
 
     /// Writes a group of operations and answers each of them.
     fn commit(&mut self, batch: Batch) {
-        if self.failure.get().is_none() && !self.store.is_in_place() {
-            self.store.remove_wal();
+        if self.failure.get().is_none() && !self.database.files.is_in_place() {
+            self.database.files.remove_wal();
             self.fail("its file was deleted, emptied or replaced");
         }
 
@@ -249,13 +248,13 @@ impl WriterThread {
     }
 
     /// The space that stays free after an insert, or why it is refused.
-    fn free_after(&self, insert: Insert, free: usize) -> Result<usize, StoreError> {
+    fn free_after(&self, insert: Insert, free: usize) -> Result<usize, StorageError> {
         let is_full = self.last_found_full.is_some();
         match free.checked_sub(insert.disk_bytes()) {
             None => Err(self.disk_full_error()),
             Some(_) if is_full && insert.admission == Admission::New => Err(self.disk_full_error()),
             Some(left) if left < insert.admission.min_free(insert.queue_bytes) => {
-                Err(StoreError::DiskShareUsed)
+                Err(StorageError::DiskShareUsed)
             }
             Some(left) => Ok(left),
         }
@@ -281,14 +280,14 @@ impl WriterThread {
 
     fn free_bytes(&self) -> rusqlite::Result<usize> {
         let kept = if self.last_found_full.is_some() { MIN_FREE_BYTES } else { 0 };
-        Ok(self.store.space()?.free.saturating_sub(kept))
+        Ok(self.database.space()?.free.saturating_sub(kept))
     }
 
     /// Returns the log and all unused pages to the file system.
     fn reclaim(&mut self) -> rusqlite::Result<()> {
-        self.store.truncate_wal()?;
-        while self.store.shrink()? {}
-        self.store.truncate_wal()
+        self.database.truncate_wal()?;
+        while self.database.shrink()? {}
+        self.database.truncate_wal()
     }
 
     /// Shrinks a mostly unused database by one step. Returns whether it did.
@@ -296,14 +295,14 @@ impl WriterThread {
         if self.failure.get().is_some() {
             return false;
         }
-        let shrunk = self.store.space().and_then(|space| {
+        let shrunk = self.database.space().and_then(|space| {
             let min_unused = (space.free / 16).clamp(MIN_SHRINK_BYTES, MAX_SHRINK_BYTES);
-            Ok(space.unused > space.used.max(min_unused) && self.store.shrink()?)
+            Ok(space.unused > space.used.max(min_unused) && self.database.shrink()?)
         });
         self.check(shrunk).unwrap_or(false)
     }
 
-    /// Fails the store on any error but a full disk.
+    /// Fails the database on any error but a full disk.
     fn check<T>(&self, result: rusqlite::Result<T>) -> Option<T> {
         if let Err(error) = &result
             && !is_disk_full(error)
@@ -317,7 +316,7 @@ impl WriterThread {
     fn write_with_retry(&mut self, batch: &mut Batch) -> rusqlite::Result<()> {
         match self.write(batch) {
             Err(error) if is_disk_full(&error) => {
-                self.store.flush_wal()?;
+                self.database.flush_wal()?;
                 self.write(batch)
             }
             result => result,
@@ -325,7 +324,7 @@ impl WriterThread {
     }
 
     fn write(&mut self, batch: &mut Batch) -> rusqlite::Result<()> {
-        self.store
+        self.database
             .transaction(|transaction| batch.iter_mut().try_for_each(|op| op.write(transaction)))
     }
 
@@ -338,15 +337,15 @@ impl WriterThread {
     fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
         // Without the reserve, grow before another program takes the space. A log that can't be
         // emptied stops everything.
-        if self.last_found_full.is_some() && self.store.space()?.growth > 0 {
-            self.store.flush_wal()?;
+        if self.last_found_full.is_some() && self.database.space()?.growth > 0 {
+            self.database.flush_wal()?;
         }
-        self.store.checkpoint_if_due(self.clock.wall())
+        self.database.checkpoint_if_due(self.clock.wall())
     }
 
     fn mark_full(&mut self) {
         if self.last_found_full.is_none() {
-            tracing::warn!(store = %self.path, "disk full: embedded queues accept no messages");
+            tracing::warn!(database = %self.path, "disk full: embedded queues accept no messages");
         }
         self.last_found_full = Some(self.clock.mono());
         self.reserve.release();
@@ -361,23 +360,23 @@ impl WriterThread {
         self.last_found_full = Some(now);
 
         // Give space back only if that helps. Another program could take it, and settling needs it.
-        let space = self.store.space()?;
-        if space.free.saturating_add(space.unused + space.wal) < reserve::BYTES + MIN_FREE_BYTES {
+        let space = self.database.space()?;
+        if space.free.saturating_add(space.unused + space.wal) < RESERVE_BYTES + MIN_FREE_BYTES {
             return Ok(());
         }
-        if space.free < reserve::BYTES + MIN_FREE_BYTES {
+        if space.free < RESERVE_BYTES + MIN_FREE_BYTES {
             self.reclaim()?;
         }
 
-        if self.reserve.allocate() {
-            tracing::info!(store = %self.path, "embedded queues accept messages again");
+        if self.reserve.occupy(RESERVE_BYTES) {
+            tracing::info!(database = %self.path, "embedded queues accept messages again");
             self.last_found_full = None;
         }
         Ok(())
     }
 
-    fn disk_full_error(&self) -> StoreError {
-        StoreError::DiskFull(Arc::clone(&self.path))
+    fn disk_full_error(&self) -> StorageError {
+        StorageError::DiskFull(Arc::clone(&self.path))
     }
 
     /// Returns the remaining operations.
@@ -387,22 +386,22 @@ impl WriterThread {
         others
     }
 
-    /// Marks the store as failed. It accepts nothing from now on.
+    /// Marks the database as failed. It accepts nothing from now on.
     ///
     /// After a disk error, the state of the disk is unknown: a second sync can succeed although the
-    /// first one lost data. Only opening the store again shows what was saved.
-    fn fail(&self, error: impl Display) -> StoreError {
-        tracing::error!(store = %self.path, %error, "embedded broker failed: restart the host");
+    /// first one lost data. Only opening the database again shows what was saved.
+    fn fail(&self, error: impl Display) -> StorageError {
+        tracing::error!(database = %self.path, %error, "embedded broker failed: restart the host");
         let text: Arc<str> = error.to_string().into();
-        self.failure.get_or_init(|| StoreError::Failed(Arc::clone(&self.path), text)).clone()
+        self.failure.get_or_init(|| StorageError::Failed(Arc::clone(&self.path), text)).clone()
     }
 }
 
-fn refuse(batch: Batch, error: &StoreError) {
+fn refuse(batch: Batch, error: &StorageError) {
     batch.into_iter().for_each(|op| op.finish(Err(error.clone())));
 }
 
-/// Whether the disk was full. SQLite rolls the transaction back, and the store remains usable.
+/// Whether the disk was full. SQLite rolls the transaction back, and the database remains usable.
 fn is_disk_full(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::DiskFull)
 }

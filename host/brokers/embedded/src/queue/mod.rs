@@ -37,7 +37,7 @@ pub(crate) struct NewMessage {
 
 #[derive(Debug)]
 pub(crate) struct Queue {
-    /// The queue's id in the store. 0 in memory.
+    /// The queue's id in the database. 0 in memory.
     pub(crate) id: i64,
     /// The room that its messages and their dead letters use.
     pub(crate) usage: Arc<Usage>,

@@ -5,7 +5,7 @@ use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
 use pumphouse_contract::{Mono, Receipt};
 
 use super::index::{Index, LeaseError, Sequence};
-use crate::error::StoreError;
+use crate::error::StorageError;
 use crate::limits::MAX_DELAY;
 
 /// The content of a receipt. It identifies one delivery of one message.
@@ -46,8 +46,8 @@ impl From<LeaseError> for Failure {
     }
 }
 
-impl From<StoreError> for Failure {
-    fn from(error: StoreError) -> Self {
+impl From<StorageError> for Failure {
+    fn from(error: StorageError) -> Self {
         let kind = if error.is_full() { SettleFailure::Retry } else { SettleFailure::Refused };
         Self(kind, error.to_string())
     }
@@ -89,7 +89,7 @@ pub(crate) fn confirm(index: &mut Index, results: &[SettleResult], now: Mono) {
 }
 
 /// Marks the reserved deliveries as failed. Their leases continue.
-pub(crate) fn cancel(index: &mut Index, results: &mut [SettleResult], error: &StoreError) {
+pub(crate) fn cancel(index: &mut Index, results: &mut [SettleResult], error: &StorageError) {
     for result in results {
         if let Ok((sequence, _)) = *result {
             index.cancel_settle(sequence);
@@ -116,8 +116,8 @@ mod tests {
     #[test]
     fn settlements_are_retried_on_a_full_disk_but_not_on_a_failed_store() {
         let kind = |error| Failure::from(error).0;
-        assert_eq!(kind(StoreError::DiskFull("p".into())), SettleFailure::Retry);
-        assert_eq!(kind(StoreError::Failed("p".into(), "e".into())), SettleFailure::Refused);
-        assert_eq!(kind(StoreError::Closed), SettleFailure::Refused);
+        assert_eq!(kind(StorageError::DiskFull("p".into())), SettleFailure::Retry);
+        assert_eq!(kind(StorageError::Failed("p".into(), "e".into())), SettleFailure::Refused);
+        assert_eq!(kind(StorageError::Closed), SettleFailure::Refused);
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Action, Queues, ReceiveRequest, SettleFailure, Settlement};
+use pumphouse_disk::SchemaMismatch;
 use pumphouse_embedded::{BrokerError, EmbeddedQueues, Limits};
 
 use crate::support::*;
@@ -223,7 +224,10 @@ async fn a_store_of_a_newer_version_is_refused_and_left_alone() {
     };
     set_version(99);
     let error = expect_open_error(directory.path()).await;
-    assert!(matches!(error, BrokerError::Newer { found: 99, supported: 1, .. }), "{error}");
+    assert!(
+        matches!(error, BrokerError::Schema { mismatch: SchemaMismatch::Newer(99), .. }),
+        "{error}"
+    );
     assert!(error.to_string().contains("newer"), "{error}");
     set_version(1);
     let broker = EmbeddedQueues::open(directory.path(), queue.clock).await.unwrap();

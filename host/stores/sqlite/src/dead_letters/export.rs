@@ -1,12 +1,9 @@
 //! Reads the whole index, to move it into a shared store.
 
-use std::path::Path;
-
 use pumphouse_store::dead_letters::{StoredLetter, stored_size};
 use rusqlite::{Connection, Result};
 
 use super::rows::{read_entry, read_letter};
-use super::schema;
 
 /// A page ends after this many letters, or when it has this many bytes.
 const MAX_LETTERS: usize = 500;
@@ -23,8 +20,8 @@ pub(crate) struct Export {
 }
 
 impl Export {
-    pub(crate) fn open(path: &Path) -> Result<Self> {
-        Ok(Self { connection: schema::connect(path)?, last_sequence: 0 })
+    pub(crate) fn new(connection: Connection) -> Self {
+        Self { connection, last_sequence: 0 }
     }
 
     /// Returns an empty page at the end.

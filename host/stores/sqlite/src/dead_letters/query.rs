@@ -7,8 +7,8 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
 use serde_json::json;
 
-use super::rows::{from_sql, read_entry, read_position};
-use crate::store::to_sql;
+use super::rows::{read_entry, read_position};
+use crate::time::{from_sql, to_sql};
 
 const SELECT_COUNTS: &str = "
     SELECT destination, state, count(*), min(rejected_at) FROM entries INDEXED BY entries_by_group

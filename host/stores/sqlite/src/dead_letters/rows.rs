@@ -1,14 +1,14 @@
 //! Reads and writes the rows of single dead letters.
 
+use pumphouse_contract::Message;
 use pumphouse_contract::ordering_key::{abbreviate, is_long};
-use pumphouse_contract::{Message, Timestamp};
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryState, Stored, is_job_share, stored_size,
 };
 use rusqlite::types::Type;
 use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
 
-use crate::store::to_sql;
+use crate::time::{from_sql, to_sql};
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
@@ -154,8 +154,4 @@ pub(super) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
     };
     let is_own = row.get::<_, Option<String>>("tenant")?.is_some_and(|share| !is_job_share(&share));
     Ok(DeadLetter { entry, message, is_own })
-}
-
-pub(super) fn from_sql(millis: i64) -> Timestamp {
-    Timestamp(millis.unsigned_abs())
 }

@@ -11,13 +11,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::store::{StoreError, StoreResult};
-use rusqlite::{Connection, Error, Result, ffi};
+use pumphouse_contract::store::StoreResult;
+use pumphouse_disk::Schema;
+use rusqlite::{Connection, Result, ffi};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::database::describe;
+use crate::connection::{connect, sqlite_error};
+use crate::error::{describe, failure};
 use crate::space::has_spare_room;
 
 pub(crate) const FILE: &str = "tenants.db";
@@ -29,16 +31,7 @@ const SETTINGS: &str = "
     PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216;";
 
-/// The n-th migration leads to schema version n. Add new ones at the end, and never change old
-/// ones.
-const MIGRATIONS: &[&str] = &[
-    include_str!("1_tokens.sql"),
-    include_str!("2_versions.sql"),
-    include_str!("3_values.sql"),
-    include_str!("4_logs.sql"),
-    include_str!("5_timeline.sql"),
-    include_str!("6_token_expiry.sql"),
-];
+const SCHEMA: Schema = Schema { application_id: 0, version: 6, tables: include_str!("schema.sql") };
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {
@@ -61,7 +54,7 @@ impl TenantDatabase {
         self.run(move |sql| {
             if !path.parent().is_none_or(has_spare_room) {
                 let text = "the disk is nearly full".to_owned();
-                return Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), Some(text)));
+                return Err(sqlite_error(ffi::SQLITE_FULL, Some(text)));
             }
             request(sql)
         })
@@ -76,7 +69,8 @@ impl TenantDatabase {
             let mut open = self.connection.clone().lock_owned().await;
             let path = self.path.clone();
             let work = move || -> Result<T> {
-                let mut connection = open.take().map_or_else(|| connect(&path), Ok)?;
+                let mut connection =
+                    open.take().map_or_else(|| connect(&path, SETTINGS, &SCHEMA), Ok)?;
                 let answer = request(&mut connection)?;
                 *open = Some(connection);
                 Ok(answer)
@@ -91,26 +85,7 @@ impl TenantDatabase {
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => format!("no answer within {} s", REQUEST_TIMEOUT.as_secs()),
             };
-            Err(StoreError { location: self.path.display().to_string(), text })
+            Err(failure(&self.path, text))
         })
     }
-}
-
-fn connect(path: &Path) -> Result<Connection> {
-    let mut connection = Connection::open(path)?;
-    connection.execute_batch(SETTINGS)?;
-
-    let found: u32 = connection.query_row("PRAGMA user_version", [], |row| row.get(0))?;
-    if found as usize > MIGRATIONS.len() {
-        let text = "a newer version wrote the file; upgrade pumphouse";
-        return Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_ERROR), Some(text.into())));
-    }
-
-    for (version, migration) in (1..).zip(MIGRATIONS).filter(|(version, _)| *version > found) {
-        let transaction = connection.transaction()?;
-        transaction.execute_batch(migration)?;
-        transaction.pragma_update(None, "user_version", version)?;
-        transaction.commit()?;
-    }
-    Ok(connection)
 }

@@ -1,7 +1,6 @@
 //! The last hour of a single host. Each start uses a new host id, so rows still need adding up.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
@@ -13,7 +12,7 @@ use rusqlite::{Connection, Result, Row, params};
 use serde_json::json;
 
 use super::TenantDatabase;
-use crate::sqlite::after;
+use crate::time::now;
 
 const INSERT: &str = "INSERT OR IGNORE INTO timeline VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
 const DELETE_OLD: [&str; 2] =
@@ -76,10 +75,6 @@ impl Timeline for TenantDatabase {
             select.query_map(params![tenant, MAX_DEPLOYMENTS], read_deployment)?.collect()
         })
     }
-}
-
-fn now() -> Timestamp {
-    after(Duration::ZERO)
 }
 
 fn add(sql: &mut Connection, host: i64, rows: &[MinuteRow]) -> Result<()> {

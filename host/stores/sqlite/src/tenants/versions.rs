@@ -1,7 +1,6 @@
 //! The histories and components of a single host's handlers.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::versions::{
@@ -12,7 +11,7 @@ use rusqlite::{Error, OptionalExtension, Result, Row, params};
 use serde_json::{from_str, json};
 
 use super::TenantDatabase;
-use crate::sqlite::after;
+use crate::time::now;
 
 const SELECT_NUMBER: &str = "SELECT coalesce(max(number), 0) FROM histories WHERE handler = ?";
 
@@ -140,7 +139,7 @@ impl Versions for TenantDatabase {
 }
 
 fn snapshot<T>(value: T) -> Snapshot<T> {
-    Snapshot { value, now: after(Duration::ZERO) }
+    Snapshot { value, now: now() }
 }
 
 fn read_history(row: &Row<'_>) -> Result<History> {

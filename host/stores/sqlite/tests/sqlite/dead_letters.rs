@@ -28,19 +28,17 @@ fn any_lock() -> KeyLock {
 }
 
 #[tokio::test]
-async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refused() {
+async fn an_index_of_another_version_is_refused_and_keeps_its_entries() {
     let folder = tempfile::tempdir().unwrap();
     let open = || SqliteIndex::open(Some(folder.path())).unwrap();
     let letters = vec![letter("a", 1), letter("b", 2)];
     open().add(&any_lock(), None, letters.clone()).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
-    let downgrade = "
-        DROP INDEX entries_by_group; DROP INDEX entries_by_destination; PRAGMA user_version = 1;
-        ALTER TABLE entries DROP group_id; ALTER TABLE entries DROP cause_hash;
-        ALTER TABLE messages DROP long_key;";
-    file.execute_batch(downgrade).unwrap();
+    file.execute_batch("PRAGMA user_version = 3").unwrap();
+    assert!(open().counts().await.unwrap_err().text.contains("an older pumphouse"));
 
+    file.execute_batch("PRAGMA user_version = 4").unwrap();
     let filter = Filter { group: Some(letters[0].entry.group_id()), ..Filter::default() };
     let query = Query { filter, configured: vec!["sqs dead".into()] };
     assert_eq!(open().groups(query).await.unwrap()[0].count, 2);
@@ -61,7 +59,7 @@ async fn a_long_key_in_an_older_index_stays_whole_in_its_message() {
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
         UPDATE entries SET ordering_key = (SELECT long_key FROM messages);
-        ALTER TABLE messages DROP long_key; PRAGMA user_version = 3;";
+        UPDATE messages SET long_key = NULL;";
     file.execute_batch(downgrade).unwrap();
 
     assert_eq!(open().get("a".into()).await.unwrap(), Some(letter));

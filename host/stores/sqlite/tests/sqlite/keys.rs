@@ -6,6 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::Message;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{Change, Key, KeyKind, KeyStore};
+use pumphouse_disk::SchemaMismatch;
 use pumphouse_sqlite::{DATABASE_FILE, SqliteKeyStore, StoreOpenError};
 use rusqlite::Connection;
 
@@ -27,9 +28,9 @@ fn connect_directly(directory: &Path) -> Connection {
 #[tokio::test]
 async fn c_17_an_unfinished_call_outlives_a_killed_host_for_14_days() {
     let (directory, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
     let message = suspect();
-    commit(&state, &message, Change::UnfinishedCalls(1)).await.unwrap();
+    commit(&keys, &message, Change::UnfinishedCalls(1)).await.unwrap();
     for file in [DATABASE_FILE.to_owned(), format!("{DATABASE_FILE}-wal")] {
         std::fs::copy(directory.path().join(&file), copy.path().join(&file)).unwrap();
     }
@@ -50,9 +51,9 @@ async fn c_17_an_unfinished_call_outlives_a_killed_host_for_14_days() {
 #[tokio::test]
 async fn s_5_marks_outlive_the_host() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
-    mark(&state, "m-1").await.unwrap();
-    state.close().await;
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    mark(&keys, "m-1").await.unwrap();
+    keys.close().await;
     let reopened = SqliteKeyStore::open(Some(directory.path())).unwrap();
     assert!(is_handled(&reopened, "m-1").await);
 }
@@ -60,19 +61,19 @@ async fn s_5_marks_outlive_the_host() {
 #[tokio::test]
 async fn expired_binding_states_mean_nothing_and_a_write_removes_them() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
     let (message, due) = (message(), BindingState::DueIn(Duration::ZERO));
     for handler in ["acme/billing", "acme/shipping"] {
-        state.save(&message, handler, BindingState::Done).await.unwrap();
+        keys.save(&message, handler, BindingState::Done).await.unwrap();
     }
 
     let other = connect_directly(directory.path());
     other.execute("UPDATE binding_states SET until = 0", []).unwrap();
-    assert!(state.load(&message).await.unwrap().is_empty());
-    assert!(state.handlers(&message.scope).await.unwrap().is_empty());
+    assert!(keys.load(&message).await.unwrap().is_empty());
+    assert!(keys.handlers(&message.scope).await.unwrap().is_empty());
 
-    state.save(&message, "acme/billing", due).await.unwrap();
-    assert_eq!(state.load(&message).await.unwrap(), [("acme/billing".to_owned(), due)].into());
+    keys.save(&message, "acme/billing", due).await.unwrap();
+    assert_eq!(keys.load(&message).await.unwrap(), [("acme/billing".to_owned(), due)].into());
     assert_eq!(other.query_row("SELECT count(*) FROM binding_states", [], |row| row.get(0)), Ok(1));
 }
 
@@ -80,29 +81,29 @@ async fn expired_binding_states_mean_nothing_and_a_write_removes_them() {
 #[tokio::test]
 async fn s_5_commits_fail_while_the_store_is_locked() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
     let other = connect_directly(directory.path());
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
-    let error = mark(&state, "m-1").await.unwrap_err();
+    let error = mark(&keys, "m-1").await.unwrap_err();
     assert!(error.to_string().contains("locked"), "{error}");
     other.execute_batch("ROLLBACK").unwrap();
-    assert!(!is_handled(&state, "m-1").await);
-    mark(&state, "m-1").await.unwrap();
-    assert!(is_handled(&state, "m-1").await);
+    assert!(!is_handled(&keys, "m-1").await);
+    mark(&keys, "m-1").await.unwrap();
+    assert!(is_handled(&keys, "m-1").await);
 }
 
 /// The store waits for a lock that this runtime's only thread releases.
 #[tokio::test(flavor = "current_thread")]
 async fn a_store_that_waits_does_not_block_the_runtime() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
     let other = connect_directly(directory.path());
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     let release = async {
         tokio::time::sleep(Duration::from_millis(100)).await;
         other.execute_batch("ROLLBACK").unwrap();
     };
-    let (stored, ()) = tokio::join!(mark(&state, "m-1"), release);
+    let (stored, ()) = tokio::join!(mark(&keys, "m-1"), release);
     stored.unwrap();
 }
 
@@ -110,9 +111,9 @@ async fn a_store_that_waits_does_not_block_the_runtime() {
 #[tokio::test]
 async fn s_5_reads_and_checks_fail_if_the_store_is_broken() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
     connect_directly(directory.path()).execute_batch("DROP TABLE marks").unwrap();
-    for error in [state.lock(&key("m-1")).await.unwrap_err(), state.check().await.unwrap_err()] {
+    for error in [keys.lock(&key("m-1")).await.unwrap_err(), keys.check().await.unwrap_err()] {
         assert!(error.location.ends_with(DATABASE_FILE), "{error}");
         assert!(error.text.contains("marks"), "{error}");
     }
@@ -121,10 +122,10 @@ async fn s_5_reads_and_checks_fail_if_the_store_is_broken() {
 #[tokio::test]
 async fn a_closed_store_answers_with_an_error() {
     let directory = tempfile::tempdir().unwrap();
-    let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
-    state.close().await;
-    state.close().await;
-    let error = mark(&state, "m-1").await.unwrap_err();
+    let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
+    keys.close().await;
+    keys.close().await;
+    let error = mark(&keys, "m-1").await.unwrap_err();
     assert!(error.text.contains("closed"), "{error}");
     assert!(
         !directory.path().join(format!("{DATABASE_FILE}-wal")).exists(),
@@ -132,46 +133,27 @@ async fn a_closed_store_answers_with_an_error() {
     );
 }
 
-#[tokio::test]
-async fn a_store_of_the_first_version_is_migrated() {
-    let directory = tempfile::tempdir().unwrap();
-    connect_directly(directory.path())
-        .execute_batch(
-            "CREATE TABLE marks (
-                scope TEXT NOT NULL,
-                key TEXT NOT NULL,
-                until INTEGER NOT NULL,
-                PRIMARY KEY (scope, key)
-            ) STRICT, WITHOUT ROWID;
-            CREATE INDEX marks_by_until ON marks (until);
-            INSERT INTO marks VALUES ('acme/orders/acme/orders', 'm-1', 1 << 60);
-            PRAGMA application_id = 0x50554d50;
-            PRAGMA user_version = 1;",
-        )
-        .unwrap();
-    for calls in [0, 1] {
-        let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
-        assert!(is_handled(&state, "m-1").await);
-        assert_eq!(state.unfinished_calls(&suspect()).await.unwrap(), calls);
-        commit(&state, &suspect(), Change::UnfinishedCalls(1)).await.unwrap();
-        state.save(&message(), "acme/billing", BindingState::Done).await.unwrap();
-        state.close().await;
-    }
-}
-
 #[test]
-fn a_store_of_a_later_version_is_refused_and_left_alone() {
-    let directory = tempfile::tempdir().unwrap();
-    drop(SqliteKeyStore::open(Some(directory.path())).unwrap());
-    connect_directly(directory.path()).pragma_update(None, "user_version", 7).unwrap();
-    let error = SqliteKeyStore::open(Some(directory.path())).unwrap_err();
-    let text = error.to_string();
-    assert!(matches!(error, StoreOpenError::Newer { found: 7, supported: 4, .. }), "{text}");
-    assert!(text.contains("schema version 7") && text.contains(DATABASE_FILE), "{text}");
-    let version: i64 = connect_directly(directory.path())
-        .pragma_query_value(None, "user_version", |row| row.get(0))
-        .unwrap();
-    assert_eq!(version, 7);
+fn a_store_of_another_version_is_refused_and_left_alone() {
+    for (found, expected) in [(3, SchemaMismatch::Older(3)), (7, SchemaMismatch::Newer(7))] {
+        let directory = tempfile::tempdir().unwrap();
+        drop(SqliteKeyStore::open(Some(directory.path())).unwrap());
+        connect_directly(directory.path()).pragma_update(None, "user_version", found).unwrap();
+        let error = SqliteKeyStore::open(Some(directory.path())).unwrap_err();
+        let text = error.to_string();
+        assert!(
+            matches!(error, StoreOpenError::Schema { mismatch, .. } if mismatch == expected),
+            "{text}"
+        );
+        assert!(
+            text.contains(&format!("schema version {found}")) && text.contains(DATABASE_FILE),
+            "{text}"
+        );
+        let version: i64 = connect_directly(directory.path())
+            .pragma_query_value(None, "user_version", |row| row.get(0))
+            .unwrap();
+        assert_eq!(version, found);
+    }
 }
 
 #[test]
@@ -179,7 +161,10 @@ fn a_foreign_database_or_an_unusable_directory_is_refused() {
     let foreign = tempfile::tempdir().unwrap();
     connect_directly(foreign.path()).execute_batch("CREATE TABLE notes (text)").unwrap();
     let error = SqliteKeyStore::open(Some(foreign.path())).unwrap_err();
-    assert!(matches!(error, StoreOpenError::Foreign { .. }), "{error}");
+    assert!(
+        matches!(error, StoreOpenError::Schema { mismatch: SchemaMismatch::Foreign, .. }),
+        "{error}"
+    );
 
     let file = tempfile::NamedTempFile::new().unwrap();
     let error = SqliteKeyStore::open(Some(&file.path().join("below"))).unwrap_err();

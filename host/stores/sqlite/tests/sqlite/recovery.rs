@@ -31,7 +31,7 @@ impl Write for Log {
 /// A store with access to its file.
 struct Fixture {
     directory: tempfile::TempDir,
-    state: SqliteKeyStore,
+    keys: SqliteKeyStore,
 }
 
 impl Fixture {
@@ -40,18 +40,18 @@ impl Fixture {
         static SUBSCRIBER: Once = Once::new();
         SUBSCRIBER.call_once(|| tracing_subscriber::fmt().with_writer(|| Log).init());
         let directory = tempfile::tempdir().unwrap();
-        let state = SqliteKeyStore::open(Some(directory.path())).unwrap();
-        let store = Self { directory, state };
+        let keys = SqliteKeyStore::open(Some(directory.path())).unwrap();
+        let store = Self { directory, keys };
         store.commit("m-1").await;
         store
     }
 
     async fn commit(&self, name: &str) {
-        mark(&self.state, name).await.unwrap();
+        mark(&self.keys, name).await.unwrap();
     }
 
     async fn seen(&self, name: &str) -> bool {
-        is_handled(&self.state, name).await
+        is_handled(&self.keys, name).await
     }
 
     fn file(&self) -> PathBuf {
@@ -60,10 +60,10 @@ impl Fixture {
 
     /// Stops the host, changes its files and starts it again.
     async fn restart(self, change: impl FnOnce(&Path)) -> Self {
-        self.state.close().await;
+        self.keys.close().await;
         change(&self.file());
-        let state = SqliteKeyStore::open(Some(self.directory.path())).unwrap();
-        Self { state, ..self }
+        let keys = SqliteKeyStore::open(Some(self.directory.path())).unwrap();
+        Self { keys, ..self }
     }
 
     /// Makes a backup with SQLite while the store is in use.
@@ -75,7 +75,7 @@ impl Fixture {
     }
 
     async fn expect_check_failure(&self) -> String {
-        self.state.check().await.unwrap_err().to_string()
+        self.keys.check().await.unwrap_err().to_string()
     }
 
     /// Number of warnings about a lost store.

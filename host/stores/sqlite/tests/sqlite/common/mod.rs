@@ -9,19 +9,19 @@ pub(crate) fn key(name: &str) -> Key {
 }
 
 pub(crate) async fn commit(
-    state: &dyn KeyStore,
+    keys: &dyn KeyStore,
     key: &Key,
     change: Change,
 ) -> Result<(), StoreError> {
-    let LockResult::Granted(lock) = state.lock(key).await? else { unreachable!("no lock") };
-    assert_eq!(state.commit(&lock, change).await?, CommitResult::Stored);
+    let LockResult::Granted(lock) = keys.lock(key).await? else { unreachable!("no lock") };
+    assert_eq!(keys.commit(&lock, change).await?, CommitResult::Stored);
     Ok(())
 }
 
-pub(crate) async fn mark(state: &dyn KeyStore, name: &str) -> Result<(), StoreError> {
-    commit(state, &key(name), Change::Mark(Duration::from_hours(1))).await
+pub(crate) async fn mark(keys: &dyn KeyStore, name: &str) -> Result<(), StoreError> {
+    commit(keys, &key(name), Change::Mark(Duration::from_hours(1))).await
 }
 
-pub(crate) async fn is_handled(state: &dyn KeyStore, name: &str) -> bool {
-    matches!(state.lock(&key(name)).await.unwrap(), LockResult::Handled)
+pub(crate) async fn is_handled(keys: &dyn KeyStore, name: &str) -> bool {
+    matches!(keys.lock(&key(name)).await.unwrap(), LockResult::Handled)
 }

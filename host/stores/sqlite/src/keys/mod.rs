@@ -1,24 +1,34 @@
 //! The locks, handled messages, unfinished calls and binding states of a single host.
+//!
+//! From the top down: this file sends requests to the thread in `writer`. That runs them on
+//! `tables`, which uses `database` to open the file, and to open it again after an error.
+
+pub(crate) mod binding_states;
+pub(crate) mod database;
+mod locks;
+mod tables;
+mod writer;
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey};
 use pumphouse_contract::store::{
     Change, CommitResult, IdHash, Key, KeyKind, KeyLock, KeyStore, LockResult, StoreError,
     StoreResult,
 };
+use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::binding_states::{SavedState, States, unused_key};
-use crate::database::StoreOpenError;
-use crate::locks::Locks;
-use crate::store::{Store, Write};
-use crate::writer::{self, MAX_QUEUED_REQUESTS, Request};
+use self::binding_states::{SavedState, States, unused_key};
+use self::locks::Locks;
+use self::tables::{Tables, Write};
+use self::writer::{MAX_QUEUED_REQUESTS, Request};
+use crate::error::StoreOpenError;
+use crate::time::{after, now};
 
 /// Maximum time for an answer. After that, the request fails.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -51,12 +61,12 @@ impl SqliteKeyStore {
     /// # Errors
     /// Those of [`open`](crate::open).
     pub fn open(directory: Option<&Path>) -> Result<Self, StoreOpenError> {
-        let store = directory.map_or_else(Store::temporary, Store::open)?;
-        let file = store.path().to_owned();
+        let tables = directory.map_or_else(Tables::temporary, Tables::open)?;
+        let file = tables.path().to_owned();
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_REQUESTS);
         std::thread::Builder::new()
-            .name("pumphouse-state".to_owned())
-            .spawn(move || writer::run(store, receiver))
+            .name("pumphouse-keys".to_owned())
+            .spawn(move || writer::run(tables, receiver))
             .map_err(|source| StoreOpenError::Thread { path: file.clone(), source })?;
 
         Ok(Self {
@@ -80,6 +90,17 @@ impl SqliteKeyStore {
         if tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.is_err() {
             tracing::warn!(path = %self.path, "store not closed in time");
         }
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&mut Tables) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        self.send(|reply| Request::Read(Box::new(|tables| _ = reply.send(read(tables))))).await
+    }
+
+    async fn write(&self, write: Write) -> Result<(), StoreError> {
+        self.send(|reply| Request::Write(write, reply)).await
     }
 
     async fn send<T>(
@@ -107,11 +128,12 @@ impl KeyStore for SqliteKeyStore {
         Box::pin(async {
             // Lock before reading the mark: the previous holder may be committing it.
             let Some(lock) = self.locks.acquire(key) else { return Ok(LockResult::Busy) };
-            let is_handled = key.kind == KeyKind::Deduplication
-                && self
-                    .send(|reply| Request::Seen(key.clone(), after(Duration::ZERO), reply))
-                    .await?;
+            if key.kind != KeyKind::Deduplication {
+                return Ok(LockResult::Granted(lock));
+            }
 
+            let (key, now) = (key.clone(), now());
+            let is_handled = self.read(move |tables| tables.seen(&key, now)).await?;
             Ok(if is_handled { LockResult::Handled } else { LockResult::Granted(lock) })
         })
     }
@@ -127,7 +149,7 @@ impl KeyStore for SqliteKeyStore {
                 Change::Mark(ttl) => Write::Mark(lock.key().clone(), after(ttl)),
                 Change::UnfinishedCalls(calls) => Write::UnfinishedCalls(lock.key().clone(), calls),
             };
-            self.send(|reply| Request::Write(write, reply)).await?;
+            self.write(write).await?;
 
             if matches!(change, Change::Mark(_)) {
                 self.locks.release(lock.key(), lock.token());
@@ -138,26 +160,25 @@ impl KeyStore for SqliteKeyStore {
 
     fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
         Box::pin(async move {
-            let now = after(Duration::ZERO);
-            if let Some(first) =
-                self.send(|reply| Request::FirstId(key.clone(), now, reply)).await?
-            {
+            let (wanted, now) = (key.clone(), now());
+            if let Some(first) = self.read(move |tables| tables.first_id(&wanted, now)).await? {
                 return Ok(first);
             }
 
             let write = Write::FirstId(key.clone(), id, after(ttl));
-            self.send(|reply| Request::Write(write, reply)).await.map(|()| id)
+            self.write(write).await.map(|()| id)
         })
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
-        Box::pin(self.send(move |reply| Request::UnfinishedCalls(key.clone(), reply)))
+        let key = key.clone();
+        Box::pin(self.read(move |tables| tables.unfinished_calls(&key)))
     }
 
     /// Also opens the database again if its file was replaced.
     fn check(&self) -> StoreResult<'_, ()> {
         Box::pin(async {
-            self.send(Request::Check).await?;
+            self.read(Tables::check).await?;
             self.has_failed.store(false, Ordering::Relaxed);
             Ok(())
         })
@@ -172,7 +193,7 @@ impl KeyStore for SqliteKeyStore {
     fn flush(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if self.needs_flush.load(Ordering::Relaxed) {
-                let last = self.send(|reply| Request::Write(Write::Forget(unused_key()), reply));
+                let last = self.write(Write::Forget(unused_key()));
                 let _ = tokio::time::timeout(FLUSH_TIMEOUT, last).await;
             }
         })
@@ -181,7 +202,9 @@ impl KeyStore for SqliteKeyStore {
 
 impl BindingStates for SqliteKeyStore {
     fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, States> {
-        Box::pin(self.send(|reply| Request::BindingStates(key.clone(), reply)))
+        let key = key.clone();
+        let load = move |sql: &mut Connection| binding_states::load(sql, &key);
+        Box::pin(self.read(|tables| tables.with_connection(load)))
     }
 
     fn save<'a>(
@@ -191,7 +214,7 @@ impl BindingStates for SqliteKeyStore {
         state: BindingState,
     ) -> StoreResult<'a, ()> {
         let saved = SavedState { key: key.clone(), handler: handler.to_owned(), state };
-        Box::pin(self.send(|reply| Request::Write(Write::BindingState(saved), reply)))
+        Box::pin(self.write(Write::BindingState(saved)))
     }
 
     fn forget(&self, key: MessageKey) {
@@ -200,12 +223,8 @@ impl BindingStates for SqliteKeyStore {
     }
 
     fn handlers<'a>(&'a self, scope: &'a str) -> StoreResult<'a, Vec<String>> {
-        Box::pin(self.send(|reply| Request::Handlers(scope.to_owned(), reply)))
+        let scope = scope.to_owned();
+        let find = move |sql: &mut Connection| binding_states::handlers(sql, &scope);
+        Box::pin(self.read(|tables| tables.with_connection(find)))
     }
-}
-
-/// The time at which this duration ends, if it starts now.
-pub(crate) fn after(duration: Duration) -> Timestamp {
-    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    Timestamp(now.saturating_add(duration).as_millis().try_into().unwrap_or(u64::MAX))
 }

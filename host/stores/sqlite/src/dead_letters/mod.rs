@@ -3,19 +3,19 @@
 mod export;
 mod query;
 mod rows;
-mod schema;
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{BoxFuture, StoreError};
+use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::KeyLock;
+use pumphouse_disk::Schema;
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
     Query, Stored, StoredLetter, job_share, room_in_share, stored_size,
 };
-use rusqlite::{Connection, Error, OpenFlags, OptionalExtension, Result, params};
+use rusqlite::{Connection, OpenFlags, OptionalExtension, Result, params};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -24,7 +24,8 @@ pub(crate) use self::export::Export;
 use self::rows::{
     erase_unneeded, insert_entry, insert_message, read_known, read_letter, read_stored,
 };
-use crate::database::{StoreOpenError, describe};
+use crate::connection::{connect, truncate_log};
+use crate::error::{StoreOpenError, describe, failure};
 use crate::space::Space;
 
 pub(crate) const FILE: &str = "dead-letters.db";
@@ -34,15 +35,21 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
+/// A commit survives a crash of the process. A power failure may undo it; an entry may then be
+/// redriven twice. Deleted messages are overwritten, and the file shrinks.
+const SETTINGS: &str = "
+    PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON;
+    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
+    PRAGMA foreign_keys = ON;";
+
+const SCHEMA: Schema = Schema { application_id: 0, version: 4, tables: include_str!("schema.sql") };
+
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
 /// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they
 /// aren't redriven again.
 const PURGE: &str =
     "DELETE FROM entries WHERE state != 1 AND seen_at < unixepoch('now', '-31 days')";
-
-/// The write-ahead log has old versions of pages.
-const TRUNCATE_LOG: &str = "PRAGMA wal_checkpoint(TRUNCATE)";
 
 /// The bytes of one tenant's rejections, and of all. The shares of jobs begin with a slash.
 const SELECT_SHARES: &str = "
@@ -176,7 +183,7 @@ impl SqliteIndex {
                 Ok(Some(Err(error))) => describe(&error),
                 Ok(None) | Err(_) => "no answer within 30 s".to_owned(),
             };
-            Err(StoreError { location: self.path.display().to_string(), text })
+            Err(failure(&self.path, text))
         })
     }
 }
@@ -337,8 +344,7 @@ impl Database {
     /// Runs `work` in a transaction. Closes the file after an error, because an operator may delete
     /// or repair it.
     fn transaction<T>(&mut self, work: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
-        let mut connection =
-            self.connection.take().map_or_else(|| schema::connect(&self.path), Ok)?;
+        let mut connection = self.connection.take().map_or_else(|| open_file(&self.path), Ok)?;
         let result = self.commit(&mut connection, work);
         // Closing a temporary database would delete it.
         self.connection =
@@ -417,10 +423,6 @@ impl Database {
     }
 }
 
-fn truncate_log(connection: &Connection) -> Result<()> {
-    if connection.query_row(TRUNCATE_LOG, [], |row| row.get("busy"))? {
-        let error = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_BUSY);
-        return Err(Error::SqliteFailure(error, None));
-    }
-    Ok(())
+pub(crate) fn open_file(path: &Path) -> Result<Connection> {
+    connect(path, SETTINGS, &SCHEMA)
 }

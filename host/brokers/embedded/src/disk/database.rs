@@ -1,17 +1,16 @@
 //! The SQLite database of the durable broker. Every call blocks.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::{Headers, Message, Timestamp};
+use pumphouse_disk::{OpenFiles, Schema, file_size, free_bytes, wal_path};
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, TransactionBehavior, params};
 
 use super::codec;
-use super::files::{FileId, available_bytes, file_size, is_empty, is_lost, read_file_id, wal_path};
 use crate::error::BrokerError;
 use crate::limits::DEDUP_WINDOW;
 use crate::queue::NewMessage;
@@ -19,7 +18,14 @@ use crate::queue::index::Sequence;
 
 pub(super) const FILE: &str = "broker.sqlite";
 
-const SCHEMA_VERSION: i64 = 1;
+/// Is released when the disk is full. The queues then deliver and reject their messages, but accept
+/// no new ones until the reserve fits again.
+pub(super) const RESERVE_FILE: &str = "broker.reserve";
+
+/// Twice the size that the write-ahead log reaches before a checkpoint.
+pub(super) const RESERVE_BYTES: usize = 8 << 20;
+
+const SCHEMA: Schema = Schema { application_id: 0, version: 1, tables: include_str!("schema.sql") };
 
 /// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
 const MAX_WAL_PAGES: i64 = 1_000;
@@ -49,7 +55,7 @@ pub(super) enum Insertion {
     DuplicateOf(String),
 }
 
-/// What the store knows about a message, without its body.
+/// What the database knows about a message, without its body.
 #[derive(Debug)]
 pub(super) struct MessageRow {
     pub(super) sequence: Sequence,
@@ -88,11 +94,9 @@ pub(super) struct Space {
 }
 
 #[derive(Debug)]
-pub(super) struct Store {
+pub(super) struct Database {
     connection: Connection,
-    path: PathBuf,
-    file: Option<FileId>,
-    wal: Option<FileId>,
+    pub(super) files: OpenFiles,
     next_sequence: Sequence,
     /// Where the search for expired deduplication ids continues.
     purge_from: RecentKey,
@@ -100,7 +104,7 @@ pub(super) struct Store {
     pub(super) needs_erasing: bool,
 }
 
-impl Store {
+impl Database {
     /// Opens or creates the database. The caller must have locked the directory.
     pub(super) fn open(directory: &Path) -> Result<Self, BrokerError> {
         let path = directory.join(FILE);
@@ -110,10 +114,10 @@ impl Store {
 
         let open_error = |source| BrokerError::Open { path: path.clone(), source };
         let mut connection = connect(&path).map_err(open_error)?;
-        let found = create_tables(&mut connection).map_err(open_error)?;
-        if found != SCHEMA_VERSION {
-            return Err(BrokerError::Newer { path, found, supported: SCHEMA_VERSION });
+        if let Some(mismatch) = SCHEMA.mismatch(&connection).map_err(open_error)? {
+            return Err(BrokerError::Schema { path, mismatch });
         }
+        SCHEMA.create_if_new(&mut connection).map_err(open_error)?;
 
         let last = connection
             .query_row("SELECT coalesce(max(seq), 0) FROM message", [], |row| row.get(0))
@@ -123,38 +127,13 @@ impl Store {
             tracing::warn!(%path, "embedded queues are empty: the broker's file was deleted or emptied");
         }
 
-        let file = read_file_id(&path);
-        let wal = read_file_id(&wal_path(&path));
         Ok(Self {
             connection,
-            path,
-            file,
-            wal,
+            files: OpenFiles::at(&path),
             next_sequence: from_sql(last) + 1,
             purge_from: RecentKey::default(),
             needs_erasing,
         })
-    }
-
-    /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or
-    /// empties the file, and then loses everything it writes.
-    pub(super) fn is_in_place(&self) -> bool {
-        !is_empty(&self.path) && read_file_id(&self.path) == self.file
-    }
-
-    /// Removes the write-ahead log of a deleted or replaced database. The next start would apply it
-    /// to the new file.
-    pub(super) fn remove_wal(&self) {
-        let wal = wal_path(&self.path);
-        if read_file_id(&wal) == self.wal
-            && let Err(error) = fs::remove_file(&wal)
-        {
-            tracing::warn!(path = %wal.display(), %error, "log of a lost database not removed");
-        }
-    }
-
-    pub(super) fn path(&self) -> &Path {
-        &self.path
     }
 
     /// The id and name of every queue.
@@ -253,14 +232,14 @@ impl Store {
         let page_size = self.number("PRAGMA page_size")?;
         let size = self.number("PRAGMA page_count")? * page_size;
         let unused = self.number("PRAGMA freelist_count")? * page_size;
-        let growth = size.saturating_sub(file_size(&self.path));
+        let growth = size.saturating_sub(file_size(self.files.path()));
 
         Ok(Space {
             used: size.saturating_sub(unused),
             unused,
-            wal: file_size(&wal_path(&self.path)),
+            wal: file_size(&wal_path(self.files.path())),
             growth,
-            free: available_bytes(&self.path).saturating_sub(growth),
+            free: free_bytes(self.files.path()).saturating_sub(growth),
         })
     }
 
@@ -468,17 +447,17 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Creates the tables if the database is new. Returns its schema version.
-fn create_tables(connection: &mut Connection) -> rusqlite::Result<i64> {
-    let version = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
-    if version != 0 {
-        return Ok(version);
-    }
-    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    transaction.execute_batch(include_str!("schema.sql"))?;
-    transaction.pragma_update(None, "user_version", SCHEMA_VERSION)?;
-    transaction.commit()?;
-    Ok(SCHEMA_VERSION)
+/// Whether there was a database that is missing or empty now. After the first start, the log or the
+/// reserve file always exists: closing the database keeps the log, and only a full disk removes the
+/// reserve.
+fn is_lost(path: &Path) -> bool {
+    let was_used = wal_path(path).exists() || path.with_file_name(RESERVE_FILE).exists();
+    was_used && is_empty(path)
+}
+
+/// Whether the file is missing or empty.
+fn is_empty(path: &Path) -> bool {
+    file_size(path) == 0
 }
 
 fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result<MessageRow> {
@@ -522,5 +501,5 @@ fn millis(length: Duration) -> i64 {
 }
 
 #[cfg(test)]
-#[path = "store_tests.rs"]
+#[path = "database_tests.rs"]
 mod tests;

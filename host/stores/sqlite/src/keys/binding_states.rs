@@ -6,8 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::routing::{BindingState, MessageKey, STATE_TTL};
 use rusqlite::{Connection, Row, params};
 
-use crate::sqlite::after;
-use crate::store::to_sql;
+use crate::time::{after, now, to_sql};
 
 const LOAD: &str = "
     SELECT handler, due - ?3 AS due_in FROM binding_states
@@ -60,7 +59,7 @@ pub(crate) fn unused_key() -> MessageKey {
 pub(crate) fn load(connection: &Connection, key: &MessageKey) -> rusqlite::Result<States> {
     let mut statement = connection.prepare_cached(LOAD)?;
     let read_row = |row: &Row<'_>| Ok((row.get("handler")?, read_state(row)?));
-    statement.query_map(params![&*key.scope, key.hash, now()], read_row)?.collect()
+    statement.query_map(params![&*key.scope, key.hash, to_sql(now())], read_row)?.collect()
 }
 
 pub(crate) fn save(connection: &Connection, saved: &SavedState) -> rusqlite::Result<()> {
@@ -70,7 +69,8 @@ pub(crate) fn save(connection: &Connection, saved: &SavedState) -> rusqlite::Res
         BindingState::DueIn(delay) => Some(to_sql(after(delay.min(STATE_TTL)))),
     };
 
-    let parameters = params![&*key.scope, key.hash, handler, due, to_sql(after(STATE_TTL)), now()];
+    let parameters =
+        params![&*key.scope, key.hash, handler, due, to_sql(after(STATE_TTL)), to_sql(now())];
     connection.prepare_cached(SAVE)?.execute(parameters).map(drop)
 }
 
@@ -80,12 +80,12 @@ pub(crate) fn forget(connection: &Connection, key: &MessageKey) -> rusqlite::Res
 
 pub(crate) fn handlers(connection: &Connection, scope: &str) -> rusqlite::Result<Vec<String>> {
     let mut statement = connection.prepare_cached(HANDLERS)?;
-    statement.query_map(params![scope, now()], |row| row.get(0))?.collect()
+    statement.query_map(params![scope, to_sql(now())], |row| row.get(0))?.collect()
 }
 
 /// Removes up to `max` expired states. Returns how many.
 pub(crate) fn purge(connection: &Connection, max: i64) -> rusqlite::Result<usize> {
-    connection.prepare_cached(PURGE)?.execute([now(), max])
+    connection.prepare_cached(PURGE)?.execute([to_sql(now()), max])
 }
 
 /// The rows that follow `last`, or the first ones.
@@ -101,7 +101,7 @@ pub(crate) fn next_page(
     };
 
     let mut statement = connection.prepare_cached(NEXT_PAGE)?;
-    statement.query_map(params![&*key.scope, key.hash, handler, now()], read_row)?.collect()
+    statement.query_map(params![&*key.scope, key.hash, handler, to_sql(now())], read_row)?.collect()
 }
 
 /// `due_in` is negative if the binding is overdue.
@@ -110,8 +110,4 @@ fn read_state(row: &Row<'_>) -> rusqlite::Result<BindingState> {
         None => BindingState::Done,
         Some(millis) => BindingState::DueIn(Duration::from_millis(millis.try_into().unwrap_or(0))),
     })
-}
-
-fn now() -> i64 {
-    to_sql(after(Duration::ZERO))
 }

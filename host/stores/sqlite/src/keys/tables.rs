@@ -9,10 +9,10 @@ use pumphouse_contract::store::{IdHash, Key, KeyKind, StoreError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
-use crate::binding_states::{self, SavedState, States};
-use crate::database::{
-    ClosedDatabase, DATABASE_FILE, Database, StoreOpenError, describe, is_corruption,
-};
+use super::binding_states::{self, SavedState};
+use super::database::{ClosedDatabase, DATABASE_FILE, Database};
+use crate::error::{StoreOpenError, describe, failure, is_corruption};
+use crate::time::to_sql;
 
 /// Minimum number of expired rows to remove from a table in one transaction, if it has that many.
 const MIN_PURGED: usize = 64;
@@ -69,9 +69,9 @@ pub(crate) enum Write {
     Forget(MessageKey),
 }
 
-/// The state store. Its database may be closed. Only one thread uses it.
+/// The tables in `state.db`. The file may be closed. Only one thread uses them.
 #[derive(Debug)]
-pub(crate) struct Store {
+pub(crate) struct Tables {
     path: PathBuf,
     /// `None` after an error. The next request opens the file again.
     database: Option<Database>,
@@ -84,8 +84,8 @@ pub(crate) struct Store {
     failure: Option<StoreError>,
 }
 
-impl Store {
-    /// Opens the database in `directory` and updates its schema. If the file is locked or damaged,
+impl Tables {
+    /// Opens or creates the database in `directory`. If the file is locked or damaged,
     /// or the disk is full, a later request opens it.
     pub(crate) fn open(directory: &Path) -> Result<Self, StoreOpenError> {
         // Only the host's user may read a new directory, because keys may reveal something about
@@ -168,15 +168,6 @@ impl Store {
         Ok(count.unwrap_or(0))
     }
 
-    pub(crate) fn binding_states(&mut self, key: &MessageKey) -> Result<States, StoreError> {
-        self.with_connection(|connection| binding_states::load(connection, key))
-    }
-
-    /// The handlers that have a binding state in this scope.
-    pub(crate) fn handlers(&mut self, scope: &str) -> Result<Vec<String>, StoreError> {
-        self.with_connection(|connection| binding_states::handlers(connection, scope))
-    }
-
     /// Writes all changes in one transaction, or none. The same transaction removes some expired
     /// rows.
     pub(crate) fn write(&mut self, writes: &[Write]) -> Result<(), StoreError> {
@@ -215,7 +206,7 @@ impl Store {
     }
 
     /// Runs `work` with the database, and opens it first if necessary.
-    fn with_connection<T>(
+    pub(crate) fn with_connection<T>(
         &mut self,
         work: impl FnOnce(&mut Connection) -> rusqlite::Result<T>,
     ) -> Result<T, StoreError> {
@@ -243,8 +234,7 @@ impl Store {
     }
 
     fn record_failure(&mut self, text: String) -> StoreError {
-        let error = StoreError { location: self.path.display().to_string(), text };
-        self.failure.insert(error).clone()
+        self.failure.insert(failure(&self.path, text)).clone()
     }
 
     #[cfg(test)]
@@ -307,11 +297,6 @@ fn is_rolled_back(error: &rusqlite::Error) -> bool {
     matches!(error.sqlite_error_code(), Some(DatabaseBusy | DatabaseLocked | DiskFull))
 }
 
-/// Milliseconds as a signed integer. Later times become the latest possible one.
-pub(crate) fn to_sql(at: Timestamp) -> i64 {
-    i64::try_from(at.0).unwrap_or(i64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -321,18 +306,18 @@ mod tests {
         Key { kind: KeyKind::Deduplication, scope, name: format!("message-{n}") }
     }
 
-    fn limit_pages(store: &Store, pages: i64) {
-        let connection = store.connection();
+    fn limit_pages(tables: &Tables, pages: i64) {
+        let connection = tables.connection();
         connection.pragma_update_and_check(None, "max_page_count", pages, |_| Ok(())).unwrap();
     }
 
-    fn pages(store: &Store) -> i64 {
-        store.connection().pragma_query_value(None, "page_count", |row| row.get(0)).unwrap()
+    fn pages(tables: &Tables) -> i64 {
+        tables.connection().pragma_query_value(None, "page_count", |row| row.get(0)).unwrap()
     }
 
-    fn marks(store: &Store) -> i64 {
+    fn marks(tables: &Tables) -> i64 {
         let count = "SELECT count(*) FROM marks";
-        store.connection().query_row(count, [], |row| row.get(0)).unwrap()
+        tables.connection().query_row(count, [], |row| row.get(0)).unwrap()
     }
 
     fn mark(n: u64, until: u64) -> Write {
@@ -343,20 +328,20 @@ mod tests {
     #[test]
     fn s_5_writes_fail_until_a_full_disk_has_space_again() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = Store::open(directory.path()).unwrap();
-        limit_pages(&store, pages(&store));
+        let mut tables = Tables::open(directory.path()).unwrap();
+        limit_pages(&tables, pages(&tables));
         let many: Vec<_> = (0..1000).map(|n| mark(n, 10)).collect();
-        let error = store.write(&many).unwrap_err();
+        let error = tables.write(&many).unwrap_err();
         assert!(error.text.contains("full"), "{error}");
         assert!(error.location.ends_with(DATABASE_FILE), "{error}");
-        store.begin_batch();
-        assert!(!store.seen(&key(0), Timestamp(1)).unwrap());
-        assert!(store.check().unwrap_err().text.contains("full"));
-        limit_pages(&store, 1 << 20);
-        store.begin_batch();
-        store.check().unwrap();
-        store.write(&many).unwrap();
-        assert!(store.seen(&key(0), Timestamp(1)).unwrap());
+        tables.begin_batch();
+        assert!(!tables.seen(&key(0), Timestamp(1)).unwrap());
+        assert!(tables.check().unwrap_err().text.contains("full"));
+        limit_pages(&tables, 1 << 20);
+        tables.begin_batch();
+        tables.check().unwrap();
+        tables.write(&many).unwrap();
+        assert!(tables.seen(&key(0), Timestamp(1)).unwrap());
     }
 
     /// S-5: the time-to-live limits the size of the store. The test adds ten thousand marks, of
@@ -364,16 +349,16 @@ mod tests {
     #[test]
     fn s_5_commits_remove_expired_marks() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = Store::open(directory.path()).unwrap();
+        let mut tables = Tables::open(directory.path()).unwrap();
         let mut peak = 0;
         for n in 0..10_000 {
-            store.seen(&key(n), Timestamp(n)).unwrap();
+            tables.seen(&key(n), Timestamp(n)).unwrap();
             // Write in batches, because a sync for each mark would make the test slow.
             if n % 20 == 19 {
                 let batch: Vec<_> = (n - 19..=n).map(|n| mark(n, n + 300)).collect();
-                store.write(&batch).unwrap();
+                tables.write(&batch).unwrap();
             }
-            peak = peak.max(marks(&store));
+            peak = peak.max(marks(&tables));
         }
         assert!((280..=400).contains(&peak), "{peak}");
     }
@@ -381,14 +366,14 @@ mod tests {
     #[test]
     fn expired_marks_are_purged_in_limited_batches() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = Store::open(directory.path()).unwrap();
+        let mut tables = Tables::open(directory.path()).unwrap();
         let many: Vec<_> = (0..100).map(|n| mark(n, 5)).collect();
-        store.write(&many).unwrap();
-        assert_eq!(store.purge().unwrap(), 0);
-        store.seen(&key(0), Timestamp(5)).unwrap();
-        assert_eq!(store.purge().unwrap(), 64);
-        assert_eq!(store.purge().unwrap(), 36);
-        assert_eq!(store.purge().unwrap(), 0);
+        tables.write(&many).unwrap();
+        assert_eq!(tables.purge().unwrap(), 0);
+        tables.seen(&key(0), Timestamp(5)).unwrap();
+        assert_eq!(tables.purge().unwrap(), 64);
+        assert_eq!(tables.purge().unwrap(), 36);
+        assert_eq!(tables.purge().unwrap(), 0);
     }
 
     #[test]
@@ -405,16 +390,16 @@ mod tests {
     #[test]
     fn a_check_leaves_no_mark() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = Store::open(directory.path()).unwrap();
-        store.check().unwrap();
-        assert_eq!(marks(&store), 0);
+        let mut tables = Tables::open(directory.path()).unwrap();
+        tables.check().unwrap();
+        assert_eq!(marks(&tables), 0);
     }
 
     #[test]
     fn the_latest_possible_expiry_does_not_overflow() {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = Store::open(directory.path()).unwrap();
-        store.write(&[mark(1, u64::MAX)]).unwrap();
-        assert!(store.seen(&key(1), Timestamp(1 << 60)).unwrap());
+        let mut tables = Tables::open(directory.path()).unwrap();
+        tables.write(&[mark(1, u64::MAX)]).unwrap();
+        assert!(tables.seen(&key(1), Timestamp(1 << 60)).unwrap());
     }
 }

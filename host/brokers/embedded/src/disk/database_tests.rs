@@ -1,5 +1,6 @@
+use std::fs;
+
 use super::*;
-use crate::disk::reserve::SpaceReserve;
 
 fn message() -> Message {
     Message { id: "m".into(), published_at: Some(Timestamp(1)), ..Message::default() }
@@ -8,8 +9,8 @@ fn message() -> Message {
 /// The remaining time at `now` of a ten-second delay that began at 1,000,000.
 fn remaining_delay_at(now: u64) -> Option<Duration> {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
-    store
+    let mut database = Database::open(directory.path()).unwrap();
+    database
         .transaction(|transaction| {
             let sequence = transaction.insert(1, &message())?;
             transaction.count_delivery(sequence, 1, Timestamp(1_000_000))?;
@@ -17,7 +18,7 @@ fn remaining_delay_at(now: u64) -> Option<Duration> {
         })
         .unwrap();
     let mut remaining_delay = None;
-    store.for_each_message(Timestamp(now), |row| remaining_delay = row.remaining_delay).unwrap();
+    database.for_each_message(Timestamp(now), |row| remaining_delay = row.remaining_delay).unwrap();
     remaining_delay
 }
 
@@ -39,9 +40,9 @@ fn part_of_a_millisecond_counts_as_a_whole_one() {
     assert_eq!(millis(Duration::MAX), i64::MAX);
 }
 
-fn deduplicate(store: &mut Store, message_id: &str, now: u64) -> Option<String> {
+fn deduplicate(database: &mut Database, message_id: &str, now: u64) -> Option<String> {
     let mut found = None;
-    store
+    database
         .transaction(|transaction| {
             found = transaction.deduplicate(1, "d", message_id, Timestamp(now))?;
             Ok(())
@@ -53,44 +54,44 @@ fn deduplicate(store: &mut Store, message_id: &str, now: u64) -> Option<String> 
 #[test]
 fn a_deduplication_id_expires_even_if_the_clock_is_set_back() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut database = Database::open(directory.path()).unwrap();
     let window = 300_000;
     let start = 10_000_000;
-    assert_eq!(deduplicate(&mut store, "first", start), None);
-    assert_eq!(deduplicate(&mut store, "second", start + window - 1).as_deref(), Some("first"));
-    assert_eq!(deduplicate(&mut store, "third", start + window), None);
-    assert_eq!(deduplicate(&mut store, "fourth", start + window + 1).as_deref(), Some("third"));
-    assert_eq!(deduplicate(&mut store, "fifth", start - window), None, "the clock stepped back");
+    assert_eq!(deduplicate(&mut database, "first", start), None);
+    assert_eq!(deduplicate(&mut database, "second", start + window - 1).as_deref(), Some("first"));
+    assert_eq!(deduplicate(&mut database, "third", start + window), None);
+    assert_eq!(deduplicate(&mut database, "fourth", start + window + 1).as_deref(), Some("third"));
+    assert_eq!(deduplicate(&mut database, "fifth", start - window), None, "the clock stepped back");
 }
 
 #[test]
 fn the_write_ahead_log_stays_small() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut database = Database::open(directory.path()).unwrap();
     let body = Bytes::from(vec![7; 100_000]);
     for _ in 0..400 {
         let big = Message { body: body.clone(), ..message() };
-        store
+        database
             .transaction(|transaction| {
                 let sequence = transaction.insert(1, &big)?;
                 transaction.remove(sequence)
             })
             .unwrap();
-        store.checkpoint_if_due(Timestamp(1)).unwrap();
+        database.checkpoint_if_due(Timestamp(1)).unwrap();
     }
     let log = directory.path().join(format!("{FILE}-wal"));
     let bytes = std::fs::metadata(log).unwrap().len();
     assert!(bytes < 10 << 20, "the log has {bytes} bytes");
-    assert!(store.wal_pages().unwrap() < MAX_WAL_PAGES);
+    assert!(database.wal_pages().unwrap() < MAX_WAL_PAGES);
 }
 
-/// Whether opening the store logs a warning about lost messages.
+/// Whether opening the database logs a warning about lost messages.
 fn warns(directory: &Path) -> bool {
     let path = directory.join("log");
     let log = Arc::new(fs::File::create(&path).unwrap());
     let subscriber = tracing_subscriber::fmt().with_writer(log).finish();
     tracing::subscriber::with_default(subscriber, || {
-        drop(Store::open(directory).unwrap());
+        drop(Database::open(directory).unwrap());
     });
     fs::read_to_string(path).unwrap().contains("file was deleted or emptied")
 }
@@ -108,16 +109,16 @@ fn a_deleted_or_emptied_store_causes_one_warning() {
     assert!(warns(directory.path()));
     fs::remove_file(&file).unwrap();
     fs::remove_file(wal_path(&file)).unwrap();
-    assert!(SpaceReserve::new(directory.path()).allocate());
+    fs::write(directory.path().join(RESERVE_FILE), "").unwrap();
     assert!(warns(directory.path()), "only the reserve file remains");
 }
 
 #[test]
 fn expired_deduplication_ids_are_purged_in_parts() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut database = Database::open(directory.path()).unwrap();
     let now = Timestamp(1_000_000);
-    store
+    database
         .transaction(|transaction| {
             for number in 0..PURGE_ROWS + 5 {
                 transaction.deduplicate(2, &number.to_string(), "expired", Timestamp(0))?;
@@ -127,22 +128,22 @@ fn expired_deduplication_ids_are_purged_in_parts() {
         .unwrap();
 
     for remaining in [7, 1, 1] {
-        store.purge_deduplication_ids(now).unwrap();
-        assert_eq!(store.number("SELECT count(*) FROM recent").unwrap(), remaining);
+        database.purge_deduplication_ids(now).unwrap();
+        assert_eq!(database.number("SELECT count(*) FROM recent").unwrap(), remaining);
     }
 }
 
 #[test]
 fn the_size_after_a_restart_includes_the_ordering_key_and_the_content_type() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut database = Database::open(directory.path()).unwrap();
     let text = Some("ä".repeat(100));
     let large = Message { ordering_key: text.clone(), content_type: text, ..message() };
     for message in [message(), large] {
-        store.transaction(|transaction| transaction.insert(1, &message).map(drop)).unwrap();
+        database.transaction(|transaction| transaction.insert(1, &message).map(drop)).unwrap();
     }
 
     let mut sizes = Vec::new();
-    store.for_each_message(Timestamp(1), |row| sizes.push(row.size)).unwrap();
+    database.for_each_message(Timestamp(1), |row| sizes.push(row.size)).unwrap();
     assert_eq!(sizes[1] - sizes[0], 400);
 }

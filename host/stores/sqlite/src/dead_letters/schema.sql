@@ -1,8 +1,3 @@
--- Replaces an index with an older layout. A scan fills the new one.
-DROP TABLE IF EXISTS messages;
-DROP TABLE IF EXISTS entries;
-DROP TABLE IF EXISTS leased;
-
 CREATE TABLE entries (
     -- Orders entries that were rejected in the same millisecond.
     sequence INTEGER PRIMARY KEY,
@@ -24,10 +19,18 @@ CREATE TABLE entries (
     -- 0 waiting, 1 resolved, 2 removed, 3 missing.
     state INTEGER NOT NULL DEFAULT 0,
     -- When the entry was last seen in its destination.
-    seen_at INTEGER NOT NULL DEFAULT (unixepoch())
+    seen_at INTEGER NOT NULL DEFAULT (unixepoch()),
+    -- `Entry::group_id` and `Entry::cause_hash`.
+    group_id TEXT NOT NULL,
+    cause_hash INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX entries_by_time ON entries (rejected_at) WHERE state != 2;
 CREATE INDEX entries_by_message ON entries (message_id);
+-- Has all that a summary needs, unless it filters by text.
+CREATE INDEX entries_by_group
+ON entries (destination, state, group_id, cause_hash, rejected_at, subscription, handler, reason);
+-- A job reads each destination's entries separately, and there may be thousands of destinations.
+CREATE INDEX entries_by_destination ON entries (destination, rejected_at) WHERE state != 2;
 
 -- The messages of waiting and missing entries. A separate table keeps listing fast.
 CREATE TABLE messages (
@@ -42,7 +45,9 @@ CREATE TABLE messages (
     headers TEXT NOT NULL,
     content_type TEXT,
     published_at INTEGER,
-    body BLOB NOT NULL
+    body BLOB NOT NULL,
+    -- The whole ordering key, if the entry has only its abbreviation.
+    long_key TEXT
 ) STRICT;
 
 -- The sum of `messages.size` for each tenant.

@@ -1,0 +1,82 @@
+//! Creates the tables of a new database, and refuses a database with other tables.
+
+use rusqlite::{Connection, Result, TransactionBehavior};
+
+/// The tables of one file.
+#[derive(Debug)]
+pub struct Schema {
+    /// SQLite's `application_id`, which is 0 by default.
+    pub application_id: i32,
+    /// Increase it with each change to the tables. Nothing converts an older file yet.
+    pub version: i32,
+    /// The statements that create the tables.
+    pub tables: &'static str,
+}
+
+/// Why this program would misread a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum SchemaMismatch {
+    /// It has tables that Pumphouse didn't create.
+    #[error("the file belongs to another program; use another state folder")]
+    Foreign,
+    /// It has this version, which is too low.
+    #[error(
+        "an older pumphouse wrote the file (schema version {0}), and this one can't convert it; \
+         use another state folder"
+    )]
+    Older(i32),
+    /// It has this version, which is too high.
+    #[error(
+        "a newer pumphouse wrote the file (schema version {0}); upgrade pumphouse, or use another \
+         state folder"
+    )]
+    Newer(i32),
+}
+
+impl Schema {
+    /// Returns `None` if the database has this schema, or is new. Writes nothing.
+    ///
+    /// # Errors
+    /// The file can't be read.
+    pub fn mismatch(&self, connection: &Connection) -> Result<Option<SchemaMismatch>> {
+        if is_new(connection)? {
+            return Ok(None);
+        }
+        if read_pragma(connection, "application_id")? != self.application_id {
+            return Ok(Some(SchemaMismatch::Foreign));
+        }
+
+        Ok(match read_pragma(connection, "user_version")? {
+            0 => Some(SchemaMismatch::Foreign),
+            found if found < self.version => Some(SchemaMismatch::Older(found)),
+            found if found > self.version => Some(SchemaMismatch::Newer(found)),
+            _ => None,
+        })
+    }
+
+    /// Creates the tables of a new database. Writes nothing to any other, so that it can be opened
+    /// on a full disk.
+    ///
+    /// # Errors
+    /// The file can't be read or written.
+    pub fn create_if_new(&self, connection: &mut Connection) -> Result<()> {
+        if !is_new(connection)? {
+            return Ok(());
+        }
+
+        let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        transaction.execute_batch(self.tables)?;
+        transaction.pragma_update(None, "application_id", self.application_id)?;
+        transaction.pragma_update(None, "user_version", self.version)?;
+        transaction.commit()
+    }
+}
+
+fn is_new(connection: &Connection) -> Result<bool> {
+    let has_tables = connection.prepare("SELECT 1 FROM sqlite_schema")?.exists([])?;
+    Ok(!has_tables && read_pragma(connection, "user_version")? == 0)
+}
+
+fn read_pragma(connection: &Connection, name: &str) -> Result<i32> {
+    connection.pragma_query_value(None, name, |row| row.get(0))
+}

@@ -1,0 +1,30 @@
+//! What several files do with their connections. Everything here blocks.
+
+use std::path::Path;
+
+use pumphouse_disk::Schema;
+use rusqlite::{Connection, Error, Result, ffi};
+
+/// Opens or creates a file for a request. `settings` are pragmas.
+pub(crate) fn connect(path: &Path, settings: &str, schema: &Schema) -> Result<Connection> {
+    let mut connection = Connection::open(path)?;
+    connection.execute_batch(settings)?;
+
+    if let Some(mismatch) = schema.mismatch(&connection)? {
+        return Err(sqlite_error(ffi::SQLITE_ERROR, Some(mismatch.to_string())));
+    }
+    schema.create_if_new(&mut connection)?;
+    Ok(connection)
+}
+
+/// Writes the write-ahead log into the database and empties it. Until then, the log has old
+/// versions of pages, with rows that were deleted.
+pub(crate) fn truncate_log(connection: &Connection) -> Result<()> {
+    let is_busy = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
+    if is_busy { Err(sqlite_error(ffi::SQLITE_BUSY, None)) } else { Ok(()) }
+}
+
+/// Without a text, the error has SQLite's description of the code.
+pub(crate) fn sqlite_error(code: i32, text: Option<String>) -> Error {
+    Error::SqliteFailure(ffi::Error::new(code), text)
+}

@@ -1,0 +1,76 @@
+CREATE TABLE tokens (
+    name TEXT PRIMARY KEY,
+    role TEXT NOT NULL,
+    hash BLOB NOT NULL,
+    -- Milliseconds since 1970.
+    created_at INTEGER NOT NULL,
+    -- Null if the token doesn't expire.
+    expires_at INTEGER
+) STRICT;
+
+CREATE TABLE histories (
+    -- `tenant/name`
+    handler TEXT PRIMARY KEY,
+    -- The number of the latest change, for compare-and-set.
+    number INTEGER NOT NULL,
+    -- JSON, as in the admin API.
+    desired TEXT NOT NULL,
+    entries TEXT NOT NULL
+) STRICT;
+
+CREATE TABLE component_chunks (
+    handler TEXT,
+    digest TEXT,
+    -- Starts at 0.
+    position INTEGER,
+    -- The row in `chunk_bytes`.
+    id INTEGER NOT NULL,
+    PRIMARY KEY (handler, digest, position)
+) STRICT;
+
+-- Separate, so that a large component can be removed at once, and its space freed in short steps.
+CREATE TABLE chunk_bytes (
+    id INTEGER PRIMARY KEY,
+    bytes BLOB NOT NULL
+) STRICT;
+
+-- The settings and secrets that tenants have set. The host encrypts the secrets in the document.
+CREATE TABLE handler_values (
+    handler TEXT PRIMARY KEY,
+    -- Random, and new at each write.
+    revision INTEGER NOT NULL,
+    document TEXT NOT NULL
+) STRICT;
+
+CREATE TABLE log_lines (
+    handler TEXT NOT NULL,
+    number INTEGER NOT NULL,
+    line TEXT NOT NULL,
+    PRIMARY KEY (handler, number)
+) STRICT;
+
+CREATE TABLE timeline (
+    minute INTEGER NOT NULL,
+    series TEXT NOT NULL,
+    host INTEGER NOT NULL,
+    handled INTEGER NOT NULL,
+    deferred INTEGER NOT NULL,
+    failed INTEGER NOT NULL,
+    rejected INTEGER NOT NULL,
+    shared_depth INTEGER,
+    embedded_depth INTEGER,
+    in_flight INTEGER NOT NULL,
+    PRIMARY KEY (minute, series, host)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE timeline_versions (
+    handler TEXT PRIMARY KEY,
+    digest TEXT NOT NULL
+) STRICT;
+
+CREATE TABLE timeline_deployments (
+    id INTEGER PRIMARY KEY,
+    minute INTEGER NOT NULL,
+    handler TEXT NOT NULL,
+    digest TEXT NOT NULL
+) STRICT;
