@@ -6,7 +6,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Usage;
-use pumphouse_contract::names::{tenant_of};
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;

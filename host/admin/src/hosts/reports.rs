@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use pumphouse_contract::names::{short_digest};
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::Condition;
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::{HOST_TIMEOUT, Heartbeat};

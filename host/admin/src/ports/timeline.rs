@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::names::{short_digest};
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::timeline::VersionChange;

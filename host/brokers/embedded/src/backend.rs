@@ -24,7 +24,7 @@ pub(crate) struct Backend {
     /// A random number for this run of the broker. It is part of every receipt and message id.
     pub(crate) run_id: u32,
     next_serial: AtomicU64,
-    /// Only for a broker in memory. The durable broker's store assigns its own sequence numbers.
+    /// Only for a broker in memory. The durable broker's database assigns its own sequence numbers.
     next_sequence: AtomicU64,
     is_closed: AtomicBool,
 }

@@ -130,7 +130,7 @@ impl EmbeddedQueues {
         Ok(Arc::new(QueueSink::new(Arc::clone(&self.0), queue)))
     }
 
-    /// Why the database failed. `None` if it works. A failed store works again only after a restart.
+    /// Why the database failed. `None` if it works. It works again only after a restart.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         self.0.disk.as_ref()?.writer.failure().map(ToString::to_string)

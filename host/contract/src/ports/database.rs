@@ -10,11 +10,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::error::TextError;
 use crate::future::BoxFuture;
 use crate::store::IdHash;
 
 /// Reads a database's URL, or says why it can't. May block. The error never contains the URL.
-pub type ReadUrl = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
+pub type ReadUrl = Arc<dyn Fn() -> Result<String, TextError> + Send + Sync>;
 
 /// `grants.database` of one handler.
 #[derive(Clone)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_config::{Config, DatabaseConfig, HandlerConfig, Secret};
 use pumphouse_contract::ports::{Database, DatabaseGrant, Databases, ReadUrl};
-use pumphouse_contract::with_causes;
+use pumphouse_contract::{TextError, with_causes};
 
 use crate::error::{self, run_blocking};
 
@@ -88,5 +88,5 @@ pub(crate) async fn unreadable_urls(config: &Config) -> error::Result<BTreeMap<S
 #[must_use]
 pub fn url_reader(url: &Secret) -> ReadUrl {
     let url = url.clone();
-    Arc::new(move || url.resolve().map_err(|error| with_causes(&error)))
+    Arc::new(move || url.resolve().map_err(|error| TextError::new(with_causes(&error))))
 }

@@ -47,7 +47,9 @@ impl Database for Pool {
     }
 
     fn check(&self, _: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {
-        Box::pin(async { (self.0.read_url)().map(drop).map_err(DatabaseUnavailable::Other) })
+        Box::pin(async {
+            (self.0.read_url)().map(drop).map_err(|it| DatabaseUnavailable::Other(it.to_string()))
+        })
     }
 }
 

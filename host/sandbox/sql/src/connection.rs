@@ -15,12 +15,12 @@ use crate::backend::Backend;
 use crate::cache::StatementCache;
 use crate::login::Server;
 use crate::login_backoff::LoginBackoff;
-use crate::marks::MarkStatements;
+use crate::marks_table::MarkStatements;
 use crate::parameters;
-use crate::reply::Reply;
+use crate::reply::{Reply, WireError};
 use crate::roles::{RoleGuard, Roles};
 use crate::statement::Kind;
-use crate::wire::{MAX_REPLY_BYTES, ONCE, TransactionStatus, Wire, WireError};
+use crate::wire::{HostStatement, MAX_REPLY_BYTES, ONCE, TransactionStatus, Wire};
 
 /// Settings at login override those of the role, and `RESET ALL` returns to them.
 const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=UTC \
@@ -29,10 +29,6 @@ const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=U
     -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=10 -c tcp_keepalives_count=3";
 /// The server accepts at most 24 days.
 const MAX_IDLE_TIME: Duration = Duration::from_hours(20 * 24);
-
-/// A name and a text. `COMMIT` and `ROLLBACK` must never be among the prepared statements: a handler
-/// could run them with `EXECUTE`.
-pub(crate) type HostStatement<'a> = (&'a str, &'a str);
 
 const BEGIN: HostStatement = ("pumphouse_begin", "BEGIN");
 /// The message is acknowledged next, so the commit must be durable. If `$1` is true, this also
@@ -88,15 +84,16 @@ impl Connection {
         roles: &Roles,
         backoff: &Arc<LoginBackoff>,
     ) -> Result<Self, DatabaseUnavailable> {
-        let (mut url, tls) =
-            read_settings(grant.read_url.clone()).await.map_err(DatabaseUnavailable::Other)?;
+        let settings = read_settings(grant.read_url.clone()).await;
+        let (mut url, tls) = settings.map_err(|it| DatabaseUnavailable::Other(it.to_string()))?;
         let location = url.location();
         let at_location = |text: String| format!("{location}: {text}");
 
         let max_idle_time = grant.deadline.min(MAX_IDLE_TIME / 2) * 2 + ANSWER_TIMEOUT;
         set_options(&mut url.config, max_idle_time);
         let backend = Server::try_each(&url.config, &tls, backoff, start).await;
-        let mut backend = backend.map_err(|text| DatabaseUnavailable::Other(at_location(text)))?;
+        let mut backend =
+            backend.map_err(|it| DatabaseUnavailable::Other(at_location(it.to_string())))?;
         let role = roles.admit(grant, &mut backend).await.map_err(|error| match error {
             DatabaseUnavailable::Superuser(text) => {
                 DatabaseUnavailable::Superuser(at_location(text))
@@ -280,12 +277,15 @@ async fn start(server: Arc<Server>) -> Result<Backend, TextError> {
     let only_reads = server.config().get_target_session_attrs() == TargetSessionAttrs::ReadOnly;
     let mut backend = Backend::start(server).await?;
     if backend.is_read_only && !only_reads {
-        return Err("the database is read-only; if the handler only reads, add \
-            `target_session_attrs=read-only` to the URL"
-            .into());
+        return Err(TextError::new(
+            "the database is read-only; if the handler only reads, add \
+            `target_session_attrs=read-only` to the URL",
+        ));
     }
     if only_reads && !backend.is_read_only {
-        return Err("the database isn't read-only, as `target_session_attrs` requires".into());
+        return Err(TextError::new(
+            "the database isn't read-only, as `target_session_attrs` requires",
+        ));
     }
 
     for (name, text) in host_statements().chain([("", START_RESET)]) {

@@ -13,8 +13,9 @@ use tokio::time::{Instant, sleep};
 use crate::locks::LockWatcher;
 use crate::marks::{self, MarkRow};
 use crate::pool::{Pool, PooledConnection};
+use crate::reply::WireError;
 use crate::transaction::PostgresTransaction;
-use crate::wire::{MAX_REPLY_BYTES, WireError};
+use crate::wire::MAX_REPLY_BYTES;
 
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// The role's `lock_timeout` and `statement_timeout` end the wait for a mark with these codes.

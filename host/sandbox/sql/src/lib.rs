@@ -11,6 +11,7 @@ mod backend;
 mod cache;
 mod connection;
 mod database;
+mod find_table;
 mod locks;
 mod login;
 mod login_backoff;

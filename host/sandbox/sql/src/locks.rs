@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use pumphouse_contract::ports::LockWait;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::address::ANSWER_TIMEOUT;
 use crate::login::Server;
-use crate::pool::{Pool, PooledConnection};
+use crate::pool::{LockWaits, Pool, PooledConnection};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_INTERVAL: Duration = Duration::from_secs(2);
@@ -27,14 +26,6 @@ const FIND_WAITS: &str = "
         SELECT min(blocker) FROM blockers WHERE pg_blocking_pids(blocker) = '{}'
     )), ' ')
     FROM pg_stat_activity WHERE usename = session_user AND wait_event_type = 'Lock'";
-
-/// What a pool knows about waits for locks.
-#[derive(Default)]
-pub(crate) struct LockWaits {
-    /// The last result of [`FIND_WAITS`]. All slow statements share it.
-    answer: tokio::sync::Mutex<Option<(Instant, String)>>,
-    last: Mutex<Option<(Instant, LockWait)>>,
-}
 
 impl LockWaits {
     pub(crate) fn recent(&self) -> Option<LockWait> {

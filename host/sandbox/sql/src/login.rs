@@ -22,8 +22,8 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::address::{ANSWER_TIMEOUT, Address, Stream};
 use crate::login_backoff::{Login, LoginBackoff};
-use crate::reply::Reply;
-use crate::wire::{Wire, WireError};
+use crate::reply::{Reply, WireError};
+use crate::wire::Wire;
 
 /// A role can give itself settings that make the server send huge warnings at each login.
 const MAX_LOGIN_BYTES: usize = 1 << 20;
@@ -62,14 +62,14 @@ impl Server {
                     Arc::new(Self { address, name, config, tls, backoff: backoff.clone() });
                 match timeout(time_limit, attempt(server)).await {
                     Ok(Ok(value)) => return Ok(value),
-                    Ok(Err(error)) => errors.push(error),
+                    Ok(Err(error)) => errors.push(error.to_string()),
                     Err(_) => errors.push(WireError::Unresponsive.to_string()),
                 }
             }
         }
 
         errors.dedup();
-        Err(errors.join("; "))
+        Err(TextError::new(errors.join("; ")))
     }
 
     pub(crate) fn config(&self) -> &Config {

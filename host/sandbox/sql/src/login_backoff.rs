@@ -38,7 +38,7 @@ impl Login {
 pub(crate) struct LoginBackoff(Mutex<HashMap<Login, Refusal>>);
 
 struct Refusal {
-    error: String,
+    error: TextError,
     first_at: Instant,
     retry_at: Instant,
 }
@@ -59,9 +59,9 @@ impl LoginBackoff {
         Ok(())
     }
 
-    pub(crate) fn record_refusal(&self, login: &Login, error: &str) {
+    pub(crate) fn record_refusal(&self, login: &Login, error: &TextError) {
         let now = Instant::now();
-        let refusal = Refusal { error: error.to_owned(), first_at: now, retry_at: now + MIN_DELAY };
+        let refusal = Refusal { error: error.clone(), first_at: now, retry_at: now + MIN_DELAY };
         self.0.lock().entry(login.clone()).or_insert(refusal);
     }
 

@@ -17,19 +17,17 @@ use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::address::ANSWER_TIMEOUT;
-use crate::connection::{Connection, HostStatement};
-use crate::marks_table::{self, MarksTable};
+use crate::connection::Connection;
+use crate::find_table;
+use crate::marks_table::{EXPIRY, MAX_MESSAGES_BYTES, MarkStatements};
 use crate::pool::{Pool, PooledConnection};
-use crate::reply::Reply;
-use crate::wire::{MAX_REPLY_BYTES, WireError};
+use crate::reply::{Reply, WireError};
+use crate::wire::MAX_REPLY_BYTES;
 
-/// Leaves room for the encoding of a call's 10 MiB of messages.
-pub(crate) const MAX_MESSAGES_BYTES: usize = 32 << 20;
 const MAX_PLAIN_KEY_BYTES: usize = 200;
 const HASH_PREFIX: &str = "sha256:";
 const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 
-const EXPIRY: &str = "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
 const HAS_KEY: &str = "scope OPERATOR(pg_catalog.=) $1::pg_catalog.text
     AND key OPERATOR(pg_catalog.=) $2::pg_catalog.text";
 
@@ -88,36 +86,7 @@ fn to_interval(duration: Duration) -> [u8; 16] {
     (duration.min(MAX_TTL).as_micros() << 64).to_be_bytes()
 }
 
-/// The statements for the table that a connection has found.
-pub(crate) struct MarkStatements {
-    table: MarksTable,
-    insert: String,
-    store: String,
-}
-
 impl MarkStatements {
-    fn new(table: MarksTable) -> Self {
-        let name = &table.name;
-        let insert = format!(
-            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash) VALUES ($1, $2, {EXPIRY}, $4)
-             ON CONFLICT (scope, key) DO UPDATE SET kept_until = GREATEST(mark.kept_until, {EXPIRY})
-             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
-                kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
-        );
-        // An `UPDATE` would search the index, which makes serializable transactions conflict.
-        let store = format!(
-            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
-             VALUES ($1, $2, {EXPIRY}, $4, $5)
-             ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages,
-                expires_at = CASE WHEN $6 THEN excluded.expires_at ELSE mark.expires_at END"
-        );
-        Self { table, insert, store }
-    }
-
-    pub(crate) fn all(&self) -> [HostStatement<'_>; 2] {
-        [("pumphouse_insert_mark", &self.insert), ("pumphouse_store_messages", &self.store)]
-    }
-
     /// Inserts the mark. If an earlier one stops the message, returns it and delays its removal.
     pub(crate) async fn insert(
         &self,
@@ -228,7 +197,7 @@ pub(crate) async fn prepare(
         return Ok(statements.clone());
     }
 
-    let table = Box::pin(marks_table::find_or_create(connection)).await?;
+    let table = Box::pin(find_table::find_or_create(connection)).await?;
     let statements = Arc::new(MarkStatements::new(table));
     for (name, text) in statements.all() {
         connection.wire().prepare(name, text, &[]);

@@ -1,56 +1,29 @@
-//! Finds or creates the table `pumphouse_marks`.
-//!
-//! The table's comment lists the handlers that use it. Every role can read comments, so a handler
-//! that gets a new role doesn't start again with an empty table.
-
-use std::sync::atomic::Ordering;
+//! The SQL for a table `pumphouse_marks`. Nothing here uses a connection.
 
 use postgres_protocol::escape::escape_literal;
 use pumphouse_contract::ports::SqlError;
 
-use crate::connection::Connection;
-use crate::pool::PooledConnection;
-use crate::reply::ServerError;
-use crate::wire::{MAX_REPLY_BYTES, WireError};
+use crate::reply::{ServerError, WireError};
+use crate::wire::HostStatement;
 
-const INSUFFICIENT_PRIVILEGE: &str = "42501";
+/// Leaves room for the encoding of a call's 10 MiB of messages.
+pub(crate) const MAX_MESSAGES_BYTES: usize = 32 << 20;
+pub(crate) const EXPIRY: &str =
+    "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
+
+pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "42501";
 const UNDEFINED_COLUMN: &str = "42703";
-const DUPLICATE_TABLE: &str = "42P07";
-
-const SESSION: &str = "
-    SELECT pg_catalog.current_schemas(false),
-        pg_catalog.quote_ident(COALESCE(pg_catalog.current_schema(), 'public')),
-        pg_catalog.quote_ident(current_user)";
-/// Returns the table that lists the handler `$2`, or else the first in the search path `$1`, or else
-/// one that the role may write to. A table that another handler may own isn't trusted: its triggers
-/// would run with this role.
-const FIND: &str = "
-    SELECT quote_ident(nspname), quote_ident(rolname), description, is_trusted,
-        NOT lists_handler AND pg_has_role(session_user, relowner, 'USAGE')
-    FROM pg_class
-    JOIN pg_namespace ON pg_namespace.oid = relnamespace JOIN pg_roles ON pg_roles.oid = relowner,
-    concat(obj_description(pg_class.oid, 'pg_class')) AS description,
-    LATERAL (
-        SELECT $2::text = ANY (string_to_array(description, ' ')) AS lists_handler,
-            rolsuper OR rolcreaterole OR pg_has_role(session_user, relowner, 'MEMBER') AS is_trusted
-    ) AS checks
-    WHERE relname = 'pumphouse_marks' AND relpersistence <> 't'
-        AND (lists_handler OR is_trusted AND (nspname = ANY ($1::name[])
-            OR has_table_privilege(session_user, pg_class.oid, 'INSERT')
-                AND has_schema_privilege(session_user, relnamespace, 'USAGE')))
-    ORDER BY lists_handler DESC, is_trusted DESC, array_position($1::name[], nspname), pg_class.oid
-    LIMIT 1";
 
 /// A table of marks, and the role that uses it. Both names are quoted.
 #[derive(Clone)]
 pub(crate) struct MarksTable {
     /// With its schema.
     pub(crate) name: String,
-    role: String,
+    pub(crate) role: String,
 }
 
 impl MarksTable {
-    fn new(schema: &str, role: &str) -> Self {
+    pub(crate) fn new(schema: &str, role: &str) -> Self {
         Self { name: format!("{schema}.pumphouse_marks"), role: role.to_owned() }
     }
 
@@ -63,7 +36,7 @@ impl MarksTable {
         advise(advise(error, INSUFFICIENT_PRIVILEGE, || self.grant()), UNDEFINED_COLUMN, upgrade)
     }
 
-    fn definition(&self, handler: &str) -> [String; 3] {
+    pub(crate) fn definition(&self, handler: &str) -> [String; 3] {
         let name = &self.name;
         let table = format!(
             "CREATE TABLE {name} (scope text COLLATE \"C\", key text COLLATE \"C\", \
@@ -73,16 +46,16 @@ impl MarksTable {
         [table, format!("CREATE INDEX ON {name} (scope, expires_at)"), self.comment(handler)]
     }
 
-    fn comment(&self, text: &str) -> String {
+    pub(crate) fn comment(&self, text: &str) -> String {
         format!("COMMENT ON TABLE {} IS {}", self.name, escape_literal(text.trim()))
     }
 
-    fn grant(&self) -> String {
+    pub(crate) fn grant(&self) -> String {
         format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {}", self.name, self.role)
     }
 
     /// Any role can list the handler in a comment, so the error must not simply advise the grant.
-    fn refuse(&self, owner: &str, handler: &str, own: &Self) -> WireError {
+    pub(crate) fn refuse(&self, owner: &str, handler: &str, own: &Self) -> WireError {
         let Self { name, role } = self;
         let message = format!(
             "{name} claims to have the handler's marks, but the role {owner} owns it; only if that \
@@ -96,7 +69,7 @@ impl MarksTable {
 }
 
 /// If the error has this code, appends the SQL that fixes the problem.
-fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> String) -> WireError {
+pub(crate) fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> String) -> WireError {
     if let WireError::Refused(refusal) = &mut error
         && refusal.error.code == code
     {
@@ -106,78 +79,33 @@ fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> String) -> Wir
     error
 }
 
-pub(crate) async fn find_or_create(pooled: &mut PooledConnection) -> Result<MarksTable, WireError> {
-    let pool = pooled.pool.clone();
-    let handler = pool.grant.handler.as_str();
-
-    pooled.wire().execute_once(SESSION, &[]);
-    let session = pooled.run(MAX_REPLY_BYTES).await?;
-    let search_path = session.value(0);
-    let own = MarksTable::new(&session.text(1), &session.text(2));
-
-    let table = match find(pooled, handler, search_path, &own).await? {
-        Some(table) => table,
-        None => match create(pooled, own.clone()).await {
-            // Another connection may have created it in the meantime.
-            Err(error @ WireError::Refused(_)) => {
-                find(pooled, handler, search_path, &own).await?.ok_or(error)?
-            }
-            created => created?,
-        },
-    };
-    pool.has_used_marks.store(true, Ordering::Relaxed);
-    Ok(table)
+/// The statements for the table that a connection has found.
+pub(crate) struct MarkStatements {
+    pub(crate) table: MarksTable,
+    insert: String,
+    store: String,
 }
 
-/// `own` is the table that the role would create.
-async fn find(
-    connection: &mut Connection,
-    handler: &str,
-    search_path: &[u8],
-    own: &MarksTable,
-) -> Result<Option<MarksTable>, WireError> {
-    connection.wire().execute_in_catalog(FIND, &[search_path, handler.as_bytes()]);
-    let row = connection.run(MAX_REPLY_BYTES).await?;
-    if row.rows.is_empty() {
-        return Ok(None);
-    }
-
-    let (table, owner, comment) =
-        (MarksTable::new(&row.text(0), &own.role), row.text(1), row.text(2));
-    let (is_trusted, should_list_handler) = (row.value(3) == [1], row.value(4) == [1]);
-    if !is_trusted {
-        return Err(table.refuse(&owner, handler, own));
-    }
-    if should_list_handler {
-        connection.wire().execute_in_catalog(&table.comment(&format!("{comment} {handler}")), &[]);
-        connection.run(MAX_REPLY_BYTES).await?;
-    }
-    Ok(Some(table))
-}
-
-async fn create(pooled: &mut PooledConnection, table: MarksTable) -> Result<MarksTable, WireError> {
-    let was_lost = pooled.pool.has_used_marks.load(Ordering::Relaxed);
-    let definition = table.definition(&pooled.pool.grant.handler);
-    for text in &definition {
-        pooled.wire().execute_once(text, &[]);
-    }
-    if let Err(error) = pooled.run(MAX_REPLY_BYTES).await {
-        let create_table = || format!("{}; {}", definition.join("; "), table.grant());
-        let create_schema = || format!("CREATE SCHEMA AUTHORIZATION {}", table.role);
-        let error = advise(error, INSUFFICIENT_PRIVILEGE, create_table);
-        return Err(advise(error, DUPLICATE_TABLE, create_schema));
-    }
-
-    let (handler, database) = (&pooled.pool.grant.handler, &pooled.location);
-    if was_lost {
-        tracing::warn!(
-            handler,
-            database,
-            table = table.name,
-            "table of marks created again; messages that were handled before may be handled again"
+impl MarkStatements {
+    pub(crate) fn new(table: MarksTable) -> Self {
+        let name = &table.name;
+        let insert = format!(
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash) VALUES ($1, $2, {EXPIRY}, $4)
+             ON CONFLICT (scope, key) DO UPDATE SET kept_until = GREATEST(mark.kept_until, {EXPIRY})
+             RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
+                kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
         );
-    } else {
-        tracing::info!(handler, database, table = table.name, "table of marks created");
+        // An `UPDATE` would search the index, which makes serializable transactions conflict.
+        let store = format!(
+            "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
+             VALUES ($1, $2, {EXPIRY}, $4, $5)
+             ON CONFLICT (scope, key) DO UPDATE SET messages = excluded.messages,
+                expires_at = CASE WHEN $6 THEN excluded.expires_at ELSE mark.expires_at END"
+        );
+        Self { table, insert, store }
     }
-    Ok(table)
+
+    pub(crate) fn all(&self) -> [HostStatement<'_>; 2] {
+        [("pumphouse_insert_mark", &self.insert), ("pumphouse_store_messages", &self.store)]
+    }
 }

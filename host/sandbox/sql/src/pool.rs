@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, RunawayStatement};
+use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, LockWait, RunawayStatement};
 use pumphouse_postgres::url::MAX_CONNECTION_AGE;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -19,7 +19,6 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::backend::Backend;
 use crate::connection::Connection;
-use crate::locks::LockWaits;
 use crate::login_backoff::LoginBackoff;
 use crate::roles::{RoleGuard, Roles};
 
@@ -52,6 +51,14 @@ pub(crate) struct Pool {
     runaway_statements: Arc<RunawayStatements>,
     /// Whether a connection has found or created the table of marks.
     pub(crate) has_used_marks: AtomicBool,
+}
+
+/// What a pool knows about waits for locks.
+#[derive(Default)]
+pub(crate) struct LockWaits {
+    /// The server's last list of waits. All slow statements share it.
+    pub(crate) answer: tokio::sync::Mutex<Option<(Instant, String)>>,
+    pub(crate) last: Mutex<Option<(Instant, LockWait)>>,
 }
 
 impl Pool {

@@ -1,14 +1,13 @@
 //! What the server answers to a batch.
 
 use std::io;
+use std::time::Duration;
 
 use postgres_protocol::message::backend::{
     DataRowBody, ErrorResponseBody, Message, RowDescriptionBody,
 };
 use pumphouse_contract::ports::{Column, QueryResult, SqlError};
 use tokio_postgres::fallible_iterator::FallibleIterator;
-
-use crate::wire::WireError;
 
 /// Longer parts of an error are cut off.
 const MAX_ERROR_FIELD_BYTES: usize = 8 << 10;
@@ -28,6 +27,26 @@ pub(crate) struct Reply {
     pub(crate) was_bound: bool,
     /// One of the settings that the server reports, such as the time zone, has changed.
     pub(crate) changed_setting: bool,
+}
+
+/// Why a batch failed. The connection remains usable only after `Refused`.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum WireError {
+    #[error("connection lost: {0}")]
+    Lost(#[from] io::Error),
+    #[error("the server doesn't answer")]
+    Unresponsive,
+    #[error(
+        "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
+         and the table's locks and triggers"
+    )]
+    MarksTimeout(Duration),
+    #[error(
+        "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
+    )]
+    TooLarge,
+    #[error("{}", .0.error)]
+    Refused(ServerError),
 }
 
 #[derive(Debug)]

@@ -4,7 +4,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, ReadUrl};
 use pumphouse_postgres::url::{MAX_CONNECTION_AGE, read_settings};
 use tokio::time::{Instant, timeout};
@@ -12,8 +11,7 @@ use tokio::time::{Instant, timeout};
 use crate::address::ANSWER_TIMEOUT;
 use crate::backend::{Backend, Identity};
 use crate::login::Server;
-use crate::reply::Reply;
-use crate::wire::WireError;
+use crate::reply::{Reply, WireError};
 
 const FIND_DANGER: &str = include_str!("roles.sql");
 const FIND_NAMES: &str = "
@@ -93,24 +91,26 @@ impl Roles {
             let text = if store.is_certain { IS_STORE_SERVER } else { MAY_BE_STORE_SERVER };
             return Err(DatabaseUnavailable::Other(text.to_owned()));
         }
-        self.reserve(&grant.handler, &backend.identity).map_err(refuse_role)
+        let guard = self.reserve(&grant.handler, &backend.identity);
+        guard.ok_or_else(|| refuse_role("is used by another handler".to_owned()))
     }
 
-    fn reserve(&self, handler: &str, identity: &Identity) -> Result<Arc<RoleGuard>, TextError> {
+    /// Returns `None` if another handler uses the role.
+    fn reserve(&self, handler: &str, identity: &Identity) -> Option<Arc<RoleGuard>> {
         let mut in_use = self.in_use.lock();
         in_use.retain(|guard| guard.strong_count() > 0);
 
         let guards = in_use.iter().filter_map(Weak::upgrade);
         let on_server: Vec<_> = guards.filter(|it| it.identity.system == identity.system).collect();
         match on_server.iter().find(|guard| guard.identity.role == identity.role) {
-            Some(guard) if guard.handler == handler => Ok(guard.clone()),
-            Some(_) => Err("is used by another handler".into()),
+            Some(guard) if guard.handler == handler => Some(guard.clone()),
+            Some(_) => None,
             None => {
                 warn_if_server_is_shared(handler, &on_server);
                 let guard = RoleGuard { handler: handler.to_owned(), identity: identity.clone() };
                 let guard = Arc::new(guard);
                 in_use.push(Arc::downgrade(&guard));
-                Ok(guard)
+                Some(guard)
             }
         }
     }

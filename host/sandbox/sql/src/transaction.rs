@@ -11,13 +11,14 @@ use pumphouse_contract::ports::{
 use tokio_util::sync::CancellationToken;
 
 use crate::locks::LockWatcher;
-use crate::marks::{self, MAX_MESSAGES_BYTES, MarkRow};
+use crate::marks::{self, MarkRow};
+use crate::marks_table::MAX_MESSAGES_BYTES;
 use crate::pool::PooledConnection;
-use crate::reply::{Reply, ServerError};
+use crate::reply::{Reply, ServerError, WireError};
 use crate::statement::{
     self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, PROGRAM_LIMIT_EXCEEDED,
 };
-use crate::wire::{TransactionStatus, WireError};
+use crate::wire::TransactionStatus;
 
 const CONNECTION_FAILURE: &str = "08006";
 const IN_FAILED_TRANSACTION: &str = "25P02";
@@ -25,14 +26,14 @@ const ENDED: &str = "the transaction has ended, or one of its statements was aba
 
 pub(crate) struct PostgresTransaction {
     mark: Option<MarkRow>,
-    state: Mutex<State>,
+    state: Mutex<TransactionState>,
     /// Lets one statement run at a time.
     running: tokio::sync::Mutex<()>,
     rolled_back: CancellationToken,
 }
 
 #[derive(Default)]
-struct State {
+struct TransactionState {
     /// `None` while a statement runs. The statement's future owns the connection, and drops it when
     /// cancelled.
     pooled: Option<PooledConnection>,
@@ -84,7 +85,10 @@ impl PostgresTransaction {
     pub(crate) fn new(pooled: PooledConnection, mark: Option<MarkRow>) -> Self {
         Self {
             mark,
-            state: Mutex::new(State { pooled: Some(pooled), ..State::default() }),
+            state: Mutex::new(TransactionState {
+                pooled: Some(pooled),
+                ..TransactionState::default()
+            }),
             running: tokio::sync::Mutex::default(),
             rolled_back: CancellationToken::new(),
         }

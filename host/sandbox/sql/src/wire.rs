@@ -14,7 +14,7 @@ use tokio_postgres::fallible_iterator::FallibleIterator;
 
 use crate::address::Stream;
 use crate::parameters::{Encoded, Format};
-use crate::reply::{Reply, ServerError};
+use crate::reply::{Reply, WireError};
 
 /// The maximum size of a reply, including its notices and errors.
 pub(crate) const MAX_REPLY_BYTES: usize = 10 << 20;
@@ -30,25 +30,9 @@ const BUFFER_SIZE: usize = 16 << 10;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED_BYTES: u64 = 4 << 20;
 
-/// Why a batch failed. The connection remains usable only after `Refused`.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum WireError {
-    #[error("connection lost: {0}")]
-    Lost(#[from] io::Error),
-    #[error("the server doesn't answer")]
-    Unresponsive,
-    #[error(
-        "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
-         and the table's locks and triggers"
-    )]
-    MarksTimeout(Duration),
-    #[error(
-        "the result has more than 100,000 rows or 10 MiB, counting 32 extra bytes for each value"
-    )]
-    TooLarge,
-    #[error("{}", .0.error)]
-    Refused(ServerError),
-}
+/// A name and a text. `COMMIT` and `ROLLBACK` must never be among the prepared statements: a handler
+/// could run them with `EXECUTE`.
+pub(crate) type HostStatement<'a> = (&'a str, &'a str);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TransactionStatus {

@@ -1,9 +1,9 @@
 //! Describes the errors of a connection for operators.
 
-use pumphouse_contract::with_causes;
+use pumphouse_contract::{TextError, text_error, with_causes};
 
 /// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
-pub fn describe(error: &tokio_postgres::Error) -> String {
+pub fn describe(error: &tokio_postgres::Error) -> TextError {
     with_advice(match error.as_db_error() {
         Some(error) => error.message().to_owned(),
         None => with_causes(error),
@@ -11,7 +11,7 @@ pub fn describe(error: &tokio_postgres::Error) -> String {
 }
 
 /// Appends what to do about an error, if it comes from a usual mistake.
-pub fn with_advice(text: String) -> String {
+pub fn with_advice(text: String) -> TextError {
     // tokio-postgres has no kinds of errors for these.
     let advice = if text.contains("UnknownIssuer") {
         "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
@@ -22,5 +22,5 @@ pub fn with_advice(text: String) -> String {
     } else {
         ""
     };
-    text + advice
+    text_error!("{text}{advice}")
 }

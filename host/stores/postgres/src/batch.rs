@@ -1,8 +1,10 @@
 //! Combines the requests that arrive during a statement into the next one.
 
+use std::sync::Arc;
+
 use tokio::sync::{mpsc, oneshot};
 
-use crate::database::Result;
+use crate::database::{Database, Result};
 
 /// The maximum number of requests in one statement. Further callers wait.
 const MAX_BATCH: usize = 1_000;
@@ -10,16 +12,23 @@ const MAX_QUEUED: usize = 16 * MAX_BATCH;
 
 type Request<I, O> = (I, oneshot::Sender<Result<O>>);
 
-/// A queue of requests with inputs `I` and outputs `O`. Its task ends when all clones are dropped.
-pub(crate) struct Batcher<I, O>(mpsc::Sender<Request<I, O>>);
+/// A queue of requests with inputs `I` and outputs `O`. Its task ends when it is dropped.
+pub(crate) struct Batcher<I, O> {
+    queue: mpsc::Sender<Request<I, O>>,
+    database: Arc<Database>,
+}
 
 impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
     /// `run` returns one output for each input, in the same order.
-    pub(crate) fn spawn<F>(run: impl Fn(Vec<I>) -> F + Send + 'static) -> Self
+    pub(crate) fn spawn<F>(
+        database: &Arc<Database>,
+        run: impl Fn(Arc<Database>, Vec<I>) -> F + Send + 'static,
+    ) -> Self
     where
         F: Future<Output = Result<Vec<O>>> + Send,
     {
-        let (sender, mut receiver) = mpsc::channel::<Request<I, O>>(MAX_QUEUED);
+        let (queue, mut receiver) = mpsc::channel::<Request<I, O>>(MAX_QUEUED);
+        let for_task = database.clone();
         tokio::spawn(async move {
             let mut requests = Vec::new();
             while receiver.recv_many(&mut requests, 1).await > 0 {
@@ -32,28 +41,23 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
                 }
 
                 let (inputs, replies): (Vec<_>, Vec<_>) = requests.drain(..).unzip();
-                answer(replies, run(inputs).await);
+                answer(replies, run(for_task.clone(), inputs).await);
             }
         });
-        Self(sender)
+        Self { queue, database: database.clone() }
     }
 
-    /// Returns `None` if the async runtime is stopping. A cancelled request still runs.
-    pub(crate) async fn request(&self, input: I) -> Option<Result<O>> {
+    /// A cancelled request still runs.
+    pub(crate) async fn request(&self, input: I) -> Result<O> {
+        let stopping = || self.database.failure("the host is stopping");
         let (reply, response) = oneshot::channel();
-        self.0.send((input, reply)).await.ok()?;
-        response.await.ok()
+        self.queue.send((input, reply)).await.map_err(|_| stopping())?;
+        response.await.map_err(|_| stopping())?
     }
 
     /// Doesn't wait for the result. Drops the request if the queue is full.
     pub(crate) fn try_send(&self, input: I) {
-        let _ = self.0.try_send((input, oneshot::channel().0));
-    }
-}
-
-impl<I, O> Clone for Batcher<I, O> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
+        let _ = self.queue.try_send((input, oneshot::channel().0));
     }
 }
 

@@ -12,13 +12,12 @@ use std::time::Duration;
 
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, STATE_TTL};
 use pumphouse_contract::store::StoreResult;
-use sha2::{Digest, Sha256};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::batch::Batcher;
 use crate::database::{Database, Result};
-use crate::keys::KeyHash;
+use crate::key_hash::{KeyHash, hash_message};
+use crate::parameter::Parameter;
 
 /// `= ANY` leaves only one plan, which looks up each key. `seconds` is negative if it is overdue.
 const LOAD: &str = "
@@ -60,17 +59,6 @@ const HANDLERS: &str = r#"
     )
     SELECT number, handler FROM found WHERE handler <> ''"#;
 
-/// Returns the number of deleted rows.
-pub(crate) const PURGE: &str = "
-    WITH expired AS (
-        DELETE FROM pumphouse.binding_states WHERE ctid = ANY (ARRAY(
-            SELECT ctid FROM pumphouse.binding_states WHERE expires_at < now()
-            ORDER BY expires_at LIMIT $1 FOR UPDATE SKIP LOCKED
-        ))
-        RETURNING 1
-    )
-    SELECT count(*) AS deleted FROM expired";
-
 type States = BTreeMap<String, BindingState>;
 
 struct Save {
@@ -80,7 +68,6 @@ struct Save {
 }
 
 pub(crate) struct PostgresBindingStates {
-    database: Arc<Database>,
     loads: Batcher<KeyHash, States>,
     saves: Batcher<Save, ()>,
     forgets: Batcher<KeyHash, ()>,
@@ -91,11 +78,10 @@ pub(crate) struct PostgresBindingStates {
 impl PostgresBindingStates {
     pub(crate) fn new(database: Arc<Database>) -> Self {
         Self {
-            loads: spawn_batcher(&database, load),
-            saves: spawn_batcher(&database, save),
-            forgets: spawn_batcher(&database, forget),
-            scopes: spawn_batcher(&database, handlers),
-            database,
+            loads: Batcher::spawn(&database, load),
+            saves: Batcher::spawn(&database, save),
+            forgets: Batcher::spawn(&database, forget),
+            scopes: Batcher::spawn(&database, handlers),
         }
     }
 
@@ -103,19 +89,11 @@ impl PostgresBindingStates {
     pub(crate) async fn flush(&self) {
         let _ = self.forgets.request(KeyHash::default()).await;
     }
-
-    fn request<'a, I: Send + 'static, O: Send + 'static>(
-        &'a self,
-        batcher: &'a Batcher<I, O>,
-        input: I,
-    ) -> StoreResult<'a, O> {
-        Box::pin(async { batcher.request(input).await.ok_or_else(|| self.database.stopping())? })
-    }
 }
 
 impl BindingStates for PostgresBindingStates {
     fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, States> {
-        self.request(&self.loads, hash(key))
+        Box::pin(self.loads.request(hash_message(key)))
     }
 
     fn save<'a>(
@@ -124,31 +102,20 @@ impl BindingStates for PostgresBindingStates {
         handler: &'a str,
         state: BindingState,
     ) -> StoreResult<'a, ()> {
-        self.request(&self.saves, Save { key: key.clone(), handler: handler.to_owned(), state })
+        Box::pin(self.saves.request(Save { key: key.clone(), handler: handler.to_owned(), state }))
     }
 
     fn forget(&self, key: MessageKey) {
-        self.forgets.try_send(hash(&key));
+        self.forgets.try_send(hash_message(&key));
     }
 
     fn handlers<'a>(&'a self, scope: &'a str) -> StoreResult<'a, Vec<String>> {
-        self.request(&self.scopes, scope.to_owned())
+        Box::pin(self.scopes.request(scope.to_owned()))
     }
 }
 
-fn spawn_batcher<I: Send + 'static, O: Send + 'static, F>(
-    database: &Arc<Database>,
-    run: impl Fn(Arc<Database>, Vec<I>) -> F + Send + 'static,
-) -> Batcher<I, O>
-where
-    F: Future<Output = Result<Vec<O>>> + Send,
-{
-    let database = database.clone();
-    Batcher::spawn(move |inputs| run(database.clone(), inputs))
-}
-
 async fn load(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<States>> {
-    let rows = database.query_prepared(LOAD, &[(&slices(&keys), Type::BYTEA_ARRAY)]).await?;
+    let rows = database.query_prepared(LOAD, &[&slices(&keys)]).await?;
 
     group_by_request(&database, &rows, keys.len(), |row| {
         let due_in = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default();
@@ -158,7 +125,7 @@ async fn load(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<States>
 }
 
 async fn save(database: Arc<Database>, saves: Vec<Save>) -> Result<Vec<()>> {
-    let hashes = Vec::from_iter(saves.iter().map(|save| hash(&save.key)));
+    let hashes = Vec::from_iter(saves.iter().map(|save| hash_message(&save.key)));
     let handlers = Vec::from_iter(saves.iter().map(|save| &save.handler));
     let scopes = Vec::from_iter(saves.iter().map(|save| &*save.key.scope));
     let seconds = Vec::from_iter(saves.iter().map(|save| match save.state {
@@ -166,25 +133,19 @@ async fn save(database: Arc<Database>, saves: Vec<Save>) -> Result<Vec<()>> {
         BindingState::DueIn(delay) => Some(delay.min(STATE_TTL).as_secs_f64()),
     }));
     let (keys, ttl) = (slices(&hashes), STATE_TTL.as_secs_f64());
-    let parameters = [
-        (&keys as _, Type::BYTEA_ARRAY),
-        (&handlers as _, Type::TEXT_ARRAY),
-        (&scopes as _, Type::TEXT_ARRAY),
-        (&seconds as _, Type::FLOAT8_ARRAY),
-        (&ttl as _, Type::FLOAT8),
-    ];
+    let parameters: [Parameter<'_>; _] = [&keys, &handlers, &scopes, &seconds, &ttl];
 
     database.query_prepared(SAVE, &parameters).await?;
     Ok(vec![(); saves.len()])
 }
 
 async fn forget(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<()>> {
-    database.query_prepared(FORGET, &[(&slices(&keys), Type::BYTEA_ARRAY)]).await?;
+    database.query_prepared(FORGET, &[&slices(&keys)]).await?;
     Ok(vec![(); keys.len()])
 }
 
 async fn handlers(database: Arc<Database>, scopes: Vec<String>) -> Result<Vec<Vec<String>>> {
-    let rows = database.query_prepared(HANDLERS, &[(&scopes, Type::TEXT_ARRAY)]).await?;
+    let rows = database.query_prepared(HANDLERS, &[&scopes]).await?;
     group_by_request(&database, &rows, scopes.len(), |row| database.get::<String>(row, "handler"))
 }
 
@@ -205,10 +166,4 @@ fn group_by_request<T, C: Default + Extend<T>>(
 
 fn slices(keys: &[KeyHash]) -> Vec<&[u8]> {
     keys.iter().map(KeyHash::as_slice).collect()
-}
-
-/// Part of the schema: changing it forgets all states.
-fn hash(key: &MessageKey) -> KeyHash {
-    let digest = Sha256::new().chain_update(key.hash).chain_update(&*key.scope).finalize();
-    digest.first_chunk().copied().unwrap_or_default()
 }

@@ -10,7 +10,6 @@ use pumphouse_store::dead_letters::Jobs;
 use pumphouse_store::pauses::{PauseState, Pauses};
 use pumphouse_store::tokens::SignInCodes;
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 use crate::jobs::PostgresJobs;
@@ -111,17 +110,11 @@ impl Cluster for PostgresCluster {
         Box::pin(async move {
             let Self { database, host_id, .. } = self;
             let seconds = HOST_TIMEOUT.as_secs_f64();
-            let parameters = [
-                (host_id as _, Type::INT8),
-                (&report as _, Type::TEXT),
-                (&seconds as _, Type::FLOAT8),
-            ];
 
-            let row = database.query_one(HEARTBEAT, &parameters).await?;
+            let row = database.query_one(HEARTBEAT, &[host_id, &report, &seconds]).await?;
             database.connector().set_schema_version(database.get(&row, "schema_version")?);
             if !self.has_joined.load(Ordering::Relaxed) {
-                let [id, report, _] = parameters;
-                database.query(REMOVE_EARLIER_RUNS, &[id, report]).await?;
+                database.query(REMOVE_EARLIER_RUNS, &[host_id, &report]).await?;
                 self.has_joined.store(true, Ordering::Relaxed);
             }
             Ok(u32::try_from(database.get::<i64>(&row, "others")? + 1).unwrap_or(u32::MAX))
@@ -131,8 +124,7 @@ impl Cluster for PostgresCluster {
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
         Box::pin(async {
             let seconds = SILENT_HOST_RETENTION.as_secs_f64();
-            let parameters = [(&self.host_id as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
-            let rows = self.database.query(SELECT_OTHER_HOSTS, &parameters).await?;
+            let rows = self.database.query(SELECT_OTHER_HOSTS, &[&self.host_id, &seconds]).await?;
             rows.iter().map(|row| self.read_heartbeat(row)).collect()
         })
     }
@@ -140,16 +132,14 @@ impl Cluster for PostgresCluster {
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()> {
         Box::pin(async move {
             let seconds = duration.as_secs_f64();
-            let parameters = [(&subscription as _, Type::TEXT), (&seconds as _, Type::FLOAT8)];
-            self.database.query(HOLD, &parameters).await.map(drop)
+            self.database.query(HOLD, &[&subscription, &seconds]).await.map(drop)
         })
     }
 
     fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool> {
         Box::pin(async move {
             let revision = revision.cast_signed();
-            let parameters = [(&subscription as _, Type::TEXT), (&revision as _, Type::INT8)];
-            Ok(!self.database.query(RESTORE_PAUSE, &parameters).await?.is_empty())
+            Ok(!self.database.query(RESTORE_PAUSE, &[&subscription, &revision]).await?.is_empty())
         })
     }
 
@@ -162,9 +152,7 @@ impl Cluster for PostgresCluster {
     }
 
     fn leave(&self) -> StoreResult<'_, ()> {
-        Box::pin(async {
-            self.database.query(LEAVE, &[(&self.host_id, Type::INT8)]).await.map(drop)
-        })
+        Box::pin(async { self.database.query(LEAVE, &[&self.host_id]).await.map(drop) })
     }
 }
 
@@ -178,8 +166,7 @@ impl Pauses for PostgresCluster {
 
     fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64> {
         Box::pin(async move {
-            let parameters = [(&subscription as _, Type::TEXT), (&is_paused as _, Type::BOOL)];
-            let row = self.database.query_one(SET_PAUSED, &parameters).await?;
+            let row = self.database.query_one(SET_PAUSED, &[&subscription, &is_paused]).await?;
             Ok(self.database.get::<i64>(&row, "revision")?.unsigned_abs())
         })
     }

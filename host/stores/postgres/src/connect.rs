@@ -1,21 +1,25 @@
 //! Opens connections for the pool.
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::ReadUrl;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_postgres::config::TargetSessionAttrs;
-use tokio_postgres::{Client, Config};
+use tokio_postgres::{Client, Config, Row, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::advice::describe;
+use crate::parameter::Parameter;
+use crate::schema;
 use crate::url::{MAX_CONNECTION_AGE, Server, read_settings};
-use crate::{OpenError, schema};
 
 /// Each server of a URL is tried this much later than the one before it.
 const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
@@ -25,42 +29,94 @@ const WAIT_FOR_DISK: &str = "
     SELECT set_config('synchronous_commit', replace(setting, 'off', 'on'), false)
     FROM current_setting('synchronous_commit') AS setting";
 
+/// A plan may be made for an empty table, and still be in use when it has millions of rows. So it
+/// must use an index, even if that looks slower. These settings would harm other statements.
+const KEEP_PLANS: &str = "
+    SET plan_cache_mode = force_generic_plan;
+    SET enable_seqscan = off;
+    SET enable_bitmapscan = off";
+
+/// Why a store can't be opened. Waiting doesn't help.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The URL can't be read or is invalid. The text never contains a part of it.
+    #[error("{0}")]
+    Url(TextError),
+    /// The database has this schema version, which is too low.
+    #[error(
+        "an older pumphouse created the database (schema version {0}), and this one can't convert \
+         it; use another database"
+    )]
+    OlderSchema(i32),
+    /// A newer version of Pumphouse has migrated the database.
+    #[error(
+        "the database has schema version {found}, but the newest supported is {supported}; upgrade pumphouse"
+    )]
+    NewerSchema {
+        /// The database's schema version.
+        found: i32,
+        /// The newest schema version that this program supports.
+        supported: i32,
+    },
+}
+
 /// Knows where the database is. All pools of a store share it.
 #[derive(Clone)]
 pub(crate) struct Connector {
     read_url: ReadUrl,
     /// The server and the database, for errors.
     pub(crate) location: Arc<str>,
-    /// The last schema version that a connection or a heartbeat found.
+    /// The last schema version that a connection or a heartbeat found. At first, our own.
     schema_version: Arc<AtomicI32>,
 }
 
 pub(crate) struct Connection {
     pub(crate) client: Client,
+    statements: HashMap<&'static str, Statement>,
     /// Closes the socket on drop, even if the server is silent.
     _io: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
+}
+
+impl Connection {
+    /// Prepares the statement at its first use.
+    pub(crate) async fn query_prepared(
+        &mut self,
+        sql: &'static str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Vec<Row>, tokio_postgres::Error> {
+        let client = &self.client;
+        let (values, types): (Vec<_>, Vec<_>) = parameters.iter().map(|it| it.with_type()).unzip();
+
+        let statement = match self.statements.entry(sql) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(client.prepare_typed(sql, &types).await?),
+        };
+        client.query(&*statement, &values).await
+    }
 }
 
 impl Connector {
     /// Checks the URL, without connecting.
     pub(crate) async fn new(read_url: ReadUrl) -> Result<Self, OpenError> {
         let (url, _) = read_settings(read_url.clone()).await.map_err(OpenError::Url)?;
-        Ok(Self { read_url, location: url.location().into(), schema_version: Arc::default() })
+        let schema_version = Arc::new(schema::VERSION.into());
+        Ok(Self { read_url, location: url.location().into(), schema_version })
     }
 
     pub(crate) fn set_schema_version(&self, version: i32) {
         self.schema_version.store(version, Ordering::Relaxed);
     }
 
-    /// Fails if a newer host has migrated the database.
+    /// Fails if the database belongs to another version of Pumphouse.
     pub(crate) fn check_schema(&self) -> Result<(), OpenError> {
         match self.schema_version.load(Ordering::Relaxed) {
-            ..=schema::VERSION => Ok(()),
+            schema::VERSION => Ok(()),
+            found @ ..schema::VERSION => Err(OpenError::OlderSchema(found)),
             found => Err(OpenError::NewerSchema { found, supported: schema::VERSION }),
         }
     }
 
-    async fn connect(&self, timeout: Duration) -> Result<Connection, String> {
+    async fn connect(&self, timeout: Duration) -> Result<Connection, TextError> {
         let (url, tls) = read_settings(self.read_url.clone()).await?;
         let mut connection = match <[Server; 1]>::try_from(url.servers()) {
             Ok([server]) => log_in(server.config, tls, timeout).await?,
@@ -79,8 +135,8 @@ impl Connector {
         );
         client.batch_execute(&settings).await.map_err(|error| describe(&error))?;
 
-        self.set_schema_version(schema::migrate(client).await.map_err(|it| describe(&it))?);
-        self.check_schema().map_err(|error| error.to_string())?;
+        self.set_schema_version(schema::create_if_new(client).await.map_err(|it| describe(&it))?);
+        self.check_schema().map_err(TextError::new)?;
         Ok(connection)
     }
 }
@@ -90,17 +146,27 @@ pub(crate) struct PoolManager {
     pub(crate) connector: Connector,
     /// The time limit of a request.
     pub(crate) timeout: Duration,
+    /// Whether the connections are for [`Connection::query_prepared`].
+    pub(crate) keeps_plans: bool,
 }
 
 impl Manager for PoolManager {
     type Type = Connection;
-    type Error = String;
+    type Error = TextError;
 
-    async fn create(&self) -> Result<Connection, String> {
-        self.connector.connect(self.timeout).await
+    async fn create(&self) -> Result<Connection, TextError> {
+        let connection = self.connector.connect(self.timeout).await?;
+        if self.keeps_plans {
+            connection.client.batch_execute(KEEP_PLANS).await.map_err(|error| describe(&error))?;
+        }
+        Ok(connection)
     }
 
-    async fn recycle(&self, connection: &mut Connection, used: &Metrics) -> RecycleResult<String> {
+    async fn recycle(
+        &self,
+        connection: &mut Connection,
+        used: &Metrics,
+    ) -> RecycleResult<TextError> {
         let is_usable = !connection.client.is_closed()
             && used.age() < MAX_CONNECTION_AGE
             && self.connector.check_schema().is_ok();
@@ -114,7 +180,7 @@ async fn find_primary(
     servers: Vec<Server>,
     tls: &MakeRustlsConnect,
     timeout: Duration,
-) -> Result<Connection, String> {
+) -> Result<Connection, TextError> {
     // Time out before the request does, so that the error lists each server's failure.
     let deadline = Instant::now() + timeout * 4 / 5;
     let mut attempts = JoinSet::new();
@@ -124,27 +190,27 @@ async fn find_primary(
         attempts.spawn(async move {
             sleep(NEXT_SERVER_DELAY * index).await;
             let result = timeout_at(deadline, attempt).await;
-            let result = result.unwrap_or_else(|_| Err("no answer".to_owned()));
+            let result = result.unwrap_or_else(|_| Err(TextError::new("no answer")));
             result.map_err(|error| format!("{name}: {error}"))
         });
     }
 
     let mut errors = Vec::new();
     while let Some(result) = attempts.join_next().await {
-        match result.map_err(|error| error.to_string())? {
+        match result.map_err(TextError::new)? {
             Ok(connection) => return Ok(connection),
             Err(error) => errors.push(error),
         }
     }
     errors.sort_unstable();
-    Err(errors.join("; "))
+    Err(TextError::new(errors.join("; ")))
 }
 
 async fn log_in(
     mut config: Config,
     tls: MakeRustlsConnect,
     timeout: Duration,
-) -> Result<Connection, String> {
+) -> Result<Connection, TextError> {
     if config.get_application_name().is_none() {
         config.application_name("pumphouse");
     }
@@ -154,5 +220,6 @@ async fn log_in(
     }
 
     let (client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
-    Ok(Connection { client, _io: AbortOnDropHandle::new(tokio::spawn(io)) })
+    let _io = AbortOnDropHandle::new(tokio::spawn(io));
+    Ok(Connection { client, statements: HashMap::new(), _io })
 }

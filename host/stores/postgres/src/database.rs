@@ -4,27 +4,29 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use deadpool::managed::{Manager, Object, Pool, PoolError};
+use deadpool::managed::{Object, Pool, PoolError};
 use pumphouse_contract::store::StoreError;
 use tokio::time::timeout;
 use tokio_postgres::Row;
-use tokio_postgres::types::{FromSql, ToSql, Type};
+use tokio_postgres::types::FromSql;
 
 use crate::advice::describe;
 use crate::connect::{Connector, PoolManager};
-use crate::prepared::PreparedManager;
+use crate::parameter::Parameter;
 
 pub(crate) type Result<T> = std::result::Result<T, StoreError>;
 
-/// A value for `$1`, `$2` and so on, with its type.
-pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+/// The time limit of most requests.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Lets two batches run concurrently, such as locks and their updates.
 const MAX_PREPARED_CONNECTIONS: usize = 2;
 
 pub(crate) struct Database {
     pool: Pool<PoolManager>,
-    prepared: Pool<PreparedManager>,
+    /// For the statements that run for each message. Planning them takes longer than running a
+    /// small batch, so these connections plan them only once.
+    prepared: Pool<PoolManager>,
     has_failed: Arc<AtomicBool>,
 }
 
@@ -32,10 +34,11 @@ impl Database {
     /// Opens connections only when they are needed. `timeout` limits the wait for one, and then
     /// the statement.
     pub(crate) fn new(connector: Connector, max_connections: usize, timeout: Duration) -> Self {
-        let manager = || PoolManager { connector: connector.clone(), timeout };
+        let manager =
+            |keeps_plans| PoolManager { connector: connector.clone(), timeout, keeps_plans };
         Self {
-            pool: new_pool(manager(), max_connections),
-            prepared: new_pool(PreparedManager(manager()), MAX_PREPARED_CONNECTIONS),
+            pool: new_pool(manager(false), max_connections),
+            prepared: new_pool(manager(true), MAX_PREPARED_CONNECTIONS),
             has_failed: Arc::default(),
         }
     }
@@ -49,7 +52,8 @@ impl Database {
     pub(crate) async fn query(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>> {
         let connection = self.connection(&self.pool).await?;
 
-        let rows = self.wait(connection.client.query_typed(sql, parameters)).await;
+        let parameters = Vec::from_iter(parameters.iter().map(|it| it.with_type()));
+        let rows = self.wait(connection.client.query_typed(sql, &parameters)).await;
         rows.inspect_err(|_| self.close_connections(connection))
     }
 
@@ -62,14 +66,14 @@ impl Database {
     ) -> Result<Vec<Row>> {
         let mut connection = self.connection(&self.prepared).await?;
 
-        let rows = self.wait(connection.query(sql, parameters)).await;
+        let rows = self.wait(connection.query_prepared(sql, parameters)).await;
         rows.inspect_err(|_| self.close_connections(connection))
     }
 
     /// Runs a statement that returns exactly one row.
     pub(crate) async fn query_one(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Row> {
         let row = self.query(sql, parameters).await?.pop();
-        row.ok_or_else(|| self.failure("a statement returned no row".to_owned()))
+        row.ok_or_else(|| self.failure("a statement returned no row"))
     }
 
     /// Reads a column. Fails if somebody has changed its type.
@@ -90,21 +94,16 @@ impl Database {
         self.has_failed.store(false, Ordering::Relaxed);
     }
 
-    pub(crate) fn failure(&self, text: String) -> StoreError {
+    pub(crate) fn failure(&self, text: impl ToString) -> StoreError {
         self.has_failed.store(true, Ordering::Relaxed);
-        StoreError { location: self.connector().location.to_string(), text }
+        StoreError { location: self.connector().location.to_string(), text: text.to_string() }
     }
 
-    /// The error of a request whose batch never ran.
-    pub(crate) fn stopping(&self) -> StoreError {
-        self.failure("the host is stopping".to_owned())
-    }
-
-    async fn connection<M: Manager<Error = String>>(&self, pool: &Pool<M>) -> Result<Object<M>> {
+    async fn connection(&self, pool: &Pool<PoolManager>) -> Result<Object<PoolManager>> {
         match timeout(self.time_limit(), pool.get()).await {
             Ok(Ok(connection)) => Ok(connection),
             Ok(Err(PoolError::Backend(text))) => Err(self.failure(text)),
-            Ok(Err(error)) => Err(self.failure(error.to_string())),
+            Ok(Err(error)) => Err(self.failure(error)),
             Err(_) => Err(self.timed_out()),
         }
     }
@@ -118,7 +117,7 @@ impl Database {
     }
 
     /// After a failover, all open connections may lead to a dead or read-only server.
-    fn close_connections<M: Manager>(&self, failed: Object<M>) {
+    fn close_connections(&self, failed: Object<PoolManager>) {
         drop(Object::take(failed));
         self.pool.retain(|_, _| false);
         self.prepared.retain(|_, _| false);
@@ -134,6 +133,6 @@ impl Database {
 }
 
 #[expect(clippy::expect_used, reason = "only a pool with its own timeouts can fail")]
-fn new_pool<M: Manager>(manager: M, max_connections: usize) -> Pool<M> {
+fn new_pool(manager: PoolManager, max_connections: usize) -> Pool<PoolManager> {
     Pool::builder(manager).max_size(max_connections).build().expect("the pool has no timeouts")
 }

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::store::IdHash;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
-use crate::keys::KeyHash;
+use crate::key_hash::KeyHash;
 
 /// The keys must be sorted and distinct. A row isn't extended, so it never outlasts its key's mark.
 const RECORD: &str = "
@@ -18,16 +17,6 @@ const RECORD: &str = "
         id_hash = CASE WHEN stored.expires_at > now() THEN stored.id_hash ELSE excluded.id_hash END,
         expires_at = CASE WHEN stored.expires_at > now() THEN stored.expires_at ELSE excluded.expires_at END
     RETURNING key, id_hash";
-
-pub(crate) const PURGE: &str = "
-    WITH expired AS (
-        DELETE FROM pumphouse.first_ids WHERE key = ANY (ARRAY(
-            SELECT key FROM pumphouse.first_ids WHERE expires_at < now()
-            ORDER BY expires_at LIMIT $1 FOR UPDATE SKIP LOCKED
-        ))
-        RETURNING 1
-    )
-    SELECT count(*) AS deleted FROM expired";
 
 pub(crate) struct FirstId {
     pub(crate) key: KeyHash,
@@ -41,13 +30,8 @@ pub(crate) async fn record(database: Arc<Database>, requests: Vec<FirstId>) -> R
     let keys = Vec::from_iter(by_key.keys().copied());
     let ids = Vec::from_iter(by_key.values().map(|it| it.id.0));
     let seconds = Vec::from_iter(by_key.values().map(|it| it.ttl.as_secs_f64()));
-    let parameters = [
-        (&keys as _, Type::BYTEA_ARRAY),
-        (&ids as _, Type::INT8_ARRAY),
-        (&seconds as _, Type::FLOAT8_ARRAY),
-    ];
 
-    let rows = database.query_prepared(RECORD, &parameters).await?;
+    let rows = database.query_prepared(RECORD, &[&keys, &ids, &seconds]).await?;
     let mut stored = HashMap::new();
     for row in &rows {
         stored.insert(database.get::<&[u8]>(row, "key")?, IdHash(database.get(row, "id_hash")?));

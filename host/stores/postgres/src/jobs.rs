@@ -4,9 +4,9 @@ use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::HOST_TIMEOUT;
 use pumphouse_store::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::parameter::{Parameter, to_bigint};
 
 /// Changes nothing and returns no row if the job has ended, or if a poll may have said so. So
 /// neither a delayed save nor a host that was frozen can undo the end.
@@ -110,14 +110,8 @@ impl Jobs for PostgresJobs {
 
             let (id, next) = (status.id.as_bytes(), to_bigint(status.next));
             let seconds = HOST_TIMEOUT.as_secs_f64();
-            let parameters = [
-                (&id as _, Type::BYTEA),
-                (&progress as _, Type::BYTEA),
-                (&status.done as _, Type::BOOL),
-                (&next as _, Type::INT8),
-                (&reports as _, Type::BYTEA_ARRAY),
-                (&seconds as _, Type::FLOAT8),
-            ];
+            let parameters: [Parameter<'_>; _] =
+                [&id, &progress, &status.done, &next, &reports, &seconds];
 
             let Some(row) = self.database.query(SAVE, &parameters).await?.pop() else {
                 return Ok(JobSignals { has_ended: true, ..JobSignals::default() });
@@ -133,14 +127,8 @@ impl Jobs for PostgresJobs {
         Box::pin(async move {
             let (id, seconds) = (job.as_bytes(), HOST_TIMEOUT.as_secs_f64());
             let (after, limit) = (to_bigint(skip), to_bigint(JobStatus::MAX_RESULTS));
-            let parameters = [
-                (&id as _, Type::BYTEA),
-                (&after as _, Type::INT8),
-                (&limit as _, Type::INT8),
-                (&seconds as _, Type::FLOAT8),
-            ];
 
-            let row = self.database.query(POLL, &parameters).await?.pop();
+            let row = self.database.query(POLL, &[&id, &after, &limit, &seconds]).await?.pop();
             row.map(|row| self.read_job(&row, skip)).transpose()
         })
     }
@@ -148,26 +136,22 @@ impl Jobs for PostgresJobs {
     fn running(&self) -> StoreResult<'_, Vec<JobStatus>> {
         Box::pin(async move {
             let seconds = HOST_TIMEOUT.as_secs_f64();
-            let rows = self.database.query(RUNNING, &[(&seconds, Type::FLOAT8)]).await?;
+            let rows = self.database.query(RUNNING, &[&seconds]).await?;
             rows.iter().map(|row| self.read_status(row)).collect()
         })
     }
 
     fn forget<'a>(&'a self, job: &'a str) -> StoreResult<'a, ()> {
         Box::pin(async move {
-            self.database.query(FORGET, &[(&job.as_bytes(), Type::BYTEA)]).await?;
+            self.database.query(FORGET, &[&job.as_bytes()]).await?;
             Ok(())
         })
     }
 
     fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool> {
         Box::pin(async move {
-            let rows = self.database.query(CANCEL, &[(&job.as_bytes(), Type::BYTEA)]).await?;
+            let rows = self.database.query(CANCEL, &[&job.as_bytes()]).await?;
             Ok(!rows.is_empty())
         })
     }
-}
-
-fn to_bigint(number: usize) -> i64 {
-    number.try_into().unwrap_or(i64::MAX)
 }

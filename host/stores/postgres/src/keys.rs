@@ -2,8 +2,11 @@
 //!
 //! A message that is deduplicated needs two statements, which it shares with the other messages in
 //! progress. The first locks its key, and the second turns the lock into a mark. Hosts can't
-//! deadlock: a lock inserts all new keys before it takes over expired ones, and each step locks its
-//! rows in the order of the keys. `= ANY` reads the index in that order.
+//! deadlock: the first inserts all new keys before it takes over expired ones, and each step visits
+//! its rows in the order of the keys. `= ANY` reads the index in that order.
+//!
+//! The lock of a key is a row with a token, and outlasts the statement. PostgreSQL's own row locks
+//! don't.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -14,15 +17,14 @@ use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
     Change, CommitResult, IdHash, Key, KeyKind, KeyLock, KeyStore, LockResult, StoreResult,
 };
-use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::batch::Batcher;
 use crate::binding_states::PostgresBindingStates;
 use crate::database::{Database, Result};
 use crate::first_ids::{self, FirstId};
+use crate::key_hash::{KeyHash, hash};
 
 /// How long the keys of a dead or frozen host stay blocked.
 const LOCK_TTL: Duration = Duration::from_secs(15);
@@ -36,8 +38,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// distinct.
 ///
 /// Inserts first, and looks up only the keys that conflict. `is_marked` is null for an expired row,
-/// and false for a locked one. `ON CONFLICT DO UPDATE` would also lock locked rows, and so wait for a
-/// job that holds one `FOR SHARE`.
+/// and false for a locked one. `ON CONFLICT DO UPDATE` would take a row lock on each conflict, and
+/// so wait for a job that holds the row `FOR SHARE`.
 ///
 /// `width_bucket` finds a value's position in a sorted array, which costs less than a join.
 const LOCK: &str = "
@@ -87,9 +89,6 @@ const SET_CALLS: &str = "
     ON CONFLICT (key) DO UPDATE SET calls = excluded.calls, expires_at = excluded.expires_at
     RETURNING calls";
 
-/// A key as the database stores it.
-pub(crate) type KeyHash = [u8; 16];
-
 type KeySet = HashSet<KeyHash>;
 
 /// The locks that this host has to renew, by token.
@@ -133,7 +132,7 @@ pub(crate) struct PostgresKeyStore {
     binding_states: Arc<PostgresBindingStates>,
     held: Arc<HeldLocks>,
     locks: Batcher<Key, LockResult>,
-    updates: Batcher<Update, CommitResult>,
+    updates: Arc<Batcher<Update, CommitResult>>,
     first_ids: Batcher<FirstId, IdHash>,
 }
 
@@ -146,13 +145,11 @@ impl PostgresKeyStore {
         let held = Arc::<HeldLocks>::default();
         tokio::spawn(renew(database.clone(), Arc::downgrade(&held)));
 
-        let for_updates = database.clone();
-        let updates = Batcher::spawn(move |updates| update(for_updates.clone(), updates));
-        let granter =
-            Granter { database: database.clone(), held: held.clone(), updates: updates.clone() };
-        let locks = Batcher::spawn(move |keys| granter.clone().lock(keys));
-        let for_ids = database.clone();
-        let first_ids = Batcher::spawn(move |ids| first_ids::record(for_ids.clone(), ids));
+        let updates = Arc::new(Batcher::spawn(&database, update));
+        let granter = Granter { held: held.clone(), updates: updates.clone() };
+        let locks =
+            Batcher::spawn(&database, move |database, keys| granter.clone().lock(database, keys));
+        let first_ids = Batcher::spawn(&database, first_ids::record);
 
         Self { database, for_suspects, binding_states, held, locks, updates, first_ids }
     }
@@ -165,27 +162,20 @@ impl PostgresKeyStore {
 
     async fn update(&self, lock: &KeyLock, kind: UpdateKind) -> Result<CommitResult> {
         let update = Update { key: hash(lock.key()), token: lock.token(), kind };
-        self.updates.request(update).await.ok_or_else(|| self.database.stopping())?
+        self.updates.request(update).await
     }
 
     async fn set_calls(&self, lock: &KeyLock, calls: u32) -> Result<CommitResult> {
         let (key, token, calls) = (hash(lock.key()), lock.token(), i64::from(calls));
-        let parameters = [
-            (&key.as_slice() as _, Type::BYTEA),
-            (&token as _, Type::INT8),
-            (&calls as _, Type::INT8),
-        ];
 
-        let rows = self.for_suspects.query(SET_CALLS, &parameters).await?;
+        let rows = self.for_suspects.query(SET_CALLS, &[&key.as_slice(), &token, &calls]).await?;
         Ok(if rows.is_empty() { CommitResult::LockLost } else { CommitResult::Stored })
     }
 }
 
 impl KeyStore for PostgresKeyStore {
     fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
-        Box::pin(async {
-            self.locks.request(key.clone()).await.ok_or_else(|| self.database.stopping())?
-        })
+        Box::pin(self.locks.request(key.clone()))
     }
 
     fn commit<'a>(&'a self, lock: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
@@ -198,16 +188,13 @@ impl KeyStore for PostgresKeyStore {
 
     fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash> {
         let request = FirstId { key: hash(key), id, ttl: ttl.min(MAX_TTL) };
-        Box::pin(async {
-            self.first_ids.request(request).await.ok_or_else(|| self.database.stopping())?
-        })
+        Box::pin(self.first_ids.request(request))
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
         Box::pin(async {
             let key = hash(key);
-            let rows =
-                self.for_suspects.query(SELECT_CALLS, &[(&key.as_slice(), Type::BYTEA)]).await?;
+            let rows = self.for_suspects.query(SELECT_CALLS, &[&key.as_slice()]).await?;
             let Some(row) = rows.first() else { return Ok(0) };
             Ok(self.database.get::<i64>(row, "calls")?.try_into().unwrap_or(u32::MAX))
         })
@@ -242,16 +229,15 @@ impl KeyStore for PostgresKeyStore {
 /// Creates locks. If the caller has stopped waiting for one, dropping it releases the key.
 #[derive(Clone)]
 struct Granter {
-    database: Arc<Database>,
     held: Arc<HeldLocks>,
-    updates: Batcher<Update, CommitResult>,
+    updates: Arc<Batcher<Update, CommitResult>>,
 }
 
 impl Granter {
-    async fn lock(self, keys: Vec<Key>) -> Result<Vec<LockResult>> {
+    async fn lock(self, database: Arc<Database>, keys: Vec<Key>) -> Result<Vec<LockResult>> {
         let hashes: Vec<KeyHash> = keys.iter().map(hash).collect();
         let tokens: BTreeMap<_, i64> = hashes.iter().map(|it| (*it, rand::random())).collect();
-        let (mut granted, marked) = self.run_lock(&tokens).await?;
+        let (mut granted, marked) = run_lock(&database, &tokens).await?;
 
         // If a batch has a key twice, only its first request gets the lock.
         let results = keys.into_iter().zip(hashes).map(|(key, hash)| match tokens.get(&hash) {
@@ -262,21 +248,6 @@ impl Granter {
             _ => LockResult::Busy,
         });
         Ok(results.collect())
-    }
-
-    /// Returns the keys that are granted, and those that are marked.
-    async fn run_lock(&self, tokens: &BTreeMap<KeyHash, i64>) -> Result<(KeySet, KeySet)> {
-        let keys = Vec::from_iter(tokens.keys().map(|key| &key[..]));
-        let (tokens, seconds) = (Vec::from_iter(tokens.values()), LOCK_TTL.as_secs_f64());
-        let parameters = [
-            (&keys as _, Type::BYTEA_ARRAY),
-            (&tokens as _, Type::INT8_ARRAY),
-            (&seconds as _, Type::FLOAT8),
-        ];
-
-        let rows = self.database.query_prepared(LOCK, &parameters).await?;
-        let read = |column| read_keys(&self.database, &rows, column);
-        Ok((read("granted")?, read("marked")?))
     }
 
     fn grant(&self, key: Key, hash: KeyHash, token: i64) -> KeyLock {
@@ -290,6 +261,19 @@ impl Granter {
             }
         })
     }
+}
+
+/// Returns the keys that are granted, and those that are marked.
+async fn run_lock(
+    database: &Database,
+    tokens: &BTreeMap<KeyHash, i64>,
+) -> Result<(KeySet, KeySet)> {
+    let keys = Vec::from_iter(tokens.keys().map(|key| &key[..]));
+    let (tokens, seconds) = (Vec::from_iter(tokens.values()), LOCK_TTL.as_secs_f64());
+
+    let rows = database.query_prepared(LOCK, &[&keys, &tokens, &seconds]).await?;
+    let read = |column| read_keys(database, &rows, column);
+    Ok((read("granted")?, read("marked")?))
 }
 
 /// Usually runs one statement. A second update of a key goes into a later one.
@@ -318,14 +302,8 @@ async fn run_update(database: &Database, mut updates: Vec<&Update>) -> Result<Ke
     let tokens = Vec::from_iter(updates.iter().map(|it| it.token));
     let is_mark = Vec::from_iter(updates.iter().map(|it| matches!(it.kind, UpdateKind::Mark(_))));
     let seconds = Vec::from_iter(updates.iter().map(|it| it.kind.ttl().as_secs_f64()));
-    let parameters = [
-        (&keys as _, Type::BYTEA_ARRAY),
-        (&tokens as _, Type::INT8_ARRAY),
-        (&is_mark as _, Type::BOOL_ARRAY),
-        (&seconds as _, Type::FLOAT8_ARRAY),
-    ];
 
-    let rows = database.query_prepared(UPDATE, &parameters).await?;
+    let rows = database.query_prepared(UPDATE, &[&keys, &tokens, &is_mark, &seconds]).await?;
     read_keys(database, &rows, "changed")
 }
 
@@ -352,16 +330,4 @@ async fn renew(database: Arc<Database>, held: Weak<HeldLocks>) {
             let _ = update(database.clone(), renewals).await;
         }
     }
-}
-
-/// Part of the schema: changing it forgets all marks.
-pub(crate) fn hash(key: &Key) -> KeyHash {
-    let kind = match key.kind {
-        KeyKind::Deduplication => "d",
-        KeyKind::Suspect => "s",
-        KeyKind::Destination => "j",
-    };
-    // A scope consists of configured names, so it never contains a zero byte.
-    let digest = Sha256::new().chain_update(kind).chain_update(&*key.scope).chain_update([0]);
-    digest.chain_update(&key.name).finalize().first_chunk().copied().unwrap_or_default()
 }

@@ -3,7 +3,7 @@
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_postgres::OpenError> {
-//! let read_url = || std::env::var("DATABASE_URL").map_err(|error| error.to_string());
+//! let read_url = || std::env::var("DATABASE_URL").map_err(pumphouse_contract::TextError::new);
 //! let store = pumphouse_postgres::open(read_url).await?;
 //! // Pass the store to `Host::builder(config).store(store)`.
 //! # Ok(())
@@ -11,14 +11,15 @@
 //! ```
 //!
 //! Two rules keep one host from harming the others. Each request is a single statement, so a frozen
-//! host holds no locks. Each expiry uses the database's clock, so the hosts' clocks don't matter.
+//! host holds no row locks. Each expiry uses the database's clock, so the hosts' clocks don't matter.
 //!
 //! Each `ON CONFLICT` names its columns, so that it fails if their index is missing. A restore
 //! creates the indexes last, and would fail if a host had inserted a duplicate row.
 //!
-//! `keys.rs` has the locks and marks, `cluster.rs` the hosts, pauses and holds, and `dead_letters`
-//! the index of dead letters. The tables are in `migrations/`. The tests are in `tests/store` of the
-//! workspace, and also run on SQLite.
+//! From the bottom up: `url`, `schema` and `connect` open connections. `database` runs a statement on
+//! a pool of them, and `batch` lets many messages share one. Above that, each part of the store has a
+//! module: `keys` has the locks and marks, and `cluster` the hosts, pauses and holds. The tables are
+//! in `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
 
 pub mod advice;
 mod batch;
@@ -29,9 +30,10 @@ mod database;
 mod dead_letters;
 mod first_ids;
 mod jobs;
+mod key_hash;
 mod keys;
 mod logs;
-mod prepared;
+mod parameter;
 mod purge;
 mod schema;
 mod sign_in_codes;
@@ -42,14 +44,15 @@ mod values;
 mod versions;
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use pumphouse_contract::TextError;
 use pumphouse_store::Store;
 
 use crate::binding_states::PostgresBindingStates;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
-use crate::database::Database;
+pub use crate::connect::OpenError;
+use crate::database::{Database, REQUEST_TIMEOUT};
 use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::keys::PostgresKeyStore;
@@ -77,42 +80,23 @@ const VALUE_CONNECTIONS: usize = 1;
 const LOG_CONNECTIONS: usize = 1;
 /// For writing the last hour, and as many for reading it.
 const TIMELINE_CONNECTIONS: usize = 1;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why a store can't be opened. Waiting doesn't help.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The URL can't be read or is invalid. The text never contains a part of it.
-    #[error("{0}")]
-    Url(String),
-    /// A newer version of Pumphouse has migrated the database.
-    #[error(
-        "the database has schema version {found}, but the newest supported is {supported}; upgrade pumphouse"
-    )]
-    NewerSchema {
-        /// The database's schema version.
-        found: i32,
-        /// The newest schema version that this program supports.
-        supported: i32,
-    },
-}
-
-/// Connects to a database, and creates or updates the schema `pumphouse` in it. If the database is
+/// Connects to a database, and creates the schema `pumphouse` in it. If the database is
 /// away or refuses the connection, the store's requests fail until that changes.
 ///
 /// `read_url` returns a URL such as `postgres://USER:PASSWORD@HOST/DATABASE`. It may block. It is
 /// called for each new connection, so the password can change while the host runs.
 ///
 /// # Errors
-/// The URL is invalid, or the schema is newer than this program.
+/// The URL is invalid, or the schema belongs to another version of Pumphouse.
 pub async fn open(
-    read_url: impl Fn() -> Result<String, String> + Send + Sync + 'static,
+    read_url: impl Fn() -> Result<String, TextError> + Send + Sync + 'static,
 ) -> Result<Store, OpenError> {
     let connector = Connector::new(Arc::new(read_url)).await?;
     let pool = |connections| Database::new(connector.clone(), connections, REQUEST_TIMEOUT);
     let database = Arc::new(pool(KEY_CONNECTIONS));
 
-    // The first connection migrates the schema.
+    // The first connection creates the schema, or reads its version.
     let _ = database.query("SELECT", &[]).await;
     connector.check_schema()?;
 

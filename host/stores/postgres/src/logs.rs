@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 
@@ -74,27 +73,19 @@ impl Logs for PostgresLogs {
             }
 
             let ring_size = MAX_LINES as i64;
-            let parameters = [
-                (&handlers as _, Type::TEXT_ARRAY),
-                (&texts as _, Type::TEXT_ARRAY),
-                (&ring_size as _, Type::INT8),
-            ];
-            self.writer.query(APPEND, &parameters).await.map(drop)
+            self.writer.query(APPEND, &[&handlers, &texts, &ring_size]).await.map(drop)
         })
     }
 
     fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>> {
         Box::pin(async move {
             let after = i64::try_from(after).unwrap_or(i64::MAX);
-            let parameters = [(&handler as _, Type::TEXT), (&after as _, Type::INT8)];
-            let rows = self.reader.query(SELECT_LINES, &parameters).await?;
+            let rows = self.reader.query(SELECT_LINES, &[&handler, &after]).await?;
             rows.iter().map(|row| self.read_line(row)).collect()
         })
     }
 
     fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
-        Box::pin(async move {
-            Ok(!self.reader.query(ERASE_TENANT, &[(&tenant, Type::TEXT)]).await?.is_empty())
-        })
+        Box::pin(async move { Ok(!self.reader.query(ERASE_TENANT, &[&tenant]).await?.is_empty()) })
     }
 }

@@ -4,41 +4,29 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use tokio::time::sleep;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
-use crate::{binding_states, first_ids, jobs};
+use crate::jobs;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 /// Keeps each statement short.
 const MAX_ROWS: i64 = 5_000;
 
-/// Returns the number of deleted keys. The other tables are small. Hosts stay for
-/// `SILENT_HOST_RETENTION`.
-const PURGE: &str = "
-    WITH keys AS (
-        DELETE FROM pumphouse.keys WHERE key = ANY (ARRAY(
-            SELECT key FROM pumphouse.keys WHERE expires_at < now()
-            ORDER BY expires_at LIMIT $1 FOR UPDATE SKIP LOCKED
-        ))
-        RETURNING 1
-    ), calls AS (
-        DELETE FROM pumphouse.unfinished_calls WHERE key IN (
-            SELECT key FROM pumphouse.unfinished_calls WHERE expires_at < now()
-            LIMIT $1 FOR UPDATE SKIP LOCKED
-        )
-    ), codes AS (
-        DELETE FROM pumphouse.sign_in_codes WHERE hash IN (
-            SELECT hash FROM pumphouse.sign_in_codes WHERE expires_at < now()
-            FOR UPDATE SKIP LOCKED
-        )
-    ), hosts AS (
-        DELETE FROM pumphouse.hosts WHERE id IN (
-            SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 hour'
-            FOR UPDATE SKIP LOCKED
-        )
-    )
-    SELECT count(*) AS deleted FROM keys";
+/// The tables that have `expires_at`, each with a column that identifies a row.
+const EXPIRING: [(&str, &str); 5] = [
+    ("keys", "key"),
+    ("unfinished_calls", "key"),
+    ("sign_in_codes", "hash"),
+    ("first_ids", "key"),
+    ("binding_states", "ctid"),
+];
+
+/// Hosts stay for `SILENT_HOST_RETENTION`.
+const PURGE_HOSTS: &str = "
+    DELETE FROM pumphouse.hosts WHERE id IN (
+        SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 hour'
+        FOR UPDATE SKIP LOCKED
+    )";
 
 /// Runs until the store is dropped.
 pub(crate) async fn run(database: Weak<Database>) {
@@ -53,15 +41,27 @@ pub(crate) async fn run(database: Weak<Database>) {
 }
 
 async fn purge(database: &Database) -> Result<()> {
-    delete_in_steps(database, PURGE).await?;
-    delete_in_steps(database, first_ids::PURGE).await?;
-    delete_in_steps(database, binding_states::PURGE).await?;
+    for (table, id) in EXPIRING {
+        let statement = format!(
+            "WITH expired AS (
+                DELETE FROM pumphouse.{table} WHERE {id} = ANY (ARRAY(
+                    SELECT {id} FROM pumphouse.{table} WHERE expires_at < now()
+                    ORDER BY expires_at LIMIT $1 FOR UPDATE SKIP LOCKED
+                ))
+                RETURNING 1
+            )
+            SELECT count(*) AS deleted FROM expired"
+        );
+        delete_in_steps(database, &statement).await?;
+    }
+
+    database.query(PURGE_HOSTS, &[]).await?;
     delete_in_steps(database, jobs::PURGE).await
 }
 
 async fn delete_in_steps(database: &Database, sql: &str) -> Result<()> {
     loop {
-        let row = database.query_one(sql, &[(&MAX_ROWS, Type::INT8)]).await?;
+        let row = database.query_one(sql, &[&MAX_ROWS]).await?;
         if database.get::<i64>(&row, "deleted")? < MAX_ROWS {
             return Ok(());
         }

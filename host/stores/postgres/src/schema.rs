@@ -1,28 +1,10 @@
-//! Creates and updates the tables.
+//! Creates the tables, and reads their version.
 
 use tokio_postgres::{Client, Error, GenericClient};
 
-/// The n-th migration leads to schema version n. Add new ones at the end, and never change old
-/// ones. They must finish within the time limit of a request, so don't rewrite large tables.
-const MIGRATIONS: &[&str] = &[
-    include_str!("../migrations/1_state.sql"),
-    include_str!("../migrations/2_dead_letters.sql"),
-    include_str!("../migrations/3_jobs.sql"),
-    include_str!("../migrations/4_tokens.sql"),
-    include_str!("../migrations/5_versions.sql"),
-    include_str!("../migrations/6_values.sql"),
-    include_str!("../migrations/7_logs.sql"),
-    include_str!("../migrations/8_timeline.sql"),
-    include_str!("../migrations/9_sign_in_codes.sql"),
-    include_str!("../migrations/10_running_jobs.sql"),
-    include_str!("../migrations/11_dead_letters_by_destination.sql"),
-    include_str!("../migrations/12_binding_states.sql"),
-    include_str!("../migrations/13_first_ids.sql"),
-    include_str!("../migrations/14_token_expiry.sql"),
-];
-
-/// The schema version that this program writes, and the newest that it can read.
-pub(crate) const VERSION: i32 = MIGRATIONS.len() as i32;
+/// The only schema version that this program can use. Increase it with each change to `schema.sql`.
+/// Nothing converts an older database yet.
+pub(crate) const VERSION: i32 = 14;
 
 /// The number is "PUMP" in ASCII.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(1347767632)";
@@ -42,38 +24,35 @@ const CREATE_SCHEMA: &str = "
 const HAS_MIGRATIONS: &str =
     "SELECT FROM pg_tables WHERE schemaname = 'pumphouse' AND tablename = 'migrations'";
 
-const SELECT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM pumphouse.migrations";
+const SELECT_VERSION: &str = "SELECT version FROM pumphouse.migrations ORDER BY 1 DESC LIMIT 1";
 
-/// Applies the missing migrations in one transaction. Returns the schema version, which may be
-/// newer than [`VERSION`]. Any number of hosts can call this concurrently.
-pub(crate) async fn migrate(client: &mut Client) -> Result<i32, Error> {
-    if let Some(found @ VERSION..) = read_version(client).await? {
+/// Creates the tables of a new database, in one transaction. Returns the database's schema version.
+/// Any number of hosts can call this concurrently.
+pub(crate) async fn create_if_new(client: &mut Client) -> Result<i32, Error> {
+    if let Some(found) = read_version(client).await? {
         return Ok(found);
     }
 
     let transaction = client.transaction().await?;
     transaction.batch_execute(LOCK).await?;
-    // Another host may have migrated while this one waited for the lock.
-    let found = read_version(&transaction).await?;
-    if found.is_none() {
-        transaction.batch_execute(CREATE_SCHEMA).await?;
+    // Another host may have created them while this one waited for the lock.
+    if let Some(found) = read_version(&transaction).await? {
+        transaction.commit().await?;
+        return Ok(found);
     }
 
-    let found = found.unwrap_or(0);
-    for (version, migration) in (1..).zip(MIGRATIONS).filter(|(version, _)| *version > found) {
-        let record = format!("INSERT INTO pumphouse.migrations (version) VALUES ({version})");
-        transaction.batch_execute(migration).await?;
-        transaction.batch_execute(&record).await?;
+    let record = format!("INSERT INTO pumphouse.migrations (version) VALUES ({VERSION})");
+    for statements in [CREATE_SCHEMA, include_str!("schema.sql"), &record] {
+        transaction.batch_execute(statements).await?;
     }
     transaction.commit().await?;
 
-    if found < VERSION {
-        tracing::info!(from = found, to = VERSION, "shared store migrated");
-    }
-    Ok(found.max(VERSION))
+    tracing::info!(version = VERSION, "shared store created");
+    Ok(VERSION)
 }
 
-/// Returns `None` for a new database.
+/// Returns `None` for a new database, and for one that a restore hasn't filled yet. Creating the
+/// tables fails in the second case, so the host tries again later.
 async fn read_version(client: &(impl GenericClient + Sync)) -> Result<Option<i32>, Error> {
     if client.query_typed(HAS_MIGRATIONS, &[]).await?.is_empty() {
         return Ok(None);

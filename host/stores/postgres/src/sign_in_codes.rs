@@ -3,9 +3,9 @@
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{SignInCode, SignInCodes};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::parameter::Parameter;
 
 /// Concurrent inserts can exceed a token's limit. The next insert removes the excess.
 const INSERT: &str = "
@@ -37,20 +37,15 @@ impl SignInCodes for PostgresSignInCodes {
         Box::pin(async move {
             let seconds = SignInCode::LIFETIME.as_secs_f64();
             let max_codes = SignInCode::MAX_PER_TOKEN as i64;
-            let parameters = [
-                (&code.hash as _, Type::BYTEA),
-                (&code.token_name as _, Type::TEXT),
-                (&code.encrypted_token as _, Type::BYTEA),
-                (&seconds as _, Type::FLOAT8),
-                (&max_codes as _, Type::INT8),
-            ];
+            let parameters: [Parameter<'_>; _] =
+                [&code.hash, &code.token_name, &code.encrypted_token, &seconds, &max_codes];
             self.0.query(INSERT, &parameters).await.map(drop)
         })
     }
 
     fn take(&self, hashes: Vec<Vec<u8>>) -> StoreResult<'_, Vec<SignInCode>> {
         Box::pin(async move {
-            let rows = self.0.query(TAKE, &[(&hashes, Type::BYTEA_ARRAY)]).await?;
+            let rows = self.0.query(TAKE, &[&hashes]).await?;
             rows.iter().map(|row| self.read(row)).collect()
         })
     }

@@ -9,9 +9,9 @@ use pumphouse_store::timeline::{
     Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
 };
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
-use crate::database::{Database, Parameter, Result};
+use crate::database::{Database, Result};
+use crate::parameter::Parameter;
 
 /// `LIMIT` keeps the statement fast after a long downtime, when all rows have expired.
 const ADD: &str = "
@@ -128,13 +128,8 @@ impl Timeline for PostgresTimeline {
                 column(|it| Some(it.in_flight)),
             ];
 
-            let mut parameters: Vec<Parameter<'_>> = vec![
-                (&MINUTES as _, Type::INT8),
-                (&host as _, Type::INT8),
-                (&minutes as _, Type::INT8_ARRAY),
-                (&series as _, Type::TEXT_ARRAY),
-            ];
-            parameters.extend(figures.iter().map(|column| (column as _, Type::INT8_ARRAY)));
+            let mut parameters: Vec<Parameter<'_>> = vec![&MINUTES, &host, &minutes, &series];
+            parameters.extend(figures.iter().map(|column| column as Parameter<'_>));
 
             let row = self.writer.query_one(ADD, &parameters).await?;
             Ok(Timestamp(self.writer.get::<i64>(&row, "now")?.unsigned_abs()))
@@ -143,12 +138,12 @@ impl Timeline for PostgresTimeline {
 
     fn sum(&self, query: SumQuery) -> StoreResult<'_, Vec<MinuteRow>> {
         Box::pin(async move {
-            let parameters = [
-                (&query.series as _, Type::TEXT_ARRAY),
-                (query.minutes.start() as _, Type::INT8),
-                (query.minutes.end() as _, Type::INT8),
-                (&query.host as _, Type::INT8),
-                (&query.unconfirmed_from as _, Type::INT8),
+            let parameters: [Parameter<'_>; _] = [
+                &query.series,
+                query.minutes.start(),
+                query.minutes.end(),
+                &query.host,
+                &query.unconfirmed_from,
             ];
             let rows = self.reader.query(SUM, &parameters).await?;
             rows.iter().map(|row| self.read_sum(row)).collect()
@@ -158,16 +153,13 @@ impl Timeline for PostgresTimeline {
     fn report_versions(&self, digests: BTreeMap<String, String>) -> StoreResult<'_, ()> {
         Box::pin(async move {
             let (handlers, digests): (Vec<_>, Vec<_>) = digests.into_iter().unzip();
-            let parameters =
-                [(&handlers as _, Type::TEXT_ARRAY), (&digests as _, Type::TEXT_ARRAY)];
-            self.writer.query(REPORT_VERSIONS, &parameters).await.map(drop)
+            self.writer.query(REPORT_VERSIONS, &[&handlers, &digests]).await.map(drop)
         })
     }
 
     fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<VersionChange>> {
         Box::pin(async move {
-            let parameters = [(&tenant as _, Type::TEXT), (&MAX_DEPLOYMENTS as _, Type::INT8)];
-            let rows = self.reader.query(SELECT_DEPLOYMENTS, &parameters).await?;
+            let rows = self.reader.query(SELECT_DEPLOYMENTS, &[&tenant, &MAX_DEPLOYMENTS]).await?;
             rows.iter().map(|row| self.read_deployment(row)).collect()
         })
     }

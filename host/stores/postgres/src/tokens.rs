@@ -4,9 +4,9 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{Role, Token, Tokens};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::parameter::Parameter;
 
 const SELECT: &str = "
     SELECT * FROM pumphouse.tokens
@@ -50,18 +50,13 @@ impl Tokens for PostgresTokens {
 
             let (role, created_at) = (token.role.label(), token.created_at.0.cast_signed());
             let expires_at = token.expires_at.map(|at| at.0.cast_signed());
-            let parameters = [
-                (&token.name as _, Type::TEXT),
-                (&role as _, Type::TEXT),
-                (&token.hash as _, Type::BYTEA),
-                (&created_at as _, Type::INT8),
-                (&expires_at as _, Type::INT8),
-            ];
+            let parameters: [Parameter<'_>; _] =
+                [&token.name, &role, &token.hash, &created_at, &expires_at];
             Ok(!self.0.query(INSERT, &parameters).await?.is_empty())
         })
     }
 
     fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool> {
-        Box::pin(async move { Ok(!self.0.query(DELETE, &[(&name, Type::TEXT)]).await?.is_empty()) })
+        Box::pin(async move { Ok(!self.0.query(DELETE, &[&name]).await?.is_empty()) })
     }
 }

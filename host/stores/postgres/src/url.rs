@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use pumphouse_contract::ports::ReadUrl;
+use pumphouse_contract::{TextError, text_error};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -36,13 +37,13 @@ pub fn check_url(text: &str) -> Result<(), &'static str> {
 ///
 /// # Errors
 /// One of them can't be read or is invalid.
-pub async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
+pub async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), TextError> {
     let read = move || {
-        let url = Url::parse(&read_url()?)?;
+        let url = Url::parse(&read_url()?).map_err(TextError::new)?;
         let tls = MakeRustlsConnect::new(url.tls_config()?);
         Ok((url, tls))
     };
-    spawn_blocking(read).await.map_err(|error| error.to_string())?
+    spawn_blocking(read).await.map_err(TextError::new)?
 }
 
 /// Where and how to connect.
@@ -146,7 +147,7 @@ impl Url {
     }
 
     /// Reads the trusted certificates. Blocks.
-    pub(crate) fn tls_config(&self) -> Result<ClientConfig, String> {
+    pub(crate) fn tls_config(&self) -> Result<ClientConfig, TextError> {
         let certificates = match &self.root_certificates {
             _ if self.config.get_ssl_mode() == SslMode::Disable => Vec::new(),
             Some(path) => read_certificates(path)?,
@@ -158,7 +159,7 @@ impl Url {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?;
+            .map_err(TextError::new)?;
         Ok(builder.with_root_certificates(roots).with_no_client_auth())
     }
 }
@@ -191,13 +192,13 @@ fn is_local(host: &Host) -> bool {
     }
 }
 
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TextError> {
     let certificates =
         CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(format!("sslrootcert {} contains no certificate", path.display())),
-        Err(error) => Err(format!("can't read sslrootcert {}: {error}", path.display())),
+        Ok(_) => Err(text_error!("sslrootcert {} contains no certificate", path.display())),
+        Err(error) => Err(text_error!("can't read sslrootcert {}: {error}", path.display())),
     }
 }
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::values::{StoredValues, Values};
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::parameter::Parameter;
 
 const SELECT_REVISIONS: &str = "SELECT handler, revision FROM pumphouse.handler_values";
 
@@ -50,8 +50,7 @@ impl Values for PostgresValues {
 
     fn read(&self, handlers: Vec<String>) -> StoreResult<'_, Vec<StoredValues>> {
         Box::pin(async move {
-            let parameters = [(&handlers as _, Type::TEXT_ARRAY)];
-            let rows = self.database.query(SELECT_DOCUMENTS, &parameters).await?;
+            let rows = self.database.query(SELECT_DOCUMENTS, &[&handlers]).await?;
             rows.iter().map(|row| self.read_values(row)).collect()
         })
     }
@@ -64,12 +63,7 @@ impl Values for PostgresValues {
     ) -> StoreResult<'_, bool> {
         Box::pin(async move {
             let new_revision: i64 = rand::random();
-            let parameters = [
-                (&handler as _, Type::TEXT),
-                (&new_revision as _, Type::INT8),
-                (&document as _, Type::TEXT),
-                (&revision as _, Type::INT8),
-            ];
+            let parameters: [Parameter<'_>; _] = [&handler, &new_revision, &document, &revision];
             Ok(!self.database.query(WRITE, &parameters).await?.is_empty())
         })
     }

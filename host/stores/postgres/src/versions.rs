@@ -9,11 +9,10 @@ use pumphouse_store::versions::{
     ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
 };
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 
-use crate::REQUEST_TIMEOUT;
 use crate::connect::Connector;
-use crate::database::{Database, Result};
+use crate::database::{Database, REQUEST_TIMEOUT, Result};
+use crate::parameter::Parameter;
 
 /// A transfer takes a connection for one chunk at a time, so a large one doesn't block the others.
 const TRANSFER_CONNECTIONS: usize = 2;
@@ -101,7 +100,7 @@ impl Versions for PostgresVersions {
 
     fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>> {
         Box::pin(async move {
-            let row = self.reads.query_one(SELECT_HISTORY, &[(&handler, Type::TEXT)]).await?;
+            let row = self.reads.query_one(SELECT_HISTORY, &[&handler]).await?;
             self.read_snapshot(&row, |json| serde_json::from_str(json))
         })
     }
@@ -117,14 +116,8 @@ impl Versions for PostgresVersions {
             let desired = serde_json::json!(history.desired).to_string();
             let entries = serde_json::json!(history.entries).to_string();
             let digests: Vec<&str> = history.digests().into_iter().map(Digest::as_str).collect();
-            let parameters = [
-                (&handler as _, Type::TEXT),
-                (&expected as _, Type::INT8),
-                (&number as _, Type::INT8),
-                (&desired as _, Type::TEXT),
-                (&entries as _, Type::TEXT),
-                (&digests as _, Type::TEXT_ARRAY),
-            ];
+            let parameters: [Parameter<'_>; _] =
+                [&handler, &expected, &number, &desired, &entries, &digests];
 
             let row = self.transfers.query_one(REPLACE, &parameters).await?;
             self.transfers.get(&row, "is_replaced")
@@ -140,13 +133,7 @@ impl Versions for PostgresVersions {
     ) -> StoreResult<'a, ()> {
         Box::pin(async move {
             let (digest, index) = (digest.as_str(), i64::from(index));
-            let parameters = [
-                (&handler as _, Type::TEXT),
-                (&digest as _, Type::TEXT),
-                (&index as _, Type::INT8),
-                (&bytes as _, Type::BYTEA),
-            ];
-            self.transfers.query(PUT_CHUNK, &parameters).await.map(drop)
+            self.transfers.query(PUT_CHUNK, &[&handler, &digest, &index, &bytes]).await.map(drop)
         })
     }
 
@@ -158,13 +145,8 @@ impl Versions for PostgresVersions {
     ) -> StoreResult<'a, Option<Vec<u8>>> {
         Box::pin(async move {
             let (digest, index) = (digest.as_str(), i64::from(index));
-            let parameters = [
-                (&handler as _, Type::TEXT),
-                (&digest as _, Type::TEXT),
-                (&index as _, Type::INT8),
-            ];
 
-            let row = self.transfers.query(SELECT_CHUNK, &parameters).await?.pop();
+            let row = self.transfers.query(SELECT_CHUNK, &[&handler, &digest, &index]).await?.pop();
             row.map(|row| self.transfers.get(&row, "bytes")).transpose()
         })
     }
@@ -172,9 +154,9 @@ impl Versions for PostgresVersions {
     fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes> {
         Box::pin(async move {
             let (database, mut sizes) = (&self.transfers, ComponentSizes::new());
-            for row in database.query(SELECT_SIZES, &[(&tenant, Type::TEXT)]).await? {
+            for row in database.query(SELECT_SIZES, &[&tenant]).await? {
                 let digest = Digest::try_from(database.get::<String>(&row, "digest")?);
-                let digest = digest.map_err(|error| database.failure(error.to_owned()))?;
+                let digest = digest.map_err(|error| database.failure(error))?;
                 let size = database.get::<i64>(&row, "size")?.unsigned_abs();
                 sizes.entry(database.get(&row, "handler")?).or_default().insert(digest, size);
             }

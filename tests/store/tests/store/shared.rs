@@ -1,4 +1,4 @@
-//! What only the store in PostgreSQL does: hosts, holds, expiry, migrations, TLS and outages.
+//! What only the store in PostgreSQL does: hosts, holds, expiry, schemas, TLS and outages.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -296,6 +296,16 @@ async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
     for error in [at_start, check_error(&running).await] {
         assert!(error.contains("schema version 99") && error.contains("upgrade"), "{error}");
     }
+}
+
+#[tokio::test]
+async fn an_older_schema_is_refused() {
+    let (url, _server) = database().await;
+    open(&url).await;
+    execute(&url, "UPDATE pumphouse.migrations SET version = 13").await;
+
+    let error = try_open(&url).await.err().unwrap().to_string();
+    assert!(error.contains("schema version 13") && error.contains("older"), "{error}");
 }
 
 #[tokio::test]

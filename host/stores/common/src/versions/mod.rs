@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use utoipa::ToSchema;
 
-pub use self::quota::Quota;
-pub use self::store::{ComponentSizes, Snapshot, Versions};
+pub use self::quota::{ComponentSizes, Quota};
+pub use self::store::{Snapshot, Versions};
 
 /// A store keeps a component in chunks of this size, so that each request is short.
 pub const CHUNK_BYTES: usize = 1 << 20;

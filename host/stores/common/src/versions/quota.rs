@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
 
-use super::{ChangeError, ComponentSizes, Digest, History, VersionChange};
+use super::{ChangeError, Digest, History, VersionChange};
+
+/// The bytes of each component in the store, by handler.
+pub type ComponentSizes = BTreeMap<String, BTreeMap<Digest, u64>>;
 
 /// A tenant's `limits.storage`, and what counts towards it when one of its handlers gets an upload.
 #[derive(Debug, Clone)]

@@ -6,10 +6,9 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::{StoreError, StoreResult};
 
-use super::{ChangeError, DesiredState, Digest, History, HistoryEntry, Quota, VersionChange};
-
-/// The bytes of each component in the store, by handler.
-pub type ComponentSizes = BTreeMap<String, BTreeMap<Digest, u64>>;
+use super::{
+    ChangeError, ComponentSizes, DesiredState, Digest, History, HistoryEntry, Quota, VersionChange,
+};
 
 /// Something that was read from a store, with the time of the store's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 use pumphouse_contract::store::KeyLock;
 use pumphouse_store::dead_letters::LOCK_LOST;
-use tokio_postgres::types::Type;
 
-use crate::database::{Database, Parameter, Result};
-use crate::keys::hash;
+use crate::database::{Database, Result};
+use crate::key_hash::hash;
+use crate::parameter::Parameter;
 
 /// Runs an `INSERT`, `UPDATE` or `DELETE` that has the condition `EXISTS (TABLE held)`. Returns
 /// whether it has changed a row. Fails if the lock has ended.
@@ -25,9 +25,9 @@ pub(super) async fn write_if_held(
     );
 
     let (key, token) = (hash(lock.key()).to_vec(), lock.token());
-    let of_lock: [Parameter<'_>; 2] = [(&key, Type::BYTEA), (&token, Type::INT8)];
+    let of_lock: [Parameter<'_>; 2] = [&key, &token];
 
     let rows = database.query(&statement, &[parameters, &of_lock].concat()).await?;
-    let row = rows.first().ok_or_else(|| database.failure(LOCK_LOST.to_owned()))?;
+    let row = rows.first().ok_or_else(|| database.failure(LOCK_LOST))?;
     database.get(row, "has_changed")
 }

@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use pumphouse_contract::store::KeyLock;
 use pumphouse_store::dead_letters::{StoredLetter, job_share, stored_size};
 use tokio_postgres::Row;
-use tokio_postgres::types::{ToSql, Type};
 
+use super::envelope;
 use super::fence::write_if_held;
-use super::{as_bytes, envelope, to_sql};
-use crate::database::{Database, Parameter, Result};
+use crate::database::{Database, Result};
+use crate::parameter::{Parameter, Scalar, Typed, as_bytes, to_bigint};
 
 const COLUMNS: &str = "
     id, state, destination, group_id, cause_hash, rejected_at, message_id, subscription, handler,
@@ -34,43 +34,39 @@ const ON_CONFLICT: &str = "
 /// the tenant of its destination.
 ///
 /// The statement returns no entries. A frozen host wouldn't read them, and so would keep its
-/// locks.
+/// row locks.
 pub(super) async fn insert(
     database: &Database,
     lock: Option<&KeyLock>,
     tenant: Option<&str>,
     letters: &[StoredLetter],
 ) -> Result<()> {
-    const BYTES: Type = Type::BYTEA_ARRAY;
-    const NUMBERS: Type = Type::INT8_ARRAY;
-
     let job_share = job_share(tenant);
     let columns = [
-        (column(letters, |it| it.entry.id.as_bytes()), BYTES),
-        (column(letters, |it| it.entry.state as i16), Type::INT2_ARRAY),
-        (column(letters, |it| &it.entry.destination), Type::TEXT_ARRAY),
-        (column(letters, |it| it.entry.group_id().into_bytes()), BYTES),
-        (column(letters, |it| i64::from(it.entry.cause_hash())), NUMBERS),
-        (column(letters, |it| to_sql(it.entry.rejected_at.0)), NUMBERS),
-        (column(letters, |it| it.entry.message_id.as_bytes()), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.subscription)), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.handler)), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.version)), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.reason)), BYTES),
-        (column(letters, |it| it.entry.error.as_bytes()), BYTES),
-        (column(letters, |it| it.entry.attempts.map(i64::from)), NUMBERS),
-        (column(letters, |it| as_bytes(&it.entry.ordering_key)), BYTES),
-        (column(letters, |it| i64::from(it.entry.redrives)), NUMBERS),
-        (column(letters, |it| as_bytes(&it.entry.first_error)), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.redrive_error)), BYTES),
-        (column(letters, |it| as_bytes(&it.entry.moved_from)), BYTES),
-        (column(letters, |it| share(it, &job_share)), Type::TEXT_ARRAY),
-        (column(letters, |it| it.message.as_ref().map(stored_size)), NUMBERS),
-        (column(letters, |it| it.message.as_ref().map(envelope::encode)), BYTES),
-        (column(letters, |it| it.message.as_ref().map(|message| &*message.body)), BYTES),
+        column(letters, |it| it.entry.id.as_bytes()),
+        column(letters, |it| it.entry.state as i16),
+        column(letters, |it| &it.entry.destination),
+        column(letters, |it| it.entry.group_id().into_bytes()),
+        column(letters, |it| i64::from(it.entry.cause_hash())),
+        column(letters, |it| to_bigint(it.entry.rejected_at.0)),
+        column(letters, |it| it.entry.message_id.as_bytes()),
+        column(letters, |it| as_bytes(&it.entry.subscription)),
+        column(letters, |it| as_bytes(&it.entry.handler)),
+        column(letters, |it| as_bytes(&it.entry.version)),
+        column(letters, |it| as_bytes(&it.entry.reason)),
+        column(letters, |it| it.entry.error.as_bytes()),
+        column(letters, |it| it.entry.attempts.map(i64::from)),
+        column(letters, |it| as_bytes(&it.entry.ordering_key)),
+        column(letters, |it| i64::from(it.entry.redrives)),
+        column(letters, |it| as_bytes(&it.entry.first_error)),
+        column(letters, |it| as_bytes(&it.entry.redrive_error)),
+        column(letters, |it| as_bytes(&it.entry.moved_from)),
+        column(letters, |it| share(it, &job_share)),
+        column(letters, |it| it.message.as_ref().map(stored_size)),
+        column(letters, |it| it.message.as_ref().map(envelope::encode)),
+        column(letters, |it| it.message.as_ref().map(|message| &*message.body)),
     ];
-    let parameters: Vec<Parameter<'_>> =
-        columns.iter().map(|(values, kind)| (&**values as _, kind.clone())).collect();
+    let parameters: Vec<Parameter<'_>> = columns.iter().map(|values| &**values as _).collect();
     let arrays = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}"))).join(", ");
     let condition = if lock.is_some() { "WHERE EXISTS (TABLE held)" } else { "" };
 
@@ -97,10 +93,10 @@ pub(super) async fn read_shares(database: &Database) -> Result<HashMap<String, i
 }
 
 /// An array with one value of each letter.
-fn column<'a, T: ToSql + Send + Sync + 'a>(
+fn column<'a, T: Scalar + Send + 'a>(
     letters: &'a [StoredLetter],
     value: impl Fn(&'a StoredLetter) -> T,
-) -> Box<dyn ToSql + Send + Sync + 'a> {
+) -> Box<dyn Typed + Send + 'a> {
     Box::new(Vec::from_iter(letters.iter().map(value)))
 }
 

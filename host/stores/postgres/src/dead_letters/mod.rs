@@ -2,8 +2,8 @@
 //!
 //! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
 //! `insert.rs` adds entries, and `query.rs` reads them. `fence.rs` checks the lock of a job that
-//! writes. Every statement locks that lock first, and then entries in the order of their ids, so
-//! hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
+//! writes. Every statement takes the row of that lock first, and then entries in the order of their
+//! ids, so hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
 
 mod envelope;
 mod fence;
@@ -23,13 +23,13 @@ use pumphouse_store::dead_letters::{
     Query, Stored, StoredLetter, is_job_share, job_share, room_in_share, stored_size,
 };
 use tokio::time::{sleep, timeout};
-use tokio_postgres::types::Type;
 
 use self::fence::write_if_held;
 use self::insert::{insert, read_shares};
 use self::recorder::Recorder;
 use crate::connect::Connector;
 use crate::database::{Database, Result};
+use crate::parameter::all_as_bytes;
 
 /// One for rejections, and two for the statements of a summary.
 const MAX_CONNECTIONS: usize = 3;
@@ -193,26 +193,23 @@ impl Index for PostgresIndex {
     ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (ids, state) = (all_as_bytes(&ids), state as i16);
-            let parameters = [(&ids as _, Type::BYTEA_ARRAY), (&state as _, Type::INT2)];
-            write_if_held(self.caught_up().await, lock, SET_STATE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, SET_STATE, &[&ids, &state]).await.map(drop)
         })
     }
 
     fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let ids = all_as_bytes(&ids);
-            let parameters = [(&ids as _, Type::BYTEA_ARRAY)];
-            write_if_held(self.caught_up().await, lock, FORGET, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, FORGET, &[&ids]).await.map(drop)
         })
     }
 
     fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool> {
         Box::pin(async move {
             let (prefix, share) = (format!("{tenant}/").into_bytes(), job_share(Some(&tenant)));
-            let parameters = [(&prefix as _, Type::BYTEA), (&share as _, Type::TEXT)];
 
             let (database, mut had_entries) = (self.caught_up().await, false);
-            while !database.query(ERASE_TENANT_STEP, &parameters).await?.is_empty() {
+            while !database.query(ERASE_TENANT_STEP, &[&prefix, &share]).await?.is_empty() {
                 had_entries = true;
             }
             Ok(had_entries)
@@ -233,8 +230,7 @@ impl Index for PostgresIndex {
     ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (id, error) = (id.as_bytes(), error.as_bytes());
-            let parameters = [(&id as _, Type::BYTEA), (&error as _, Type::BYTEA)];
-            write_if_held(self.caught_up().await, lock, ADD_FAILURE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lock, ADD_FAILURE, &[&id, &error]).await.map(drop)
         })
     }
 
@@ -246,8 +242,7 @@ impl Index for PostgresIndex {
     ) -> IndexResult<'a, bool> {
         Box::pin(async move {
             let write = if is_leased { ADD_LEASED } else { REMOVE_LEASED };
-            let parameters = [(&destination as _, Type::TEXT)];
-            let has_changed = write_if_held(&self.database, lock, write, &parameters).await?;
+            let has_changed = write_if_held(&self.database, lock, write, &[&destination]).await?;
             Ok(if has_changed { !is_leased } else { is_leased })
         })
     }
@@ -279,16 +274,4 @@ async fn purge_regularly(database: Weak<Database>) {
 async fn purge(database: &Database) -> Result<()> {
     while !database.query(PURGE, &[]).await?.is_empty() {}
     Ok(())
-}
-
-fn all_as_bytes<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<&'a [u8]> {
-    texts.into_iter().map(String::as_bytes).collect()
-}
-
-fn as_bytes(text: &Option<String>) -> Option<&[u8]> {
-    text.as_deref().map(str::as_bytes)
-}
-
-fn to_sql(number: impl TryInto<i64>) -> i64 {
-    number.try_into().unwrap_or(i64::MAX)
 }

@@ -9,10 +9,11 @@ use pumphouse_store::dead_letters::{
     is_job_share,
 };
 use tokio_postgres::Row;
-use tokio_postgres::types::{FromSql, Type};
+use tokio_postgres::types::FromSql;
 
-use super::{all_as_bytes, as_bytes, envelope, to_sql};
-use crate::database::{Database, Parameter, Result};
+use super::envelope;
+use crate::database::{Database, Result};
+use crate::parameter::{Parameter, all_as_bytes, as_bytes, to_bigint};
 
 const ENTRY_COLUMNS: &str = "
     id, destination, message_id, subscription, handler, version, reason, error, attempts,
@@ -43,12 +44,12 @@ const SELECT_STORED: &str =
 pub(super) async fn entries(database: &Database, ids: &[String]) -> Result<Vec<Entry>> {
     let statement =
         format!("SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters WHERE id = ANY ($1)");
-    let rows = database.query(&statement, &[(&all_as_bytes(ids), Type::BYTEA_ARRAY)]).await?;
+    let rows = database.query(&statement, &[&all_as_bytes(ids)]).await?;
     read_all(database, &rows, Columns::entry)
 }
 
 pub(super) async fn stored(database: &Database, ids: &[String]) -> Result<Vec<Stored>> {
-    let rows = database.query(SELECT_STORED, &[(&all_as_bytes(ids), Type::BYTEA_ARRAY)]).await?;
+    let rows = database.query(SELECT_STORED, &[&all_as_bytes(ids)]).await?;
     let known = read_all(database, &rows, |row| Ok((row.text("id")?, row.get("has_message")?)))?;
     let has_message: HashMap<String, bool> = known.into_iter().collect();
 
@@ -66,7 +67,7 @@ pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadL
         WHERE (id = $1 OR message_id = $1) AND size IS NOT NULL
         ORDER BY id != $1, state, sequence LIMIT 1"
     );
-    let rows = database.query(&statement, &[(&id.as_bytes(), Type::BYTEA)]).await?;
+    let rows = database.query(&statement, &[&id.as_bytes()]).await?;
     Ok(read_all(database, &rows, Columns::letter)?.pop())
 }
 
@@ -78,8 +79,7 @@ pub(super) async fn page(
 ) -> Result<Vec<Entry>> {
     let statement = select_page("state != 2 AND ($1 IS NULL OR destination = $1)", "$2", limit);
     let after = as_bytes(&after);
-    let parameters = [(&destination as _, Type::TEXT), (&after as _, Type::BYTEA)];
-    let rows = database.query(&statement, &parameters).await?;
+    let rows = database.query(&statement, &[&destination, &after]).await?;
     read_all(database, &rows, Columns::entry)
 }
 
@@ -90,7 +90,7 @@ pub(super) async fn list(
     limit: usize,
 ) -> Result<Vec<Entry>> {
     let statement = select_page(MATCHES, "$14", limit);
-    let rows = run(database, &statement, query, &[(&as_bytes(&after), Type::BYTEA)]).await?;
+    let rows = run(database, &statement, query, &[&as_bytes(&after)]).await?;
     read_all(database, &rows, Columns::entry)
 }
 
@@ -129,7 +129,7 @@ fn select_page(condition: &str, after: &str, limit: usize) -> String {
             coalesce((SELECT rejected_at {previous}), -1), coalesce((SELECT sequence {previous}), 0)
         )
         ORDER BY rejected_at, sequence LIMIT {}",
-        to_sql(limit)
+        to_bigint(limit)
     )
 }
 
@@ -155,17 +155,15 @@ async fn run(
     } = filter;
     let ids = ids.as_ref().map(all_as_bytes);
     let texts = [group, subscription, handler, reason, text].map(as_bytes);
-    let times = [since, until].map(|time| time.map(|time| to_sql(time.0)));
-    let destinations = owner.as_ref().map(|owner| &owner.destinations);
+    let times = [since, until].map(|time| time.map(|time| to_bigint(time.0)));
+    let destinations = owner.as_ref().map(|owner| Vec::from_iter(&owner.destinations));
     let prefix = owner.as_ref().map(|owner| owner.handler_prefix().into_bytes());
     let redrive_error = duplicates.then_some(Entry::DUPLICATE.as_bytes());
 
-    let mut parameters: Vec<Parameter<'_>> =
-        vec![(missing, Type::BOOL), (configured, Type::TEXT_ARRAY), (&ids, Type::BYTEA_ARRAY)];
-    parameters.extend(texts.iter().map(|text| (text as _, Type::BYTEA)));
-    parameters.extend(times.iter().map(|time| (time as _, Type::INT8)));
-    parameters.extend([(&destinations as _, Type::TEXT_ARRAY), (&prefix as _, Type::BYTEA)]);
-    parameters.push((&redrive_error, Type::BYTEA));
+    let mut parameters: Vec<Parameter<'_>> = vec![missing, configured, &ids];
+    parameters.extend(texts.iter().map(|text| text as Parameter<'_>));
+    parameters.extend(times.iter().map(|time| time as Parameter<'_>));
+    parameters.extend_from_slice(&[&destinations, &prefix, &redrive_error]);
     parameters.extend_from_slice(others);
     database.query(statement, &parameters).await
 }

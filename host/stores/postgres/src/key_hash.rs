@@ -1,0 +1,24 @@
+//! Keys as the database stores them. The hashes are part of the schema: changing one forgets all
+//! rows that use it.
+
+use pumphouse_contract::routing::MessageKey;
+use pumphouse_contract::store::{Key, KeyKind};
+use sha2::{Digest, Sha256};
+
+pub(crate) type KeyHash = [u8; 16];
+
+pub(crate) fn hash(key: &Key) -> KeyHash {
+    let kind = match key.kind {
+        KeyKind::Deduplication => "d",
+        KeyKind::Suspect => "s",
+        KeyKind::Destination => "j",
+    };
+    // A scope consists of configured names, so it never contains a zero byte.
+    let digest = Sha256::new().chain_update(kind).chain_update(&*key.scope).chain_update([0]);
+    digest.chain_update(&key.name).finalize().first_chunk().copied().unwrap_or_default()
+}
+
+pub(crate) fn hash_message(key: &MessageKey) -> KeyHash {
+    let digest = Sha256::new().chain_update(key.hash).chain_update(&*key.scope).finalize();
+    digest.first_chunk().copied().unwrap_or_default()
+}
