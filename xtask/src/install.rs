@@ -26,11 +26,14 @@ pub(crate) fn search_path() -> Result<OsString> {
     Ok(env::join_paths(iter::once(cache().join("bin")).chain(env::split_paths(&path)))?)
 }
 
+/// The program that installs and starts the servers.
+pub(crate) fn test_brokers() -> Command {
+    Command::new(target().join("debug/pumphouse-test-brokers"))
+}
+
 /// Installs the servers with `pumphouse-test-brokers`, which must be built.
 pub(crate) fn servers() -> Vec<Missing> {
-    let install = |server| {
-        check(Command::new(target().join("debug/pumphouse-test-brokers")).args(["install", server]))
-    };
+    let install = |server| check(test_brokers().args(["install", server]));
     let missing = [
         tools::SQS.install(|| install("fauxqs").and_then(|()| install("elasticmq"))),
         tools::PUBSUB.install(|| install("pubsub")),

@@ -3,14 +3,14 @@
 //! A component is only built if its sources or tools changed. A language whose tools are missing is
 //! skipped with a message. With `CI=true`, that is an error.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, bail};
 
 use crate::install::cache;
-use crate::run::{check, root, run};
+use crate::run::{check, join, root, run};
 use crate::tools::{self, Missing, Tool};
 
 /// Files that affect the components of all languages.
@@ -74,15 +74,21 @@ pub(crate) fn install() -> Vec<Missing> {
     LANGUAGES.iter().filter_map(|language| language.tool.install(language.install)).collect()
 }
 
-/// Builds the components of all languages whose tools aren't missing.
+/// Builds the components of all languages whose tools aren't missing. The languages are built
+/// concurrently, because most of their tools use only one core.
 pub(crate) fn build_available(pumphouse: &Path, missing: &[Missing]) -> Result<()> {
     let builder = Builder { pumphouse: pumphouse.to_owned() };
-    for language in &LANGUAGES {
-        if !missing.iter().any(|missing| missing.tool.name == language.tool.name) {
-            builder.build(language).with_context(|| format!("the handler in {}", language.name))?;
+    let build = |language: &Language| {
+        if missing.iter().any(|missing| missing.tool.name == language.tool.name) {
+            return Ok(());
         }
-    }
-    Ok(())
+        builder.build(language).with_context(|| format!("the handler in {}", language.name))
+    };
+
+    thread::scope(|scope| {
+        let builds = LANGUAGES.map(|language| scope.spawn(move || build(&language)));
+        builds.into_iter().try_for_each(join)
+    })
 }
 
 /// The folder of the built components.

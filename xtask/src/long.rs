@@ -34,7 +34,7 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
 
 /// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`
 pub(crate) fn random(arguments: &[&str]) -> Result<()> {
-    let mut test = cargo(&["test", "-p", "pumphouse-e2e", "--test", "random", "--"]);
+    let mut test = cargo(&["test", "--workspace", "--test", "random", "--"]);
     // A seed alone repeats one run.
     test.env("PUMPHOUSE_RANDOM_RUNS", if arguments.contains(&"--seed") { "1" } else { RUNS });
     for option in arguments.chunks(2) {
@@ -50,6 +50,11 @@ pub(crate) fn random(arguments: &[&str]) -> Result<()> {
         };
     }
     guests::build()?;
+    // With the whole workspace and a test, cargo reuses what `cargo xtask test` has compiled.
+    run(&mut cargo(&["build", "--workspace", "--bin", "pumphouse", "--test", "random"]))?;
+    if std::env::var_os("PUMPHOUSE_BINARY").is_none() {
+        test.env("PUMPHOUSE_BINARY", guests::pumphouse());
+    }
     run(&mut test)
 }
 

@@ -14,6 +14,7 @@ mod run;
 mod schedule;
 mod summary;
 mod test;
+mod times;
 mod tools;
 mod tour;
 
@@ -25,11 +26,12 @@ const USAGE: &str = "usage: cargo xtask COMMAND
 
   quickstart               build the host without the cloud SDKs and take a tour of it
   quickstart --ui          the same build, then show the web UI with live messages until Ctrl-C
-  test                     install servers and tools, run the tests, and list those that lack a tool
+  test [NAME...]           install servers and tools, run the tests, and list those that lack a tool;
+                           with names such as `sqs` or `e2e/cloud`, run only those test programs
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
-  conformance              run the conformance suite and write docs/results/conformance.md
+  conformance              run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
   bench store|deploy|effects [--write]
@@ -67,7 +69,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
     match arguments {
         ["quickstart"] => Some(tour::tour()),
         ["quickstart", "--ui"] => Some(tour::live::run()),
-        ["test"] => Some(test::everything()),
+        ["test", filters @ ..] => Some(test::test(filters)),
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),
         ["guests"] => Some(guests::build()),

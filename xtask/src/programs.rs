@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::process::{Command, ExitStatus, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::run::{cargo, output, root, target};
 use crate::summary::{Counts, Report};
+use crate::times::Times;
 use crate::tools::{self, Missing};
 use crate::{guests, install};
 
 /// This package marks the trials of missing brokers as ignored.
 const CONFORMANCE: &str = "pumphouse-conformance/";
 
-/// The tests of this package mostly wait for brokers, so more threads than processors help.
-const ROCKETMQ: &str = "pumphouse-rocketmq/";
-const ROCKETMQ_THREADS: &str = "6";
+/// A broker's crate has its tests with a server in a program of this name. They mostly wait, so more
+/// threads than processors help.
+const BROKER_SUITE: &str = "/suite";
+const BROKER_SUITE_THREADS: &str = "6";
 
 /// The names of tests, by the name of their program.
 pub(crate) type TestNames = BTreeMap<String, Vec<String>>;
@@ -94,29 +95,48 @@ impl Program {
             .env_remove("CARGO_BUILD_BUILD_DIR")
             // Otherwise the tests build the binary, with other features of its dependencies.
             .env("PUMPHOUSE_BINARY", guests::pumphouse());
-        if name.starts_with(ROCKETMQ) {
-            command.env("RUST_TEST_THREADS", ROCKETMQ_THREADS);
+        if name.ends_with(BROKER_SUITE) {
+            command.env("RUST_TEST_THREADS", BROKER_SUITE_THREADS);
         }
-        if !name.starts_with(CONFORMANCE) {
+        if name.starts_with(CONFORMANCE) {
+            command.env("PUMPHOUSE_SAMPLE", "1");
+        } else {
             // Tests that need a tool are marked as ignored, for a plain `cargo test`.
             command.arg("--include-ignored");
         }
         Some(Self { name, command })
     }
 
+    /// Lets the program use only the processor time that others leave.
+    pub(crate) fn at_lowest_priority(self) -> Self {
+        let mut nice = Command::new("nice");
+        nice.args(["-n", "19"]).arg(self.command.get_program()).args(self.command.get_args());
+        nice.current_dir(self.command.get_current_dir().unwrap_or(&root()));
+        for (name, value) in self.command.get_envs() {
+            match value {
+                Some(value) => nice.env(name, value),
+                None => nice.env_remove(name),
+            };
+        }
+        Self { command: nice, ..self }
+    }
+
     /// Runs the tests that need none of the missing tools.
     pub(crate) fn run(mut self, missing: &[Missing]) -> Report {
         self.skip(missing);
 
-        let started = Instant::now();
         let log = target().join("tests").join(format!("{}.log", self.name.replace('/', "-")));
-        let failure = self.run_with_log(&log).err().map(|error| format!("{error:#}"));
+        let (failure, times) = match self.run_with_log(&log) {
+            Ok((status, times)) if status.success() => (None, times),
+            Ok((status, times)) => (Some(format!("{status}; see {}", log.display())), times),
+            Err(error) => (Some(format!("{error:#}")), Times::default()),
+        };
 
         let text = fs::read(&log).unwrap_or_default();
         let text = String::from_utf8_lossy(&text);
         let result = failure.as_deref().unwrap_or("ok");
-        println!("\n== {} after {} s: {result}\n{text}", self.name, started.elapsed().as_secs());
-        Report { program: self.name, counts: Counts::parse(&text), failure }
+        println!("\n== {} after {} s: {result}\n{text}", self.name, times.wall.as_secs());
+        Report { program: self.name, counts: Counts::parse(&text), times, failure }
     }
 
     fn skip(&mut self, missing: &[Missing]) {
@@ -134,16 +154,14 @@ impl Program {
         }
     }
 
-    fn run_with_log(&mut self, log: &Path) -> Result<()> {
+    fn run_with_log(&mut self, log: &Path) -> Result<(ExitStatus, Times)> {
         let file = fs::create_dir_all(log.parent().unwrap_or(log))
             .and_then(|()| File::create(log))
             .with_context(|| format!("can't create {}", log.display()))?;
 
         self.command.env("PATH", install::search_path()?);
         self.command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-        let status = self.command.status().context("it could not be started")?;
-        ensure!(status.success(), "{status}; see {}", log.display());
-        Ok(())
+        Times::measure(&mut self.command).context("it could not be started")
     }
 }
 

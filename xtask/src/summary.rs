@@ -1,14 +1,19 @@
-//! Says what passed, what failed, what wasn't run, and how to get what is missing.
+//! Says what took long, what passed, what failed, what wasn't run, and how to get what is missing.
 
 use std::fmt::{self, Display, Formatter};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
 use crate::programs::TestNames;
+use crate::times::Times;
 use crate::tools::{self, Missing, Tests};
 
 /// The end of an installer's output usually has the error.
 const MAX_CAUSE_LINES: usize = 3;
+
+/// Quicker programs are left out of the table of times.
+const MIN_SHOWN_TIME: Duration = Duration::from_secs(1);
 
 /// Numbers of tests.
 #[derive(Debug, Default, PartialEq)]
@@ -43,6 +48,7 @@ impl Counts {
 pub(crate) struct Report {
     pub(crate) program: String,
     pub(crate) counts: Counts,
+    pub(crate) times: Times,
     pub(crate) failure: Option<String>,
 }
 
@@ -105,9 +111,14 @@ impl Summary {
 
 impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}  program", Times::HEADINGS)?;
+        for report in self.reports.iter().filter(|report| report.times.wall >= MIN_SHOWN_TIME) {
+            writeln!(f, "{}  {}", report.times, report.program)?;
+        }
+
         writeln!(
             f,
-            "Tests: {} passed, {} failed, {} not run",
+            "\nTests: {} passed, {} failed, {} not run",
             self.total(|counts| counts.passed),
             self.total(|counts| counts.failed),
             self.total(|counts| counts.not_run),
@@ -136,7 +147,10 @@ mod tests {
         for tests in tools::ALL.iter().flat_map(|tool| tool.tests) {
             names.entry(tests.program.into()).or_default().push(tests.filter.into());
         }
-        let report = Report { program: "a/b".into(), counts: Counts::parse(OUTPUT), failure: None };
+        let [wall, processor, idle] = [10, 4, 15].map(Duration::from_secs);
+        let times = Times { wall, processor: Some(processor), idle: Some(idle) };
+        let report =
+            Report { program: "a/b".into(), counts: Counts::parse(OUTPUT), times, failure: None };
         let missing = Missing { tool: &tools::PUBSUB, cause: "no java".into() };
         Summary { reports: vec![report], missing: vec![missing], names }
     }
@@ -144,7 +158,10 @@ mod tests {
     #[test]
     fn the_summary_says_what_was_not_run_and_how_to_get_it() {
         let expected = format!(
-            "Tests: 7 passed, 0 failed, 4 not run
+            "      wall  processor idle cores  program
+      10 s        4 s        1.5  a/b
+
+Tests: 7 passed, 0 failed, 4 not run
 
 Missing: the Pub/Sub emulator
   not run:   pumphouse-pubsub/suite (1)

@@ -1,8 +1,9 @@
 //! Runs the tests, after building and installing everything that they need.
 
 use std::thread;
+use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::run::{cargo, join, run};
 use crate::summary::Summary;
@@ -14,16 +15,27 @@ use crate::{guests, install, languages, programs, schedule};
 const SERVERS: [&str; 6] =
     ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "servers"];
 
-/// Runs all tests whose tools are available, and prints a summary.
-pub(crate) fn everything() -> Result<()> {
+/// Runs all tests whose tools are available, and prints a summary. If there are `filters`, a
+/// program runs only if its name contains one of them.
+pub(crate) fn test(filters: &[&str]) -> Result<()> {
+    let started = Instant::now();
     let missing = prepare()?;
-    let programs = programs::build()?;
-
+    let mut programs = programs::build()?;
     let names = programs::test_names(&programs)?;
+    let preparation = started.elapsed();
+
+    if !filters.is_empty() {
+        programs.retain(|program| filters.iter().any(|filter| program.name.contains(filter)));
+        ensure!(
+            !programs.is_empty(),
+            "no test program matches; a name is like pumphouse-e2e/cloud"
+        );
+    }
     let reports = schedule::run_all(programs, |program| program.run(&missing));
 
     let summary = Summary { reports, missing, names };
-    print!("\n== Summary\n{summary}");
+    let (total, preparation) = (started.elapsed().as_secs(), preparation.as_secs());
+    print!("\n== Summary after {total} s, with {preparation} s to build and install\n{summary}");
     summary.verdict(tools::are_required())
 }
 
@@ -50,11 +62,12 @@ fn prepare() -> Result<Vec<Missing>> {
     })
 }
 
-/// Runs the conformance suite and writes its table.
+/// Runs all trials of the conformance suite, and writes its table.
 pub(crate) fn write_conformance() -> Result<()> {
     guests::build()?;
-    run(&mut cargo(&["run", "-p", "pumphouse-test-brokers", "--", "install"]))?;
+    run(&mut cargo(&SERVERS))?;
+    run(install::test_brokers().arg("install"))?;
 
-    let mut suite = cargo(&["test", "-p", "pumphouse-conformance"]);
+    let mut suite = cargo(&["test", "--workspace", "--test", "conformance"]);
     run(suite.env("PUMPHOUSE_WRITE_CONFORMANCE", "1"))
 }

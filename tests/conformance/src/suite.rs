@@ -33,6 +33,9 @@ const TRIAL_TIMEOUT: Duration = Duration::from_secs(180);
 
 type Connect = dyn Fn() -> LocalBoxFuture<'static, Result<Box<dyn Backend>>> + Send + Sync;
 
+/// Names the group of a configuration, for the case with this title. See [`Suite::sample`].
+type GroupOf = dyn Fn(&str, Configuration) -> String;
+
 /// A configuration on one server.
 struct Target {
     configuration: Configuration,
@@ -45,6 +48,8 @@ struct Target {
 #[derive(Default)]
 pub struct Suite {
     targets: Vec<Arc<Target>>,
+    /// `None` if all trials run.
+    group_of: Option<Box<GroupOf>>,
 }
 
 impl Suite {
@@ -81,6 +86,15 @@ impl Suite {
     /// Reports the trials of a configuration as ignored.
     pub fn skip(&mut self, configuration: Configuration) {
         self.push(configuration, None, None);
+    }
+
+    /// Runs only a sample of the trials. It is the same in every run.
+    ///
+    /// `group_of` gets the title of a case and a configuration, and names a group of configurations
+    /// that behave alike in this case. For each dispatch mode, the case then runs on only one
+    /// configuration and server of each group.
+    pub fn sample(&mut self, group_of: impl Fn(&str, Configuration) -> String + 'static) {
+        self.group_of = Some(Box::new(group_of));
     }
 
     fn push(
@@ -123,6 +137,9 @@ impl Suite {
         for case in cases {
             for target in &self.targets {
                 for dispatch in Dispatch::BOTH {
+                    if !self.is_selected(case, target, dispatch) {
+                        continue;
+                    }
                     let spec =
                         TrialSpec { case, target: target.clone(), dispatch, number: trials.len() };
                     let runner = runner.clone();
@@ -132,6 +149,19 @@ impl Suite {
             }
         }
         trials
+    }
+
+    fn is_selected(&self, case: Case, target: &Arc<Target>, dispatch: Dispatch) -> bool {
+        let Some(group_of) = &self.group_of else { return true };
+        let title = case.title();
+        let name = group_of(&title, target.configuration);
+        let is_member = |other: &&Arc<Target>| group_of(&title, other.configuration) == name;
+        let group: Vec<_> = self.targets.iter().filter(is_member).collect();
+
+        // The members take turns. The title decides whose turn it is, so that a new case doesn't
+        // change the trials of the others. The second dispatch mode gets the next member.
+        let turn = title.bytes().map(usize::from).sum::<usize>() + dispatch as usize;
+        group.get(turn % group.len()).is_some_and(|chosen| Arc::ptr_eq(chosen, target))
     }
 }
 

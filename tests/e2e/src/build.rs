@@ -23,6 +23,13 @@ pub fn root() -> PathBuf {
     root.canonicalize().expect("the repository")
 }
 
+/// The `XDG_CACHE_HOME` in which tests and `cargo xtask` share the compilers for handlers.
+#[must_use]
+pub fn shared_user_cache() -> PathBuf {
+    let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
+    root().join(downloads.unwrap_or_else(|| "target/test-servers".into())).join("user-cache")
+}
+
 /// The `pumphouse` binary from `PUMPHOUSE_BINARY`, or one built with the same brokers as this
 /// crate.
 ///

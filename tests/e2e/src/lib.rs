@@ -30,7 +30,7 @@ mod wait;
 pub use admin::{
     Metrics, Response, get, get_with_token, post, publish_to, request, sign_in, try_post,
 };
-pub use build::{binary, digest, guest, guests, remove_binary_link, root};
+pub use build::{binary, digest, guest, guests, remove_binary_link, root, shared_user_cache};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};
 pub use host::{Host, Signal};

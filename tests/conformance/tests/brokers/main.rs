@@ -1,9 +1,10 @@
-//! Runs the conformance suite on Pumphouse's brokers. A full run writes a table of the results, and
-//! fails if it differs from `docs/results/conformance.md`.
+//! Runs the conformance suite on Pumphouse's brokers. A run without a filter fails if its results
+//! differ from `docs/results/conformance.md`.
 //!
 //! | variable | effect |
 //! |---|---|
 //! | `PUMPHOUSE_SKIP=sqs,pubsub,rocketmq` | ignores the trials of these brokers |
+//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but not on all of its configurations |
 //! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md` |
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
@@ -28,6 +29,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::Result;
 use pumphouse_conformance::{Configuration, Suite};
 
+use crate::report::{Committed, Coverage};
+
 struct Broker {
     name: &'static str,
     configurations: &'static [Configuration],
@@ -48,7 +51,7 @@ const BROKERS: &[Broker] = &[
 fn main() -> Result<ExitCode> {
     set_aws_variables();
     let skipped = std::env::var("PUMPHOUSE_SKIP").unwrap_or_default();
-    let mut is_complete = cfg!(all(feature = "sqs", feature = "pubsub", feature = "rocketmq"));
+    let mut has_all_brokers = cfg!(all(feature = "sqs", feature = "pubsub", feature = "rocketmq"));
 
     let mut suite = Suite::new();
     let mut tested = Vec::new();
@@ -56,7 +59,7 @@ fn main() -> Result<ExitCode> {
         for &configuration in broker.configurations {
             if skipped.split(',').any(|name| name == broker.name) {
                 suite.skip(configuration);
-                is_complete = false;
+                has_all_brokers = false;
             } else {
                 (broker.add)(&mut suite, configuration);
                 tested.push(configuration);
@@ -64,11 +67,24 @@ fn main() -> Result<ExitCode> {
         }
     }
 
+    let is_sample = std::env::var_os("PUMPHOUSE_SAMPLE").is_some_and(|value| value == "1");
+    if is_sample {
+        let committed = Committed::read()?;
+        suite.sample(move |case, configuration| group_of(&committed, case, configuration));
+    }
+
     let results = suite.run()?;
     if !results.is_filtered() {
-        report::write_and_compare(&results, &tested, is_complete)?;
+        report::write_and_compare(&results, &tested, Coverage { has_all_brokers, is_sample })?;
     }
     Ok(results.exit_code())
+}
+
+/// Two configurations can stand for each other if they have the same broker and the same marks in
+/// the table. Without the marks, a rule about order might be tested only on an unordered queue.
+fn group_of(committed: &Committed, case: &str, configuration: Configuration) -> String {
+    let broker = BROKERS.iter().find(|broker| broker.configurations.contains(&configuration));
+    format!("{} {}", broker.map_or("", |broker| broker.name), committed.cell(case, configuration))
 }
 
 /// Hosts find their AWS credentials in the environment. The test servers accept any.

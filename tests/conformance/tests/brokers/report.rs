@@ -1,5 +1,6 @@
 //! Writes the results as the tables in `docs/results/conformance.md`.
 
+use std::collections::HashMap;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -14,30 +15,59 @@ const TAIL: &str = include_str!("texts/tail.md");
 const OPERATIONS: [&str; 5] =
     ["delivery", "release", "acknowledgement", "rejection", "rejection whose publish fails"];
 
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/results/conformance.md");
+
+/// Stands for a result that the run doesn't have.
+const NOT_RUN: &str = "–";
+
+/// Which of all trials a run has.
+pub(crate) struct Coverage {
+    pub(crate) has_all_brokers: bool,
+    pub(crate) is_sample: bool,
+}
+
+/// The committed tables: their cells by the title of the row and the heading of the column.
+#[derive(Default)]
+pub(crate) struct Committed(HashMap<(String, String), String>);
+
+impl Committed {
+    pub(crate) fn read() -> Result<Self> {
+        let page = read_page()?;
+        let to_entry = |cell: Cell<'_>| ((cell.row.into(), cell.column.into()), cell.text.into());
+        Ok(Self(cells(&page).into_iter().map(to_entry).collect()))
+    }
+
+    pub(crate) fn cell(&self, row: &str, configuration: Configuration) -> &str {
+        self.0.get(&(row.to_owned(), configuration.name.to_owned())).map_or(NOT_RUN, String::as_str)
+    }
+}
+
 /// Writes the run's page. If all trials passed, also compares it with the committed page.
-/// `is_complete` says whether all configurations were tested.
 pub(crate) fn write_and_compare(
     results: &Results,
     tested: &[Configuration],
-    is_complete: bool,
+    coverage: Coverage,
 ) -> Result<()> {
-    let page =
-        [HEAD, &rules_table(results, tested), CALLS, &calls_table(results, tested), TAIL].concat();
+    let mut page = render(results, tested, &Committed::default());
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../conformance.md");
     std::fs::write(&output, &page).with_context(|| format!("writing {}", output.display()))?;
     if !results.has_passed() {
         return Ok(());
     }
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/results/conformance.md");
     if std::env::var_os("PUMPHOUSE_WRITE_CONFORMANCE").is_some_and(|value| value == "1") {
-        ensure!(is_complete, "PUMPHOUSE_WRITE_CONFORMANCE needs a run of every configuration");
-        std::fs::write(&path, &page).context("writing docs/results/conformance.md")?;
+        let is_complete = coverage.has_all_brokers && !coverage.is_sample;
+        ensure!(is_complete, "PUMPHOUSE_WRITE_CONFORMANCE needs a run of every trial");
+        std::fs::write(PAGE, &page).context("writing docs/results/conformance.md")?;
     }
 
-    let committed =
-        std::fs::read_to_string(&path).context("reading docs/results/conformance.md")?;
-    if is_complete {
+    // A sample is compared in everything but the trials that it left out.
+    if coverage.is_sample {
+        page = render(results, tested, &Committed::read()?);
+    }
+
+    let committed = read_page()?;
+    if coverage.has_all_brokers {
         return compare(&committed, &page);
     }
     for configuration in tested {
@@ -46,27 +76,50 @@ pub(crate) fn write_and_compare(
     Ok(())
 }
 
-fn rules_table(results: &Results, configurations: &[Configuration]) -> String {
+fn read_page() -> Result<String> {
+    std::fs::read_to_string(PAGE).context("reading docs/results/conformance.md")
+}
+
+/// `fallback` supplies the results that the run doesn't have.
+fn render(results: &Results, configurations: &[Configuration], fallback: &Committed) -> String {
+    let rules = rules_table(results, configurations, fallback);
+    let calls = calls_table(results, configurations, fallback);
+    [HEAD, &rules, CALLS, &calls, TAIL].concat()
+}
+
+fn rules_table(
+    results: &Results,
+    configurations: &[Configuration],
+    fallback: &Committed,
+) -> String {
     let mut table = row("rule | statement", configurations, |it| it.name.to_owned());
     table += &row("--- | ---", configurations, |_| ":-:".to_owned());
     for case in results.rows() {
         table += &row(&format!("{} | {}", case.title, case.statement), configurations, |it| {
-            Dispatch::BOTH.map(|dispatch| symbol(results.mark(&case, it, dispatch))).join(" ")
+            let mut fallbacks = fallback.cell(&case.title, it).split(' ');
+            let symbols = Dispatch::BOTH.map(|dispatch| {
+                let fallback = fallbacks.next().unwrap_or(NOT_RUN);
+                results.mark(&case, it, dispatch).map(symbol).unwrap_or(fallback)
+            });
+            symbols.join(" ")
         });
     }
     table
 }
 
-fn symbol(mark: Option<Mark>) -> &'static str {
+fn symbol(mark: Mark) -> &'static str {
     match mark {
-        Some(Mark::Holds) => "✓",
-        Some(Mark::NotApplicable) => "✓°",
-        Some(Mark::Failed) => "✗",
-        None => "–",
+        Mark::Holds => "✓",
+        Mark::NotApplicable => "✓°",
+        Mark::Failed => "✗",
     }
 }
 
-fn calls_table(results: &Results, configurations: &[Configuration]) -> String {
+fn calls_table(
+    results: &Results,
+    configurations: &[Configuration],
+    fallback: &Committed,
+) -> String {
     let mut table = row("operation", configurations, |it| it.name.to_owned());
     table += &row("---", configurations, |_| "---".to_owned());
     for operation in OPERATIONS {
@@ -74,7 +127,7 @@ fn calls_table(results: &Results, configurations: &[Configuration]) -> String {
             if embedded::CONFIGURATIONS.contains(&it) {
                 return "none".to_owned();
             }
-            results.calls(operation, it).unwrap_or_else(|| "–".to_owned())
+            results.calls(operation, it).unwrap_or_else(|| fallback.cell(operation, it).to_owned())
         });
     }
     table
@@ -89,25 +142,37 @@ fn row(
     format!("| {start} | {} |\n", cells.join(" | "))
 }
 
-/// The cells of one configuration in all tables of a page, each with the first cell of its row.
-fn column(page: &str, configuration: &str) -> String {
-    let mut lines = Vec::new();
-    let mut position = None;
+struct Cell<'a> {
+    /// The first cell of its row.
+    row: &'a str,
+    /// The first cell of its column.
+    column: &'a str,
+    text: &'a str,
+}
+
+/// The cells of all tables of a page.
+fn cells(page: &str) -> Vec<Cell<'_>> {
+    let mut cells = Vec::new();
+    let mut headings = None;
     for line in page.lines() {
-        let cells: Vec<&str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
         if !line.starts_with('|') {
-            position = None;
-        } else if position.is_none() {
-            position = cells.iter().position(|cell| *cell == configuration);
+            headings = None;
+            continue;
         }
 
-        if let Some(title) = cells.first()
-            && let Some(cell) = position.and_then(|position| cells.get(position))
-        {
-            lines.push(format!("{title}, {configuration}: {cell}"));
-        }
+        let texts: Vec<&str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
+        let row = texts.first().copied().unwrap_or_default();
+        let columns = headings.get_or_insert_with(|| texts.clone()).iter().copied();
+        cells.extend(columns.zip(texts).map(|(column, text)| Cell { row, column, text }));
     }
-    lines.join("\n")
+    cells
+}
+
+/// The cells of one configuration, one on each line.
+fn column(page: &str, configuration: &str) -> String {
+    let cells = cells(page).into_iter().filter(|cell| cell.column == configuration);
+    let lines = cells.map(|Cell { row, column, text }| format!("{row}, {column}: {text}"));
+    Vec::from_iter(lines).join("\n")
 }
 
 fn compare(committed: &str, actual: &str) -> Result<()> {
@@ -117,6 +182,6 @@ fn compare(committed: &str, actual: &str) -> Result<()> {
     let difference = committed.lines().zip(actual.lines()).find(|(old, new)| old != new);
     let (committed, actual) = difference.unwrap_or(("other rows", "more or fewer rows"));
     bail!(
-        "docs/results/conformance.md differs from this run's results; update it with PUMPHOUSE_WRITE_CONFORMANCE=1\n  committed: {committed}\n  this run:  {actual}"
+        "docs/results/conformance.md differs from this run's results; update it with `cargo xtask conformance`\n  committed: {committed}\n  this run:  {actual}"
     )
 }

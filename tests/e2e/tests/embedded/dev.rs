@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use pumphouse_e2e::{
-    Signal, TIMEOUT, TestEnv, get_with_token, root, run_within, sign_in, wait_until,
+    Signal, TIMEOUT, TestEnv, get_with_token, run_within, shared_user_cache, sign_in, wait_until,
 };
 use rustix::process::{Pid, kill_process};
 
@@ -189,7 +189,7 @@ pub(crate) fn project() -> TestEnv {
         fs::create_dir_all(env.path(name)).unwrap();
     }
     for name in ["pumphouse-tools", "zig"] {
-        let shared = root().join("target/test-servers/user-cache").join(name);
+        let shared = shared_user_cache().join(name);
         fs::create_dir_all(&shared).unwrap();
         symlink(shared, env.path("user-cache").join(name)).unwrap();
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, root, run_within};
+use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, run_within, shared_user_cache};
 
 pumphouse_e2e::tests! {
     a_new_rust_project_builds_and_runs,
@@ -167,7 +167,7 @@ pub(crate) fn shell_command(env: &TestEnv, folder: PathBuf, command: &str) -> Co
     }
     shell.env("PATH", format!("{}:{path}", programs.display()));
     // All tests share the compilers, and their compiled standard libraries.
-    shell.env("XDG_CACHE_HOME", root().join("target/test-servers/user-cache"));
+    shell.env("XDG_CACHE_HOME", shared_user_cache());
     shell.env("NO_COLOR", "1").env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
     shell.env("XDG_STATE_HOME", env.path("user-state"));
     shell.env_remove("PUMPHOUSE_URL").env_remove("PUMPHOUSE_TOKEN");

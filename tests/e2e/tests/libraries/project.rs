@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use pumphouse_e2e::{Output, TestEnv, root, run_within};
+use pumphouse_e2e::{Output, TestEnv, run_within, shared_user_cache};
 use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
@@ -90,10 +90,7 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
 fn build(env: &TestEnv, folder: &Path) -> Output {
     let mut build = env.pumphouse(&["build", "--output"]);
     build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
-    // Shares the compilers with `cargo xtask guests --all`.
-    let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
-    let downloads = root().join(downloads.unwrap_or_else(|| "target/test-servers".into()));
-    build.env("XDG_CACHE_HOME", downloads.join("user-cache"));
+    build.env("XDG_CACHE_HOME", shared_user_cache());
     run_within(TIMEOUT, &mut build, "")
 }
 
