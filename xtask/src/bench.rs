@@ -1,7 +1,5 @@
 //! Runs the benchmarks, which compare ratios within one run with their targets.
 
-use std::path::PathBuf;
-
 use anyhow::Result;
 
 use crate::guests;
@@ -49,27 +47,5 @@ fn in_process(arguments: &[&str]) -> Result<()> {
         "orders",
     ])?;
     let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
-    bench.args(arguments);
-    if matches!(arguments, [] | ["sandbox"])
-        && let Some(peer) = peer()
-    {
-        bench.env("PUMPHOUSE_BENCH_PEER", peer);
-    }
-    run::run(&mut bench)
-}
-
-/// Builds another plug-in host for comparison. It has its own workspace and its own engine. Returns
-/// `None` if it doesn't build.
-fn peer() -> Option<PathBuf> {
-    let folder = run::target().join("peer");
-    let manifest = run::root().join("tests/peer/Cargo.toml");
-    let mut build = run::cargo(&["build", "--release", "--locked", "--manifest-path"]);
-    build.arg(manifest).arg("--target-dir").arg(&folder);
-    match run::run(&mut build) {
-        Ok(()) => Some(folder.join("release/pumphouse-bench-peer")),
-        Err(error) => {
-            println!("no plug-in host to compare with: {error:#}");
-            None
-        }
-    }
+    run::run(bench.args(arguments))
 }

@@ -5,7 +5,6 @@ mod bare;
 mod languages;
 mod latency;
 mod limits;
-mod peer;
 mod threads;
 mod throughput;
 
@@ -87,9 +86,6 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
         let loaded = runtimes.io.block_on(LoadedGuest::load(guest))?;
         lines.extend(latency::run(&runtimes, &loaded, options)?);
         lines.extend(throughput::run(&runtimes, &loaded, options)?);
-        if guest == Guest::Wasip2 {
-            lines.extend(peer::run(&runtimes, &loaded, options)?);
-        }
         loaded.sandbox.shutdown();
     }
     lines.extend(threads::run(&runtimes, options)?);
