@@ -1,4 +1,4 @@
-//! Installs the servers and tools for the tests into the target folder. Nothing here needs root.
+//! Installs the tools for the tests into the target folder. Nothing here needs root.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -24,24 +24,6 @@ pub(crate) fn cache() -> PathBuf {
 pub(crate) fn search_path() -> Result<OsString> {
     let path = env::var_os("PATH").unwrap_or_default();
     Ok(env::join_paths(iter::once(cache().join("bin")).chain(env::split_paths(&path)))?)
-}
-
-/// The program that installs and starts the servers.
-pub(crate) fn test_brokers() -> Command {
-    Command::new(target().join("debug/pumphouse-test-brokers"))
-}
-
-/// Installs the servers with `pumphouse-test-brokers`, which must be built.
-pub(crate) fn servers() -> Vec<Missing> {
-    let install = |server| check(test_brokers().args(["install", server]));
-    let missing = [
-        tools::SQS.install(|| install("fauxqs").and_then(|()| install("elasticmq"))),
-        tools::PUBSUB.install(|| install("pubsub")),
-        tools::ROCKETMQ.install(|| install("rocketmq")),
-        tools::POSTGRES.install(|| install("postgres")),
-        tools::MOTO.install(|| install("moto")),
-    ];
-    missing.into_iter().flatten().collect()
 }
 
 /// Installs or finds the tools that are neither a server nor a language.

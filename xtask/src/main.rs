@@ -1,6 +1,7 @@
 //! `cargo xtask …`: one command for each task in this repository.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
+mod backends;
 mod bench;
 mod browser;
 mod debian;

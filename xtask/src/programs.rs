@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::run::{cargo, output, root, target};
 use crate::summary::{Counts, Report};
 use crate::times::Times;
-use crate::tools::{self, Missing};
+use crate::tools::{Missing, Tool};
 use crate::{guests, install};
 
 /// This package marks the trials of missing brokers as ignored.
@@ -46,10 +46,10 @@ pub(crate) fn build() -> Result<Vec<Program>> {
 }
 
 /// Lists the tests of the programs in which some need a tool.
-pub(crate) fn test_names(programs: &[Program]) -> Result<TestNames> {
+pub(crate) fn test_names(programs: &[Program], tools: &[&Tool]) -> Result<TestNames> {
     let mut names = TestNames::new();
     for program in programs {
-        let mut tests = tools::ALL.iter().flat_map(|tool| tool.tests);
+        let mut tests = tools.iter().flat_map(|tool| tool.tests);
         if !tests.any(|tests| tests.program == program.name) {
             continue;
         }
@@ -172,6 +172,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::tools::samples;
 
     fn without_sqs_and_pubsub(package: &str, target: &str) -> Command {
         let message = json!({
@@ -183,7 +184,7 @@ mod tests {
         });
         let mut program = Program::of(&message).unwrap();
         let missing = |tool| Missing { tool, cause: String::new() };
-        program.skip(&[missing(&tools::SQS), missing(&tools::PUBSUB)]);
+        program.skip(&[missing(&samples::SQS), missing(&samples::PUBSUB)]);
         program.command
     }
 

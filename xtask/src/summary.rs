@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use crate::programs::TestNames;
 use crate::times::Times;
-use crate::tools::{self, Missing, Tests};
+use crate::tools::{Missing, Tests, Tool};
 
 /// The end of an installer's output usually has the error.
 const MAX_CAUSE_LINES: usize = 3;
@@ -55,6 +55,7 @@ pub(crate) struct Report {
 /// The result of all test programs.
 pub(crate) struct Summary {
     pub(crate) reports: Vec<Report>,
+    pub(crate) tools: Vec<&'static Tool>,
     pub(crate) missing: Vec<Missing>,
     pub(crate) names: TestNames,
 }
@@ -66,11 +67,12 @@ impl Summary {
         ensure!(failed == 0, "{failed} of {} test programs failed", self.reports.len());
 
         // After a test is renamed, it would fail on machines without its tool.
-        for tests in tools::ALL.iter().flat_map(|tool| tool.tests) {
+        for tests in self.tools.iter().flat_map(|tool| tool.tests) {
             let Tests { program, filter } = tests;
             ensure!(
                 self.count(tests) > 0,
-                "no test of {program} matches {filter:?}; update xtask/src/tools.rs"
+                "no test of {program} matches {filter:?}; update xtask/src/tools.rs or \
+                 tests/brokers/src/backends/mod.rs"
             );
         }
 
@@ -136,6 +138,7 @@ impl Display for Summary {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tools::{self, samples};
 
     const OUTPUT: &str = "test a ... ok\n\
         test result: ok. 2 passed; 0 failed; 1 ignored; 0 measured; 3 filtered out; finished in 1.5s\n\
@@ -143,16 +146,17 @@ mod tests {
 
     /// A run without failures, in which each filter matches one test.
     fn without_pubsub() -> Summary {
+        let tools = [tools::ALL, &[&samples::PUBSUB]].concat();
         let mut names = TestNames::new();
-        for tests in tools::ALL.iter().flat_map(|tool| tool.tests) {
+        for tests in tools.iter().flat_map(|tool| tool.tests) {
             names.entry(tests.program.into()).or_default().push(tests.filter.into());
         }
         let [wall, processor, idle] = [10, 4, 15].map(Duration::from_secs);
         let times = Times { wall, processor: Some(processor), idle: Some(idle) };
         let report =
             Report { program: "a/b".into(), counts: Counts::parse(OUTPUT), times, failure: None };
-        let missing = Missing { tool: &tools::PUBSUB, cause: "no java".into() };
-        Summary { reports: vec![report], missing: vec![missing], names }
+        let missing = Missing { tool: &samples::PUBSUB, cause: "no java".into() };
+        Summary { reports: vec![report], tools, missing: vec![missing], names }
     }
 
     #[test]
@@ -171,7 +175,7 @@ Missing: the Pub/Sub emulator
   cause:     no java
   to get it: {}
 ",
-            tools::PUBSUB.advice
+            samples::PUBSUB.advice
         );
         assert_eq!(without_pubsub().to_string(), expected);
     }

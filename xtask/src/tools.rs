@@ -52,97 +52,18 @@ pub(crate) fn are_required() -> bool {
     std::env::var("CI").is_ok_and(|value| value == "true")
 }
 
-pub(crate) const ALL: [&Tool; 13] = [
-    &SQS,
-    &PUBSUB,
-    &ROCKETMQ,
-    &POSTGRES,
-    &MOTO,
-    &PROMTOOL,
-    &OPENAPI,
-    &BROWSER,
-    &NAMESPACES,
-    &C,
-    &GO,
-    &JAVASCRIPT,
-    &PYTHON,
-];
+/// All tools but the servers. Those are registered in `tests/brokers/src/backends/mod.rs`.
+pub(crate) const ALL: &[&Tool] =
+    &[&PROMTOOL, &OPENAPI, &BROWSER, &NAMESPACES, &C, &GO, &JAVASCRIPT, &PYTHON];
 
 const CLOUD: &str = "pumphouse-e2e/cloud";
 const EMBEDDED: &str = "pumphouse-e2e/embedded";
-const RANDOM: &str = "pumphouse-e2e/random";
 const LIBRARIES: &str = "pumphouse-e2e/libraries";
 const WEB_UI: &str = "pumphouse-e2e/browser";
 const LANGUAGES: &str = "pumphouse-sandbox/reuse";
 const EVERY_TEST: &str = "";
 
 const PYTHON_ADVICE: &str = "install Python 3.10 or later, with pip and venv";
-
-pub(crate) const SQS: Tool = Tool {
-    name: "the SQS servers",
-    advice: "install npm, Maven and Java 17 or later",
-    broker: Some("sqs"),
-    tests: &[
-        Tests { program: "pumphouse-sqs/suite", filter: EVERY_TEST },
-        Tests { program: "pumphouse-test-brokers/servers", filter: "a_server_dies" },
-        Tests { program: CLOUD, filter: "sqs::" },
-        Tests { program: RANDOM, filter: "sqs::" },
-        Tests { program: CLOUD, filter: "hosts::" },
-        Tests { program: "pumphouse-bench/quick", filter: "deployments" },
-        Tests { program: "pumphouse-bench/quick", filter: "effects" },
-    ],
-};
-
-pub(crate) const PUBSUB: Tool = Tool {
-    name: "the Pub/Sub emulator",
-    advice: "install Java 17 or later, and curl; if the download fails, run \
-             `gcloud components install pubsub-emulator`",
-    broker: Some("pubsub"),
-    tests: &[
-        Tests { program: "pumphouse-pubsub/suite", filter: EVERY_TEST },
-        Tests { program: CLOUD, filter: "pubsub::" },
-        Tests { program: RANDOM, filter: "pubsub::" },
-    ],
-};
-
-pub(crate) const ROCKETMQ: Tool = Tool {
-    name: "RocketMQ",
-    advice: "install Maven and a JDK 17 or later",
-    broker: Some("rocketmq"),
-    tests: &[
-        Tests { program: "pumphouse-rocketmq/suite", filter: EVERY_TEST },
-        Tests { program: CLOUD, filter: "rocketmq::" },
-        Tests { program: RANDOM, filter: "rocketmq::" },
-    ],
-};
-
-pub(crate) const POSTGRES: Tool = Tool {
-    name: "PostgreSQL",
-    advice: "install PostgreSQL's server, and put its `initdb` on the search path",
-    broker: None,
-    tests: &[
-        Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
-        Tests { program: "pumphouse-hostile/hostile", filter: "sql " },
-        Tests { program: CLOUD, filter: "postgres" },
-        Tests { program: RANDOM, filter: "postgres" },
-        Tests { program: EMBEDDED, filter: "effects_sql::" },
-        Tests { program: EMBEDDED, filter: "sql_compiled::" },
-        Tests { program: EMBEDDED, filter: "traces::sql_" },
-        Tests { program: WEB_UI, filter: "several-hosts" },
-        Tests { program: LIBRARIES, filter: EVERY_TEST },
-        Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
-    ],
-};
-
-pub(crate) const MOTO: Tool = Tool {
-    name: "moto",
-    advice: PYTHON_ADVICE,
-    broker: None,
-    tests: &[
-        Tests { program: LIBRARIES, filter: EVERY_TEST },
-        Tests { program: "pumphouse-sqs/suite", filter: "roles::" },
-    ],
-};
 
 pub(crate) const PROMTOOL: Tool = Tool {
     name: "promtool",
@@ -232,3 +153,30 @@ pub(crate) const PYTHON: Tool = Tool {
         Tests { program: LIBRARIES, filter: "python::" },
     ],
 };
+
+/// Two backends for the tests of xtask.
+#[cfg(test)]
+pub(crate) mod samples {
+    use super::{CLOUD, EVERY_TEST, Tests, Tool};
+
+    pub(crate) const SQS: Tool = Tool {
+        name: "the SQS servers",
+        advice: "install npm",
+        broker: Some("sqs"),
+        tests: &[
+            Tests { program: CLOUD, filter: "sqs::" },
+            Tests { program: CLOUD, filter: "hosts::" },
+        ],
+    };
+
+    pub(crate) const PUBSUB: Tool = Tool {
+        name: "the Pub/Sub emulator",
+        advice: "install Java",
+        broker: Some("pubsub"),
+        tests: &[
+            Tests { program: "pumphouse-pubsub/suite", filter: EVERY_TEST },
+            Tests { program: CLOUD, filter: "pubsub::" },
+            Tests { program: "pumphouse-e2e/random", filter: "pubsub::" },
+        ],
+    };
+}

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{Error, cache, postgres, sdk};
+use crate::{Error, cache};
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
@@ -26,20 +26,26 @@ const OUTPUT_TAIL: usize = 2_000;
 pub(crate) const JVM_OPTIONS: [&str; 4] =
     ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
-struct Recipe {
-    server: &'static str,
-    files: &'static [(&'static str, &'static str)],
-    steps: &'static [Step],
+/// How to install a server into an empty folder.
+#[derive(Debug)]
+pub(crate) struct Recipe {
+    pub(crate) server: &'static str,
+    /// The names and contents of the files that the steps find in the folder.
+    pub(crate) files: &'static [(&'static str, &'static str)],
+    pub(crate) steps: &'static [Step],
 }
 
-struct Step {
-    program: &'static str,
-    package: &'static str,
-    arguments: &'static [&'static str],
+/// A command that runs in the server's folder.
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) program: &'static str,
+    /// What to install if the program is missing.
+    pub(crate) package: &'static str,
+    pub(crate) arguments: &'static [&'static str],
 }
 
 /// Downloads the dependencies in a `pom.xml`.
-const MAVEN: Step = Step {
+pub(crate) const MAVEN: Step = Step {
     program: "mvn",
     package: "maven",
     arguments: &[
@@ -50,151 +56,6 @@ const MAVEN: Step = Step {
         "-DoutputDirectory=lib",
     ],
 };
-
-/// Compiles our Java programs for RocketMQ.
-const JAVAC: Step = Step {
-    program: "javac",
-    package: "openjdk-17-jdk-headless",
-    arguments: &["-cp", "lib/*", "-d", "classes", "NoReplication.java", "Client.java"],
-};
-
-const FAUXQS: Recipe = Recipe {
-    server: "fauxqs",
-    files: &[
-        ("package.json", include_str!("../fauxqs/package.json")),
-        ("package-lock.json", include_str!("../fauxqs/package-lock.json")),
-        ("start.mjs", include_str!("../fauxqs/start.mjs")),
-    ],
-    steps: &[Step {
-        program: "npm",
-        package: "npm (it comes with Node.js)",
-        // Node.js itself is a package with a binary, so no install script has to run.
-        arguments: &["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
-    }],
-};
-
-const ELASTICMQ: Recipe = Recipe {
-    server: "elasticmq",
-    files: &[("pom.xml", include_str!("../elasticmq/pom.xml"))],
-    steps: &[MAVEN],
-};
-
-const PUBSUB: Recipe = Recipe {
-    server: "pubsub",
-    files: &[("curl.conf", include_str!("../pubsub/curl.conf"))],
-    steps: &[
-        Step { program: "curl", package: "curl", arguments: &["--config", "curl.conf"] },
-        Step { program: "tar", package: "tar", arguments: &["-xzf", "emulator.tar.gz"] },
-    ],
-};
-
-const ROCKETMQ: Recipe = Recipe {
-    server: "rocketmq",
-    files: &[
-        ("pom.xml", include_str!("../rocketmq/pom.xml")),
-        ("Client.java", include_str!("../rocketmq/Client.java")),
-        ("NoReplication.java", include_str!("../rocketmq/NoReplication.java")),
-        (
-            "classes/META-INF/service/org.apache.rocketmq.store.ha.HAService",
-            include_str!("../rocketmq/ha-service"),
-        ),
-        ("classes/rmq.logback.xml", include_str!("../rocketmq/rmq.logback.xml")),
-    ],
-    steps: &[MAVEN, JAVAC],
-};
-
-const MOTO: Recipe = Recipe {
-    server: "moto",
-    files: &[
-        ("requirements.txt", include_str!("../moto/requirements.txt")),
-        ("start.py", include_str!("../moto/start.py")),
-    ],
-    steps: &[
-        Step { program: "python3", package: "python3-venv", arguments: &["-m", "venv", "venv"] },
-        Step {
-            program: "sh",
-            package: "a shell",
-            // Compiling all modules in advance takes longer than the tests.
-            arguments: &[
-                "-c",
-                "venv/bin/pip install -q --no-compile --no-deps -r requirements.txt",
-            ],
-        },
-    ],
-};
-
-const POSTGRES: Recipe = Recipe {
-    server: "postgres",
-    files: &[
-        ("download.sh", include_str!("../postgres/download.sh")),
-        ("run.sh", include_str!("../postgres/run.sh")),
-    ],
-    steps: &[Step { program: "sh", package: "a shell", arguments: &["download.sh"] }],
-};
-
-/// Installs moto and httpbin if necessary, and returns their folder.
-///
-/// # Errors
-/// Python is missing, pip fails, or the folder can't be written.
-pub async fn moto() -> Result<PathBuf, Error> {
-    install_once(&MOTO).await
-}
-
-/// Installs fauxqs and Node.js if necessary, and returns their folder.
-///
-/// # Errors
-/// npm is missing or fails, or the folder can't be written.
-pub async fn fauxqs() -> Result<PathBuf, Error> {
-    install_once(&FAUXQS).await
-}
-
-/// Installs ElasticMQ if necessary, and returns its folder.
-///
-/// # Errors
-/// Maven or Java is missing, Maven fails, or the folder can't be written.
-pub async fn elasticmq() -> Result<PathBuf, Error> {
-    java(ELASTICMQ.server)?;
-    install_once(&ELASTICMQ).await
-}
-
-/// Returns the script that starts the Pub/Sub emulator. Downloads the emulator, unless Google's SDK
-/// has it.
-///
-/// # Errors
-/// Java or curl is missing, the download fails, or the folder can't be written.
-pub async fn pubsub() -> Result<PathBuf, Error> {
-    java(PUBSUB.server)?;
-    if let Some(script) = sdk::pubsub_script()? {
-        return Ok(script);
-    }
-    sdk::existing(install_once(&PUBSUB).await?.join(sdk::SCRIPT))
-}
-
-/// Installs RocketMQ and its Java client if necessary, and returns their folder.
-///
-/// # Errors
-/// Maven, Java or its compiler is missing or fails, or the folder can't be written.
-pub async fn rocketmq() -> Result<PathBuf, Error> {
-    // Check this before Maven: the compiler's package also contains Java.
-    find(JAVAC.program, ROCKETMQ.server, JAVAC.package)?;
-    install_once(&ROCKETMQ).await
-}
-
-/// Returns the folder of PostgreSQL's programs. Downloads Debian's package, unless a server is
-/// installed.
-///
-/// # Errors
-/// There is neither a server nor `apt-get`, the download fails, or the folder can't be written.
-pub async fn postgres() -> Result<PathBuf, Error> {
-    if let Some(folder) = postgres::programs::find_installed().await {
-        return Ok(folder);
-    }
-
-    let server = POSTGRES.server;
-    let missing = Error::MissingProgram { program: "initdb", server, package: "PostgreSQL" };
-    find("apt-get", server, "apt").map_err(|_| missing)?;
-    install_once(&POSTGRES).await
-}
 
 /// The Java class path of an installed server.
 pub(crate) fn class_path(folder: &Path) -> OsString {
@@ -220,7 +81,8 @@ pub(crate) fn find(
         .ok_or(Error::MissingProgram { program, server, package })
 }
 
-async fn install_once(recipe: &Recipe) -> Result<PathBuf, Error> {
+/// Returns the folder of the server. Installs it first, unless the same recipe has done so.
+pub(crate) async fn install_once(recipe: &Recipe) -> Result<PathBuf, Error> {
     let root = cache::root();
     let folder = root.join(recipe.server);
     if is_installed(recipe, &folder) {
@@ -236,9 +98,9 @@ async fn install_once(recipe: &Recipe) -> Result<PathBuf, Error> {
     Ok(folder)
 }
 
-/// The content of `.installed`, which is written last. It changes with the files of the recipe.
+/// The content of `.installed`, which is written last. It changes with the recipe.
 fn fingerprint(recipe: &Recipe) -> String {
-    recipe.files.iter().map(|(_, content)| *content).collect()
+    format!("{recipe:?}")
 }
 
 fn is_installed(recipe: &Recipe, folder: &Path) -> bool {

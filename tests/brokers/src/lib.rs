@@ -18,12 +18,7 @@
 //! # }
 //! ```
 //!
-//! - [`Fauxqs`]: SQS and SNS, in memory.
-//! - [`ElasticMq`]: SQS, in memory.
-//! - [`PubsubEmulator`]: Google Pub/Sub, in memory.
-//! - [`RocketMq`]: Apache RocketMQ, on disk.
-//! - [`Postgres`]: PostgreSQL, for the store that hosts share.
-//! - [`Moto`]: other services of AWS and httpbin, for handlers to call.
+//! - [`BACKENDS`]: the list of all servers, and of the tests that need them.
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
 //! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections and changes
 //!   answers.
@@ -32,37 +27,26 @@
 //! - [`backlog`]: the unacknowledged messages on Pub/Sub and RocketMQ.
 //! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
 
+mod backend;
+mod backends;
 pub mod backlog;
 mod cache;
 mod certificate;
-mod elasticmq;
 mod error;
 mod faults;
-mod fauxqs;
 pub mod grpc;
-pub mod install;
-mod java;
-mod moto;
+mod install;
 mod names;
 mod port;
-mod postgres;
 mod process;
 pub mod proxy;
-mod pubsub;
 pub mod raw;
 pub mod remoting;
-mod rocketmq;
-mod sdk;
 mod server;
 
+pub use backend::{Backend, RunningServer, ServerKind};
+pub use backends::*;
 pub use certificate::Certificate;
-pub use elasticmq::ElasticMq;
 pub use error::Error;
 pub use faults::{Applied, Network};
-pub use fauxqs::Fauxqs;
-pub use java::{JavaClient, JavaMessage, Received, Sent};
-pub use moto::Moto;
 pub use names::unique;
-pub use postgres::Postgres;
-pub use pubsub::PubsubEmulator;
-pub use rocketmq::{RocketMq, Setup, TopicKind};

@@ -5,14 +5,11 @@ use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use pumphouse_test_brokers::{
-    ElasticMq, Fauxqs, Postgres, PubsubEmulator, RocketMq, Setup, install,
-};
+use pumphouse_test_brokers::{BACKENDS, ServerKind};
+use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-const USAGE: &str =
-    "usage: pumphouse-test-brokers install [fauxqs|elasticmq|pubsub|rocketmq|postgres|moto]
-       pumphouse-test-brokers start fauxqs|elasticmq|pubsub|rocketmq|postgres";
+const USAGE: &str = "usage: pumphouse-test-brokers install [SERVER] | start SERVER | list";
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -23,12 +20,9 @@ async fn main() -> ExitCode {
     let outcome = match arguments.as_slice() {
         ["install"] => install_all().await,
         ["install", server] => install_one(server).await,
-        ["start", "fauxqs"] => start_fauxqs().await,
-        ["start", "pubsub"] => start_pubsub().await,
-        ["start", "rocketmq"] => start_rocketmq().await,
-        ["start", "elasticmq"] => start_elasticmq().await,
-        ["start", "postgres"] => start_postgres().await,
-        _ => Err(USAGE.into()),
+        ["start", server] => start(server).await,
+        ["list"] => list(),
+        _ => Err(usage().into()),
     };
     let Err(error) = outcome else { return ExitCode::SUCCESS };
     let _ = writeln!(stderr(), "{error}");
@@ -38,54 +32,52 @@ async fn main() -> ExitCode {
     ExitCode::FAILURE
 }
 
+fn usage() -> String {
+    let names: Vec<&str> = servers().map(|server| server.name).collect();
+    format!("{USAGE}\nservers: {}", names.join(", "))
+}
+
+fn servers() -> impl Iterator<Item = &'static ServerKind> {
+    BACKENDS.iter().flat_map(|backend| backend.servers)
+}
+
+fn find(name: &str) -> Result<&'static ServerKind, Box<dyn Error>> {
+    Ok(servers().find(|server| server.name == name).ok_or_else(usage)?)
+}
+
+/// Prints a line of JSON for each backend. `cargo xtask test` reads them.
+fn list() -> Outcome {
+    for backend in BACKENDS {
+        let line = json!({
+            "title": backend.title,
+            "broker": backend.broker,
+            "servers": Vec::from_iter(backend.servers.iter().map(|server| server.name)),
+            "advice": backend.advice,
+            "tests": backend.tests(),
+        });
+        writeln!(stdout(), "{line}")?;
+    }
+    Ok(())
+}
+
 async fn install_all() -> Outcome {
-    install_one("fauxqs").await?;
-    install_one("elasticmq").await?;
-    install_one("pubsub").await?;
-    install_one("rocketmq").await?;
-    install_one("postgres").await?;
-    install_one("moto").await
+    for server in servers() {
+        install_one(server.name).await?;
+    }
+    Ok(())
 }
 
-async fn install_one(server: &str) -> Outcome {
-    writeln!(stderr(), "installing {server}, which may take a minute")?;
+async fn install_one(name: &str) -> Outcome {
+    let server = find(name)?;
+    writeln!(stderr(), "installing {name}, which may take a minute")?;
     let start = Instant::now();
-    let folder = match server {
-        "fauxqs" => install::fauxqs().await?,
-        "elasticmq" => install::elasticmq().await?,
-        "pubsub" => install::pubsub().await?,
-        "rocketmq" => install::rocketmq().await?,
-        "postgres" => install::postgres().await?,
-        "moto" => install::moto().await?,
-        _ => return Err(USAGE.into()),
-    };
-    Ok(writeln!(stderr(), "{server} is in {} ({:.0?})", folder.display(), start.elapsed())?)
+    let folder = (server.install)().await?;
+    Ok(writeln!(stderr(), "{name} is in {} ({:.0?})", folder.display(), start.elapsed())?)
 }
 
-async fn start_fauxqs() -> Outcome {
-    let server = Fauxqs::start().await?;
-    serve(&server.endpoint()).await
-}
-
-async fn start_elasticmq() -> Outcome {
-    let server = ElasticMq::start().await?;
-    serve(&server.endpoint()).await
-}
-
-async fn start_pubsub() -> Outcome {
-    let server = PubsubEmulator::start().await?;
-    serve(&server.endpoint()).await
-}
-
-async fn start_rocketmq() -> Outcome {
-    let setup = Setup::default().auto_create_topics().auto_create_groups();
-    let server = RocketMq::start(setup).await?;
-    serve(&server.namesrv()).await
-}
-
-async fn start_postgres() -> Outcome {
-    let server = Postgres::start().await?;
-    serve(&server.create_database().await?).await
+async fn start(name: &str) -> Outcome {
+    let server = (find(name)?.start)().await?;
+    serve(&server.address).await
 }
 
 /// Prints the endpoint as the only line of standard output, and waits for the end.

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, anyhow};
-use pumphouse_test_brokers::{Certificate, install};
+use pumphouse_test_brokers::{Certificate, Fauxqs};
 
 use crate::process::Process;
 use crate::rows::Handler;
@@ -46,7 +46,7 @@ impl Setup {
         fs::create_dir_all(folder.join("logs"))?;
 
         // `sqs-consumer` needs Node 22, which fauxqs brings along.
-        let fauxqs = tokio::runtime::Runtime::new()?.block_on(install::fauxqs())?;
+        let fauxqs = tokio::runtime::Runtime::new()?.block_on(Fauxqs::install())?;
         let node = fauxqs.join("node_modules/.bin/node");
         Ok(Self {
             is_quick,

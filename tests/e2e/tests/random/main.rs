@@ -36,7 +36,8 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// `cargo xtask test` runs the first seed that has each of these combinations.
+/// `cargo xtask test` runs the first seed that has each of these combinations. A broker that isn't
+/// listed gets one run with any features.
 const FIXED_RUNS: [&str; 7] = [
     "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
     "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
@@ -73,7 +74,14 @@ fn main() -> ExitCode {
 }
 
 fn fixed_trials() -> Vec<Trial> {
-    let plans = FIXED_RUNS.iter().flat_map(|tags| find_plans(0, MESSAGES as usize, tags, 1));
+    let mut runs = FIXED_RUNS.to_vec();
+    for broker in brokers::ALL {
+        if !runs.iter().any(|tags| tags.starts_with(broker.name)) {
+            runs.push(broker.name);
+        }
+    }
+
+    let plans = runs.iter().flat_map(|tags| find_plans(0, MESSAGES as usize, tags, 1));
     plans.map(trial).collect()
 }
 

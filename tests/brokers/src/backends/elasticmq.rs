@@ -1,11 +1,30 @@
 use std::path::{Path, PathBuf};
 
+use crate::Error;
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{self, MAVEN, Recipe, install_once};
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
-use crate::{Error, install};
 
 const NAME: &str = "elasticmq";
-const CONFIGURATION: &str = include_str!("../elasticmq/server.conf");
+const CONFIGURATION: &str = include_str!("../../elasticmq/server.conf");
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[("pom.xml", include_str!("../../elasticmq/pom.xml"))],
+    steps: &[MAVEN],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(ElasticMq::install()),
+    start: || {
+        Box::pin(async {
+            let server = ElasticMq::start().await?;
+            Ok(RunningServer { address: server.endpoint(), handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running ElasticMQ server: only SQS, in memory. Killed when dropped.
 ///
@@ -16,13 +35,22 @@ pub struct ElasticMq {
 }
 
 impl ElasticMq {
+    /// Installs ElasticMQ if necessary, and returns its folder.
+    ///
+    /// # Errors
+    /// Maven or Java is missing, Maven fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        install::java(NAME)?;
+        install_once(&RECIPE).await
+    }
+
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
     /// A program that it needs is missing, or the server doesn't start. The error names the program
     /// or shows the end of the server's output.
     pub async fn start() -> Result<Self, Error> {
-        let jars = install::elasticmq().await?.join("lib").join("*");
+        let jars = Self::install().await?.join("lib").join("*");
         let java = install::java(NAME)?;
         let mut server = Server::prepare(NAME, Probe::ListQueues, |folder, port| {
             let configuration = folder.join("server.conf");

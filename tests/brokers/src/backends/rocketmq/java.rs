@@ -10,6 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
+use super::RocketMq;
 use crate::{Error, install};
 pub use message::{JavaMessage, Received, Sent};
 
@@ -118,7 +119,7 @@ impl JavaClient {
 }
 
 async fn spawn() -> Result<Child, Error> {
-    let folder = install::rocketmq().await?;
+    let folder = RocketMq::install().await?;
     let java = install::java("rocketmq")?;
     Command::new(&java)
         .args(install::JVM_OPTIONS)

@@ -1,4 +1,4 @@
-pub(crate) mod programs;
+mod programs;
 
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
@@ -11,9 +11,11 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::{Client, NoTls};
 
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{self, Recipe, Step, install_once};
 use crate::port::Port;
 use crate::process::{Process, ServerCommand, log_tail};
-use crate::{Certificate, Error, install, unique};
+use crate::{Certificate, Error, unique};
 
 const NAME: &str = "postgres";
 const START_TIMEOUT: Duration = Duration::from_secs(90);
@@ -24,6 +26,26 @@ const NOBODY: u32 = 65_534;
 /// Only the administrator needs no password.
 const ACCESS: &str =
     "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[
+        ("download.sh", include_str!("../../../postgres/download.sh")),
+        ("run.sh", include_str!("../../../postgres/run.sh")),
+    ],
+    steps: &[Step { program: "sh", package: "a shell", arguments: &["download.sh"] }],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(Postgres::install()),
+    start: || {
+        Box::pin(async {
+            let server = Postgres::start().await?;
+            Ok(RunningServer { address: server.create_database().await?, handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running PostgreSQL server, on disk. It offers TLS, but doesn't require it. Stopped when
 /// dropped.
@@ -37,12 +59,28 @@ pub struct Postgres {
 }
 
 impl Postgres {
+    /// Returns the folder of PostgreSQL's programs. Downloads Debian's package, unless a server is
+    /// installed.
+    ///
+    /// # Errors
+    /// There is neither a server nor `apt-get`, the download fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        if let Some(folder) = programs::find_installed().await {
+            return Ok(folder);
+        }
+
+        let missing =
+            Error::MissingProgram { program: "initdb", server: NAME, package: "PostgreSQL" };
+        install::find("apt-get", NAME, "apt").map_err(|_| missing)?;
+        install_once(&RECIPE).await
+    }
+
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start() -> Result<Self, Error> {
-        let programs = install::postgres().await?;
+        let programs = Self::install().await?;
         // Not with the other servers' files: `nobody` may not be allowed to enter the workspace.
         let folder = tempfile::Builder::new().prefix("pumphouse-postgres-").tempdir();
         let folder = folder.map_err(Error::path("creating a folder in", &std::env::temp_dir()))?;

@@ -4,15 +4,15 @@ use std::path::Path;
 use serde_json::json;
 
 use super::NAME;
+use super::java::Login;
 use super::node::Node;
-use crate::java::Login;
 use crate::port::Port;
 use crate::process::ServerCommand;
 use crate::{Certificate, Error, install};
 
-const NAMESRV: &str = include_str!("../../rocketmq/namesrv.conf");
-const BROKER: &str = include_str!("../../rocketmq/broker.conf");
-const LOGIN: &str = include_str!("../../rocketmq/login.conf");
+const NAMESRV: &str = include_str!("../../../rocketmq/namesrv.conf");
+const BROKER: &str = include_str!("../../../rocketmq/broker.conf");
+const LOGIN: &str = include_str!("../../../rocketmq/login.conf");
 
 // Only the fast compiler, because a test's server runs for seconds. No TLS, because a broker would
 // spend the first three seconds generating keys.

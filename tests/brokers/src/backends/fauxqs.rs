@@ -1,12 +1,40 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::Error;
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{self, Recipe, Step, install_once};
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
-use crate::{Error, install};
 
 const NAME: &str = "fauxqs";
 const NODE_PACKAGE: &str = "Node.js 22.5 or later";
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[
+        ("package.json", include_str!("../../fauxqs/package.json")),
+        ("package-lock.json", include_str!("../../fauxqs/package-lock.json")),
+        ("start.mjs", include_str!("../../fauxqs/start.mjs")),
+    ],
+    steps: &[Step {
+        program: "npm",
+        package: "npm (it comes with Node.js)",
+        // Node.js itself is a package with a binary, so no install script has to run.
+        arguments: &["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
+    }],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(Fauxqs::install()),
+    start: || {
+        Box::pin(async {
+            let server = Fauxqs::start().await?;
+            Ok(RunningServer { address: server.endpoint(), handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running fauxqs server: SQS and SNS on one endpoint, in memory. Killed when dropped.
 ///
@@ -18,13 +46,21 @@ pub struct Fauxqs {
 }
 
 impl Fauxqs {
+    /// Installs fauxqs and Node.js if necessary, and returns their folder.
+    ///
+    /// # Errors
+    /// npm is missing or fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        install_once(&RECIPE).await
+    }
+
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
     /// A program that it needs is missing, or the server doesn't start. The error names the program
     /// or shows the end of the server's output.
     pub async fn start() -> Result<Self, Error> {
-        let installed = install::fauxqs().await?;
+        let installed = Self::install().await?;
         let node = node(&installed)?;
         let script = installed.join("start.mjs");
         let mut server = Server::prepare(NAME, Probe::ListQueues, |folder, port| {

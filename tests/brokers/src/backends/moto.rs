@@ -3,11 +3,44 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::Error;
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{Recipe, Step, install_once};
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
-use crate::{Error, install};
 
 const NAME: &str = "moto";
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[
+        ("requirements.txt", include_str!("../../moto/requirements.txt")),
+        ("start.py", include_str!("../../moto/start.py")),
+    ],
+    steps: &[
+        Step { program: "python3", package: "python3-venv", arguments: &["-m", "venv", "venv"] },
+        Step {
+            program: "sh",
+            package: "a shell",
+            // Compiling all modules in advance takes longer than the tests.
+            arguments: &[
+                "-c",
+                "venv/bin/pip install -q --no-compile --no-deps -r requirements.txt",
+            ],
+        },
+    ],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(Moto::install()),
+    start: || {
+        Box::pin(async {
+            let server = Moto::start().await?;
+            Ok(RunningServer { address: server.endpoint(), handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running moto server: S3, DynamoDB, STS and other services of AWS on one endpoint, in memory.
 /// It checks signatures and policies. Killed when dropped.
@@ -23,12 +56,20 @@ pub struct Moto {
 }
 
 impl Moto {
+    /// Installs moto and httpbin if necessary, and returns their folder.
+    ///
+    /// # Errors
+    /// Python is missing, pip fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        install_once(&RECIPE).await
+    }
+
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
     /// Python is missing, or the server doesn't start.
     pub async fn start() -> Result<Self, Error> {
-        let installed = install::moto().await?;
+        let installed = Self::install().await?;
         let python = installed.join("venv/bin/python");
         let mut own_folder = PathBuf::new();
         let mut server = Server::prepare(NAME, Probe::Path("/httpbin/get"), |folder, port| {

@@ -1,11 +1,35 @@
+mod sdk;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::Error;
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{self, Recipe, Step, install_once};
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
-use crate::{Error, install, sdk};
 
 const NAME: &str = "pubsub";
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[("curl.conf", include_str!("../../../pubsub/curl.conf"))],
+    steps: &[
+        Step { program: "curl", package: "curl", arguments: &["--config", "curl.conf"] },
+        Step { program: "tar", package: "tar", arguments: &["-xzf", "emulator.tar.gz"] },
+    ],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(PubsubEmulator::install()),
+    start: || {
+        Box::pin(async {
+            let server = PubsubEmulator::start().await?;
+            Ok(RunningServer { address: server.endpoint(), handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running emulator of Google Pub/Sub, in memory. Killed when dropped.
 ///
@@ -16,6 +40,19 @@ pub struct PubsubEmulator {
 }
 
 impl PubsubEmulator {
+    /// Returns the script that starts the Pub/Sub emulator. Downloads the emulator, unless Google's SDK
+    /// has it.
+    ///
+    /// # Errors
+    /// Java or curl is missing, the download fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        install::java(NAME)?;
+        if let Some(script) = sdk::pubsub_script()? {
+            return Ok(script);
+        }
+        sdk::existing(install_once(&RECIPE).await?.join(sdk::SCRIPT))
+    }
+
     /// Finds the emulator, starts it, and returns when it answers.
     ///
     /// The environment variable `PUMPHOUSE_PUBSUB_EMULATOR` can name its script. Otherwise this
@@ -40,7 +77,7 @@ impl PubsubEmulator {
     }
 
     async fn start_with(jvm: &'static [&'static str]) -> Result<Self, Error> {
-        let script = install::pubsub().await?;
+        let script = Self::install().await?;
         let java = install::java(NAME)?;
         let mut server = Server::prepare(NAME, Probe::Path("/"), |folder, port| {
             Ok(launch(script, java, jvm, folder, port))

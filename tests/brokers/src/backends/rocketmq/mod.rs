@@ -1,18 +1,56 @@
 mod admin;
+mod java;
 mod node;
 mod setup;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::java::{JavaClient, Login};
-use crate::{Error, cache, install};
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{self, MAVEN, Recipe, Step, install_once};
+use crate::{Error, cache};
 pub use admin::TopicKind;
+use java::Login;
+pub use java::{JavaClient, JavaMessage, Received, Sent};
 use node::Node;
 pub use setup::Setup;
 
 const NAME: &str = "rocketmq";
+
+/// Compiles our Java programs for RocketMQ.
+const JAVAC: Step = Step {
+    program: "javac",
+    package: "openjdk-17-jdk-headless",
+    arguments: &["-cp", "lib/*", "-d", "classes", "NoReplication.java", "Client.java"],
+};
+
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[
+        ("pom.xml", include_str!("../../../rocketmq/pom.xml")),
+        ("Client.java", include_str!("../../../rocketmq/Client.java")),
+        ("NoReplication.java", include_str!("../../../rocketmq/NoReplication.java")),
+        (
+            "classes/META-INF/service/org.apache.rocketmq.store.ha.HAService",
+            include_str!("../../../rocketmq/ha-service"),
+        ),
+        ("classes/rmq.logback.xml", include_str!("../../../rocketmq/rmq.logback.xml")),
+    ],
+    steps: &[MAVEN, JAVAC],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(RocketMq::install()),
+    start: || {
+        Box::pin(async {
+            let setup = Setup::default().auto_create_topics().auto_create_groups();
+            let server = RocketMq::start(setup).await?;
+            Ok(RunningServer { address: server.namesrv(), handle: Box::new(server) })
+        })
+    },
+};
 
 /// A running RocketMQ: a name server and one or two brokers. Killed when dropped.
 ///
@@ -28,6 +66,16 @@ pub struct RocketMq {
 }
 
 impl RocketMq {
+    /// Installs RocketMQ and its Java client if necessary, and returns their folder.
+    ///
+    /// # Errors
+    /// Maven, Java or its compiler is missing or fails, or the folder can't be written.
+    pub async fn install() -> Result<PathBuf, Error> {
+        // Check this before Maven: the compiler's package also contains Java.
+        install::find(JAVAC.program, NAME, JAVAC.package)?;
+        install_once(&RECIPE).await
+    }
+
     /// Installs RocketMQ if necessary and starts it. Returns when every broker answers and the name
     /// server knows it.
     ///
@@ -35,7 +83,7 @@ impl RocketMq {
     /// A program that it needs is missing, or a server doesn't start. The error names the program
     /// or shows the end of the server's output.
     pub async fn start(setup: Setup) -> Result<Self, Error> {
-        let jars = install::rocketmq().await?;
+        let jars = Self::install().await?;
         let folder = cache::run_directory_with_space(NAME)?;
         let mut servers = Self::prepare(&setup, &jars, folder)?;
         servers.namesrv.spawn()?;
