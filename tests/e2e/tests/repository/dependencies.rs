@@ -6,6 +6,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
+/// Stands for each crate in `host/brokers` but the common one and the embedded broker.
+const CLOUD_BROKERS: &str = "a cloud broker";
+
 /// The workspace crates on which a broker may depend.
 const BROKER: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
 
@@ -32,9 +35,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract", "pumphouse-store"]),
-    ("pumphouse-sqs", BROKER),
-    ("pumphouse-pubsub", BROKER),
-    ("pumphouse-rocketmq", BROKER),
+    (CLOUD_BROKERS, BROKER),
     ("pumphouse-build", &["pumphouse-sandbox"]),
     (
         "pumphouse",
@@ -47,13 +48,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-otel",
             "pumphouse-postgres",
             "pumphouse-sql",
-            "pumphouse-pubsub",
             "pumphouse-pump",
             "pumphouse-reader",
-            "pumphouse-rocketmq",
             "pumphouse-runtime",
             "pumphouse-sandbox",
-            "pumphouse-sqs",
+            CLOUD_BROKERS,
             "pumphouse-store",
             "pumphouse-telemetry",
             "pumphouse-broker-common",
@@ -102,9 +101,7 @@ const RESTRICTED: [(&str, &[&str]); 11] = [
             "pumphouse-sql",
             "pumphouse-admin",
             "pumphouse-broker-common",
-            "pumphouse-sqs",
-            "pumphouse-pubsub",
-            "pumphouse-rocketmq",
+            CLOUD_BROKERS,
             "pumphouse-runtime",
             "pumphouse",
         ],
@@ -135,14 +132,33 @@ fn dependencies_by_crate() -> BTreeMap<String, BTreeSet<String>> {
         .collect()
 }
 
+/// Whether an entry of the lists above means this crate.
+fn means(entry: &str, name: &str) -> bool {
+    if entry != CLOUD_BROKERS {
+        return entry == name;
+    }
+    let brokers = pumphouse_e2e::root().join("host/brokers");
+    let folder = name.strip_prefix("pumphouse-");
+    folder.is_some_and(|folder| folder != "embedded" && brokers.join(folder).is_dir())
+}
+
+fn is_among(entries: &[&str], name: &str) -> bool {
+    entries.iter().any(|entry| means(entry, name))
+}
+
 #[test]
 fn crates_depend_only_on_allowed_crates() {
     let crates = dependencies_by_crate();
-    let known: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).collect();
-    assert_eq!(crates.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
-    for &(name, allowed) in ALLOWED {
-        let forbidden = crates[name].iter().filter(|dependency| {
-            dependency.starts_with("pumphouse") && !allowed.contains(&dependency.as_str())
+    for (entry, _) in ALLOWED {
+        assert!(crates.keys().any(|name| means(entry, name)), "{entry} doesn't exist");
+    }
+
+    for (name, dependencies) in &crates {
+        let row = ALLOWED.iter().find(|(entry, _)| means(entry, name));
+        assert!(row.is_some(), "{name} is missing in `ALLOWED`");
+        let (_, allowed) = row.unwrap();
+        let forbidden = dependencies.iter().filter(|dependency| {
+            dependency.starts_with("pumphouse") && !is_among(allowed, dependency)
         });
         assert_eq!(
             forbidden.collect::<Vec<_>>(),
@@ -157,7 +173,7 @@ fn restricted_libraries_stay_in_their_crates() {
     for (library, allowed) in RESTRICTED {
         for (name, dependencies) in dependencies_by_crate() {
             assert!(
-                !dependencies.contains(library) || allowed.contains(&name.as_str()),
+                !dependencies.contains(library) || is_among(allowed, &name),
                 "{name} depends on {library}, but only {allowed:?} may"
             );
         }
