@@ -7,10 +7,10 @@
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_test_brokers::Error> {
 //! use pumphouse_test_brokers::Fauxqs;
-//! use pumphouse_test_brokers::proxy::Proxy;
+//! use pumphouse_test_brokers::sqs::SqsProxy;
 //!
 //! let server = Fauxqs::start().await?;
-//! let proxy = Proxy::start(&server.endpoint()).await?;
+//! let proxy = SqsProxy::start(&server.endpoint()).await?;
 //!
 //! // A client of `proxy.endpoint()` gets no answer to its first message.
 //! proxy.on("SendMessage").nth(1).hang();
@@ -20,10 +20,9 @@
 //!
 //! - [`BACKENDS`]: the list of all servers, and of the tests that need them.
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
-//! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections and changes
-//!   answers.
-//! - [`grpc::GrpcProxy`]: the same for gRPC.
-//! - [`remoting::RemotingProxy`]: the same for RocketMQ.
+//! - [`proxy`]: counts requests, closes connections and changes answers. It speaks the protocols
+//!   in [`sqs`], [`grpc`] and [`remoting`].
+//! - [`DelayProxy`]: simulates the distance to a server, for any protocol.
 //! - [`backlog`]: the unacknowledged messages on Pub/Sub and RocketMQ.
 //! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
 
@@ -32,8 +31,8 @@ mod backends;
 pub mod backlog;
 mod cache;
 mod certificate;
+mod delay;
 mod error;
-mod faults;
 pub mod grpc;
 mod install;
 mod names;
@@ -43,10 +42,12 @@ pub mod proxy;
 pub mod raw;
 pub mod remoting;
 mod server;
+pub mod sqs;
 
 pub use backend::{Backend, RunningServer, ServerKind};
 pub use backends::*;
 pub use certificate::Certificate;
+pub use delay::DelayProxy;
 pub use error::Error;
-pub use faults::{Applied, Network};
 pub use names::unique;
+pub use proxy::{Applied, Network};

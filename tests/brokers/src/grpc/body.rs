@@ -15,8 +15,8 @@ use tokio::time::timeout;
 
 use super::forwarder::Closed;
 use super::message::{MessageBuffer, edit_message};
-use super::rule::Edit;
-use crate::faults::InFlight;
+use super::protocol::{Edit, Grpc};
+use crate::proxy::InFlight;
 
 /// The maximum size of a request's first message, in bytes. Far above the limits of real services.
 const MAX_MESSAGE_SIZE: usize = 64 * 1024 * 1024;
@@ -123,7 +123,7 @@ pub(super) struct ResponseBody {
     edit: Option<(Arc<Edit>, Bytes)>,
     is_stream: bool,
     guard: Option<ResponseGuard>,
-    _in_flight: Option<InFlight>,
+    _in_flight: Option<InFlight<Grpc>>,
 }
 
 impl ResponseBody {
@@ -140,7 +140,7 @@ impl ResponseBody {
         self
     }
 
-    pub(super) fn in_flight(mut self, in_flight: InFlight) -> Self {
+    pub(super) fn in_flight(mut self, in_flight: InFlight<Grpc>) -> Self {
         self._in_flight = Some(in_flight);
         self
     }

@@ -18,8 +18,8 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::body::{DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
-use super::rule::{Action, Edit};
-use crate::faults::{Connection, Protocol, RequestLog, Rules};
+use super::protocol::{Edit, Fault, Grpc};
+use crate::proxy::{Action, Connection, Serve, Traffic};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -36,15 +36,13 @@ type Server = SendRequest<RequestBody>;
 pub(super) struct Closed;
 
 /// The state of a proxy, shared by its connections.
-#[derive(Debug)]
 pub(super) struct Forwarder {
     /// `HOST:PORT`.
     upstream: String,
-    pub(super) rules: Rules<Action>,
-    pub(super) request_log: Arc<RequestLog>,
+    traffic: Arc<Traffic<Grpc>>,
 }
 
-impl Protocol for Forwarder {
+impl Serve for Forwarder {
     /// Each client connection has its own connection to the server, and both end together.
     async fn serve(self: Arc<Self>, mut connection: Connection) {
         let Ok(is_grpc) = connection.is_http2().await else { return };
@@ -71,9 +69,9 @@ impl Protocol for Forwarder {
 }
 
 impl Forwarder {
-    pub(super) fn new(upstream: &str) -> Self {
+    pub(super) fn new(upstream: &str, traffic: Arc<Traffic<Grpc>>) -> Self {
         let upstream = upstream.trim_start_matches("http://").trim_end_matches('/');
-        Self { upstream: upstream.to_owned(), rules: Rules::default(), request_log: Arc::default() }
+        Self { upstream: upstream.to_owned(), traffic }
     }
 
     /// Dropped at any point if the client cancels the call or its connection ends.
@@ -87,15 +85,14 @@ impl Forwarder {
         let method = path.rsplit('/').next().unwrap_or(path).to_owned();
         let is_stream = method.starts_with(STREAMING);
         let start = RequestStart::read(body, is_stream).await?;
-        let in_flight = self.request_log.begin(&method, &start.message);
-        let action = self.rules.find_action(&method, &start.message);
+        let (in_flight, action) = self.traffic.begin(method, &start.message);
         let response = self.apply_action(action, server, &parts, start).await?;
         Ok(response.map(|body| body.in_flight(in_flight)))
     }
 
     async fn apply_action(
         &self,
-        action: Option<Action>,
+        action: Option<Action<Fault>>,
         server: Server,
         parts: &Parts,
         start: RequestStart,
@@ -103,10 +100,10 @@ impl Forwarder {
         let is_stream = start.is_stream;
         let edit = match action {
             None | Some(Action::DropAfter) => None,
-            Some(Action::Status { code, message }) => return status(code, &message),
+            Some(Action::Other(Fault::Status { code, message })) => return status(code, &message),
             Some(Action::DropBefore) => return Err(Closed),
-            Some(Action::Hang) => return std::future::pending().await,
-            Some(Action::Rewrite(ref edit)) => Some(edit.clone()),
+            Some(Action::Other(Fault::Hang)) => return std::future::pending().await,
+            Some(Action::Other(Fault::Rewrite(ref edit))) => Some(edit.clone()),
         };
         let response = self.forward(server, parts, start, edit).await?;
         if !matches!(action, Some(Action::DropAfter)) {

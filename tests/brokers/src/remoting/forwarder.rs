@@ -15,8 +15,8 @@ use tokio::time::timeout;
 
 use super::call::Answer;
 use super::frame::{Frame, Header};
-use super::rule::{Action, Edit, Request};
-use crate::faults::{Connection, InFlight, Protocol, RequestLog, Rules};
+use super::protocol::{Edit, Fault, Remoting, Request};
+use crate::proxy::{Action, Connection, InFlight, Serve, Traffic};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -24,33 +24,25 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// there are more.
 const MAX_PENDING: usize = 16_384;
 
-/// Rules and recorded requests, shared by all servers of a proxy.
-#[derive(Debug, Default)]
-pub(super) struct Shared {
-    pub(super) rules: Rules<Action, Request>,
-    pub(super) request_log: Arc<RequestLog<Request>>,
-}
-
 /// The state of one server's proxy, shared by its connections.
-#[derive(Debug)]
 pub(super) struct Forwarder {
     /// `HOST:PORT`.
     upstream: String,
     /// Addresses to replace in answers, with their replacements. All are in quotes.
     addresses: Vec<(String, String)>,
-    shared: Arc<Shared>,
+    traffic: Arc<Traffic<Remoting>>,
 }
 
 impl Forwarder {
     pub(super) fn new(
         upstream: String,
         addresses: Vec<(String, String)>,
-        shared: Arc<Shared>,
+        traffic: Arc<Traffic<Remoting>>,
     ) -> Self {
         let quoted = |address| format!("\"{address}\"");
         let addresses = addresses.into_iter().map(|(from, to)| (quoted(from), quoted(to)));
         let addresses = addresses.collect();
-        Self { upstream, addresses, shared }
+        Self { upstream, addresses, traffic }
     }
 
     /// Replaces the servers' addresses in the body of an answer. Works on the text, because the
@@ -66,7 +58,7 @@ impl Forwarder {
     }
 }
 
-impl Protocol for Forwarder {
+impl Serve for Forwarder {
     /// Each client connection has its own connection to the server, and both end together.
     async fn serve(self: Arc<Self>, connection: Connection) {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
@@ -98,7 +90,7 @@ enum ResponseAction {
 
 struct Pending {
     on_response: ResponseAction,
-    _in_flight: InFlight<Request>,
+    _in_flight: InFlight<Remoting>,
 }
 
 struct Link {
@@ -125,17 +117,15 @@ impl Link {
 
     async fn apply_action(&self, frame: Frame, header: &Header) -> Result<()> {
         let request = Request { code: header.code, fields: header.fields.clone() };
-        let name = request.code.to_string();
-        let in_flight = self.forwarder.shared.request_log.record(&name, request.clone());
-        let action = self.forwarder.shared.rules.find_action(&name, &request);
+        let (in_flight, action) = self.forwarder.traffic.begin(request.code, &request);
         let on_response = match action {
             Some(Action::DropBefore) => return Ok(()),
-            Some(Action::CloseBefore) => return Err(closed()),
-            Some(Action::Answer { code, remark }) => {
+            Some(Action::Other(Fault::CloseBefore)) => return Err(closed()),
+            Some(Action::Other(Fault::Answer { code, remark })) => {
                 return self.answer(header, code, &remark).await;
             }
             Some(Action::DropAfter) => ResponseAction::Lose,
-            Some(Action::Rewrite(edit)) => ResponseAction::Rewrite(edit, request),
+            Some(Action::Other(Fault::Rewrite(edit))) => ResponseAction::Rewrite(edit, request),
             None => ResponseAction::Pass,
         };
         self.add_pending(header, on_response, in_flight)?;
@@ -147,7 +137,7 @@ impl Link {
         &self,
         header: &Header,
         on_response: ResponseAction,
-        in_flight: InFlight<Request>,
+        in_flight: InFlight<Remoting>,
     ) -> Result<()> {
         let mut pending = self.pending();
         if pending.len() >= MAX_PENDING {

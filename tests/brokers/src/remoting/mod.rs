@@ -1,7 +1,7 @@
 //! RocketMQ's remoting protocol: single calls, and a proxy that simulates faults.
 //!
 //! The proxy is in front of the name server and every broker. It replaces the brokers' addresses in
-//! the name server's answers by its own. A client that uses its [`namesrv`](RemotingProxy::namesrv)
+//! the name server's answers by its own. A client that uses its `namesrv`
 //! therefore always uses the proxy. The proxy counts requests by their [`code`], and applies rules:
 //!
 //! ```no_run
@@ -23,24 +23,21 @@
 //! # }
 //! ```
 //!
-//! Rules are checked in the order in which they were added, and the first that applies is used.
 //! Requests on the same connection are independent: if one is lost, the others continue. Requests
 //! from a broker to a client, and their answers, are forwarded without counts and rules.
-//!
-//! The proxy runs in the caller's runtime. Dropping it closes all connections.
 
 mod call;
 pub mod code;
 mod forwarder;
 mod frame;
 mod messages;
+mod protocol;
 mod proxy;
 mod pull;
-mod rule;
 
 pub use call::{Answer, call, call_ok};
 pub use frame::Fields;
 pub use messages::{Message, Offsets, SendBack, offsets, send, send_and_fail, send_in_transaction};
+pub use protocol::{Remoting, Request};
 pub use proxy::RemotingProxy;
 pub use pull::{READER_GROUP, StoredMessage, pull};
-pub use rule::{Request, RuleBuilder};

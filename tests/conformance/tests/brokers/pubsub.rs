@@ -28,7 +28,8 @@ use pumphouse_pubsub::{Mode, NativeDeadLetter, Provision, PubsubSettings, SinkSp
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::PubsubEmulator;
 use pumphouse_test_brokers::backlog::pubsub::Backlog;
-use pumphouse_test_brokers::grpc::{GrpcProxy, RuleBuilder, code};
+use pumphouse_test_brokers::grpc::{Grpc, GrpcProxy, code};
+use pumphouse_test_brokers::proxy::RuleBuilder;
 use tokio::sync::OnceCell;
 
 use crate::decrement;
@@ -185,7 +186,7 @@ impl Pubsub {
     }
 
     /// Selects the calls that hosts make about a queue.
-    fn on(&self, operation: &str, queue: &str) -> RuleBuilder<'_> {
+    fn on(&self, operation: &str, queue: &str) -> RuleBuilder<'_, Grpc> {
         self.proxy.on(operation).when(mentions(queue))
     }
 }

@@ -22,7 +22,8 @@ use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{BrokerCount, HeaderValue, Outgoing};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Envelope, NativeRedrive, Provision, SinkSpec, SourceSpec, SqsSettings};
-use pumphouse_test_brokers::proxy::{Proxy, RuleBuilder};
+use pumphouse_test_brokers::proxy::RuleBuilder;
+use pumphouse_test_brokers::sqs::{SqsHttp, SqsProxy};
 use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
 use serde_json::{Map, Value, json};
 use tokio::sync::OnceCell;
@@ -90,7 +91,7 @@ fn has_topic(configuration: Configuration) -> bool {
 struct Sqs {
     configuration: Configuration,
     endpoint: String,
-    proxy: Proxy,
+    proxy: SqsProxy,
     /// The client of the case itself.
     client: pumphouse_sqs::Sqs,
     /// Whether the trial has created a queue with a size limit.
@@ -106,7 +107,7 @@ impl Sqs {
         };
         Ok(Box::new(Self {
             configuration,
-            proxy: Proxy::start(&endpoint).await?,
+            proxy: SqsProxy::start(&endpoint).await?,
             client: pumphouse_sqs::Sqs::connect(settings, Arc::new(SystemClock::new())).await?,
             endpoint,
             has_size_limit: AtomicBool::new(false),
@@ -140,7 +141,7 @@ impl Sqs {
     }
 
     /// Selects the calls that hosts make about a queue.
-    fn on(&self, operation: &str, queue: String) -> RuleBuilder<'_> {
+    fn on(&self, operation: &str, queue: String) -> RuleBuilder<'_, SqsHttp> {
         self.proxy.on(operation).when(move |request| names_queue(request, &queue))
     }
 

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
 use pumphouse_e2e::{Host, SmallDisk, TIMEOUT, get};
-use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ pub(crate) static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::s
 
 pub(crate) struct Sqs {
     prefix: String,
-    proxy: Proxy,
+    proxy: SqsProxy,
 }
 
 impl Broker for Sqs {
@@ -45,7 +45,10 @@ impl Broker for Sqs {
     const SOURCES: &[&str] = &["standard", "fifo"];
 
     fn new() -> Self {
-        Self { prefix: unique("test"), proxy: block_on(Proxy::start(&SERVER.endpoint())).unwrap() }
+        Self {
+            prefix: unique("test"),
+            proxy: block_on(SqsProxy::start(&SERVER.endpoint())).unwrap(),
+        }
     }
 
     fn section(&self) -> String {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use pumphouse_contract::ports::{Action, Settlement};
 use pumphouse_contract::{Count, HeaderValue, Headers, Outgoing};
-use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::sqs::SqsProxy;
 use serde_json::json;
 
 use crate::common::{
@@ -160,7 +160,7 @@ async fn a_batch_has_one_result_per_entry_in_order(endpoint: &str) {
 }
 
 async fn a_receive_from_an_empty_queue_waits_for_the_requested_time(endpoint: &str) {
-    let proxy = Proxy::start(endpoint).await.expect("a proxy");
+    let proxy = SqsProxy::start(endpoint).await.expect("a proxy");
     let (sqs, queue) = (connect(&proxy.endpoint()).await, unique("empty"));
     let source = source(&sqs, &queue).await;
     for (wait, min) in [(0, 0), (300, 300), (1_000, 900)]

@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, Timeouts};
-use pumphouse_test_brokers::proxy::{Proxy, edit};
+use pumphouse_test_brokers::sqs::{SqsProxy, edit};
 use pumphouse_test_support::within_a_minute;
 
 use crate::common::{
@@ -29,7 +29,7 @@ against_both!(
 );
 
 struct Fixture {
-    proxy: Proxy,
+    proxy: SqsProxy,
     source: Arc<dyn Source>,
     sink: Arc<dyn Sink>,
 }
@@ -43,7 +43,7 @@ impl Fixture {
     async fn with_timeouts(endpoint: &str, timeouts: Timeouts) -> Self {
         let queue = unique("faults");
         common::sink(&connect(endpoint).await, &queue).await;
-        let proxy = Proxy::start(endpoint).await.expect("a proxy");
+        let proxy = SqsProxy::start(endpoint).await.expect("a proxy");
         let mut settings = settings(&proxy.endpoint());
         settings.timeouts = timeouts;
         let sqs = Sqs::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
@@ -245,7 +245,7 @@ async fn a_twelve_hour_delay_is_reduced_by_the_time_since_the_receive() {
     fixture.proxy.reset();
     let delay = Action::Release(Duration::from_secs(43_200));
     assert!(fixture.source.settle(batch(&got, delay)).await.iter().all(Result::is_ok));
-    let sent = fixture.proxy.requests().first().expect("a request").json();
+    let sent = fixture.proxy.requests().first().expect("a request").clone();
     let seconds = sent["Entries"][0]["VisibilityTimeout"].as_u64().expect("seconds");
     assert!((43_100..=43_198).contains(&seconds), "{seconds}");
 }

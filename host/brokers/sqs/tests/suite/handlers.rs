@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{PublishError, Sink};
-use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_support::{from_handler, numbered_headers, within_a_minute};
 use serde_json::{Value, json};
 
@@ -47,7 +47,7 @@ async fn publish_all(
 }
 
 async fn concurrent_messages_share_requests_and_arrive_in_their_natural_form(endpoint: &str) {
-    let (proxy, queue) = (Proxy::start(endpoint).await.unwrap(), unique("batched"));
+    let (proxy, queue) = (SqsProxy::start(endpoint).await.unwrap(), unique("batched"));
     let sink = sink(&connect(&proxy.endpoint()).await, &queue).await;
 
     let ids = publish_all(sink.as_ref(), (0..21).map(|n| from_handler(n, Some("a key")))).await;
@@ -64,13 +64,13 @@ async fn concurrent_messages_share_requests_and_arrive_in_their_natural_form(end
 }
 
 async fn a_delay_is_rounded_up_and_hides_the_message(endpoint: &str) {
-    let (proxy, queue) = (Proxy::start(endpoint).await.unwrap(), unique("delayed"));
+    let (proxy, queue) = (SqsProxy::start(endpoint).await.unwrap(), unique("delayed"));
     let sink = sink(&connect(&proxy.endpoint()).await, &queue).await;
     let delayed =
         |n| Outgoing { delay: Some(Duration::from_millis(899_001)), ..from_handler(n, None) };
 
     sink.publish(delayed(0)).await.unwrap();
-    assert_eq!(proxy.requests().last().unwrap().json()["DelaySeconds"], 900);
+    assert_eq!(proxy.requests().last().unwrap()["DelaySeconds"], 900);
     let ids = publish_all(sink.as_ref(), [delayed(1), from_handler(2, None)]).await;
     assert!(ids.iter().all(Result::is_ok), "{ids:?}");
 
@@ -100,7 +100,7 @@ async fn a_fifo_queue_gets_a_valid_group_for_any_key(endpoint: &str) {
 
 #[tokio::test]
 async fn a_message_is_refused_only_for_its_own_fault() {
-    let proxy = Proxy::start(&common::fauxqs().await).await.unwrap();
+    let proxy = SqsProxy::start(&common::fauxqs().await).await.unwrap();
     let sink = sink(&connect(&proxy.endpoint()).await, &unique("partly")).await;
     let publish_two = || publish_all(sink.as_ref(), (0..2).map(|n| from_handler(n, None)));
 

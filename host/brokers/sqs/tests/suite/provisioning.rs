@@ -117,10 +117,10 @@ async fn a_missing_queue_or_redrive_policy_is_reported() {
 }
 
 async fn assume_only_looks_up_the_url(endpoint: &str) {
-    use pumphouse_test_brokers::proxy::Proxy;
+    use pumphouse_test_brokers::sqs::SqsProxy;
     let (sqs, queue) = (connect(endpoint).await, unique("assumed"));
     sink(&sqs, &queue).await;
-    let proxy = Proxy::start(endpoint).await.expect("a proxy");
+    let proxy = SqsProxy::start(endpoint).await.expect("a proxy");
     let sqs = connect(&proxy.endpoint()).await;
     sqs.source(SourceSpec::new(&queue, Provision::Assume)).await.expect("a source");
     sqs.sink(SinkSpec::new(&queue, Provision::Assume)).await.expect("a sink");

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use pumphouse_e2e::TestEnv;
-use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
 
@@ -22,12 +22,12 @@ struct Sqs {
     prefix: String,
     is_ordered: bool,
     retry_limit: RetryLimit,
-    proxy: Proxy,
-    events_proxy: Proxy,
+    proxy: SqsProxy,
+    events_proxy: SqsProxy,
 }
 
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
-    let start_proxy = || block_on(Proxy::start(&SERVER.endpoint())).unwrap();
+    let start_proxy = || block_on(SqsProxy::start(&SERVER.endpoint())).unwrap();
     Box::new(Sqs {
         prefix: unique("run"),
         is_ordered: features.is_ordered,
@@ -51,7 +51,7 @@ impl Sqs {
 
 impl Broker for Sqs {
     fn section(&self) -> String {
-        let keys = |proxy: &Proxy| {
+        let keys = |proxy: &SqsProxy| {
             format!("region = 'us-east-1'\nendpoint = '{}'\nprovision = 'create'", proxy.endpoint())
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));

@@ -1,13 +1,12 @@
 //! A handler that changes its role's password, so that the host can't log in.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use pumphouse_contract::ports::{DatabaseGrant, RunawayStatement};
 use pumphouse_sql::databases;
 
-use super::{Call, PASSWORD, Role, STUBBORN, grant, through_counting_proxy};
+use super::{Call, PASSWORD, Role, STUBBORN, grant, start_proxy};
 use crate::common::eventually;
 
 #[tokio::test]
@@ -50,8 +49,7 @@ async fn a_statement_that_the_host_cannot_end_is_reported_until_it_ends() {
 async fn a_refused_password_is_tried_rarely_and_a_new_one_immediately() {
     let role = Role::new().await;
     role.admin("ALTER ROLE @role PASSWORD 'other'").await;
-    let logins = Arc::<AtomicUsize>::default();
-    let old_url = through_counting_proxy(&role.url, logins.clone()).await;
+    let (proxy, old_url) = start_proxy(&role.url).await;
 
     let url = Arc::new(Mutex::new(old_url.clone()));
     let current_url = url.clone();
@@ -64,7 +62,7 @@ async fn a_refused_password_is_tried_rarely_and_a_new_one_immediately() {
         assert!(error.contains("password authentication"), "{error}");
     }
     let max_logins = 2 + start.elapsed().as_secs().max(1).ilog2() as usize;
-    assert!(logins.load(Ordering::Relaxed) <= max_logins, "{logins:?}");
+    assert!(proxy.connections() <= max_logins, "{proxy:?}");
 
     *url.lock().unwrap() = old_url.replace(PASSWORD, "other");
     pool.check(false).await.unwrap();

@@ -9,7 +9,6 @@ mod slow_marks;
 mod statements;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,9 +18,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_sql::databases;
-use pumphouse_test_brokers::{Postgres, unique};
-use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use pumphouse_test_brokers::{DelayProxy, Postgres, unique};
 
 use crate::common::{HOUR, eventually};
 use crate::shared::{database, execute};
@@ -111,23 +108,15 @@ fn grant(handler: &str, url: &str) -> DatabaseGrant {
 
 /// Returns a URL that reaches the same server through another host name and port.
 async fn through_proxy(url: &str) -> String {
-    through_counting_proxy(url, Arc::default()).await
+    let (_proxy, url) = start_proxy(url).await;
+    url
 }
 
-async fn through_counting_proxy(url: &str, connections: Arc<AtomicUsize>) -> String {
-    let upstream = url.split(['@', '/']).nth(3).unwrap().to_owned();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    let url = url.replace(&upstream, &format!("localhost:{port}"));
-
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = listener.accept().await {
-            connections.fetch_add(1, Ordering::Relaxed);
-            let mut server = TcpStream::connect(&upstream).await.unwrap();
-            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
-        }
-    });
-    url
+async fn start_proxy(url: &str) -> (DelayProxy, String) {
+    let server = url.split(['@', '/']).nth(3).unwrap();
+    let proxy = DelayProxy::start(server, Duration::ZERO).await.unwrap();
+    let url = url.replace(server, &format!("localhost:{}", proxy.address.port()));
+    (proxy, url)
 }
 
 fn mark(key: &str) -> Mark {

@@ -22,8 +22,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::rule::Action;
-use crate::faults::{Connection, Protocol, RequestLog, Rules};
+use super::protocol::{Fault, SqsHttp};
+use crate::proxy::{Action, Connection, Serve, Traffic};
 
 // More than a full batch of the largest messages, with escapes.
 const MAX_BODY_SIZE: usize = 16 * 1024 * 1024;
@@ -34,7 +34,7 @@ const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(60);
 
 const JSON: &str = "application/x-amz-json-1.0";
 
-/// The length that [`Action::HeadersOnly`] announces, in bytes.
+/// The length that [`Fault::HeadersOnly`] announces, in bytes.
 const ANNOUNCED_LENGTH: u64 = 4_096;
 
 type ProxyResponse = Response<UnsyncBoxBody<Bytes, Infallible>>;
@@ -45,17 +45,15 @@ type ProxyResponse = Response<UnsyncBoxBody<Bytes, Infallible>>;
 pub(super) struct Closed;
 
 /// The state of a proxy, shared by its connections.
-#[derive(Debug)]
 pub(super) struct Forwarder {
     upstream: String,
     address: String,
     client: Client<HttpConnector, Full<Bytes>>,
-    pub(super) rules: Rules<Action>,
-    pub(super) request_log: Arc<RequestLog>,
+    traffic: Arc<Traffic<SqsHttp>>,
 }
 
 impl Forwarder {
-    pub(super) fn new(upstream: &str, address: SocketAddr) -> Self {
+    pub(super) fn new(upstream: &str, address: SocketAddr, traffic: Arc<Traffic<SqsHttp>>) -> Self {
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         connector.set_nodelay(true);
@@ -63,8 +61,7 @@ impl Forwarder {
             upstream: upstream.trim_end_matches('/').to_owned(),
             address: format!("http://{address}"),
             client: Client::builder(TokioExecutor::new()).build(connector),
-            rules: Rules::default(),
-            request_log: Arc::default(),
+            traffic,
         }
     }
 
@@ -77,38 +74,40 @@ impl Forwarder {
         let body =
             Limited::new(body, MAX_BODY_SIZE).collect().await.map_err(|_| Closed)?.to_bytes();
         let operation = operation(&parts, &body);
-        let _in_flight = self.request_log.begin(&operation, &body);
-        let action = self.rules.find_action(&operation, &body).unwrap_or(Action::Forward);
-        self.apply_action(action, &operation, &parts, body).await
+        let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let (_in_flight, action) = self.traffic.begin(operation.clone(), &json);
+        match action {
+            None => self.forward(&operation, &parts, body).await.map(box_body),
+            Some(Action::DropBefore) => Err(Closed),
+            Some(Action::DropAfter) => {
+                self.forward(&operation, &parts, body).await?;
+                Err(Closed)
+            }
+            Some(Action::Other(fault)) => self.inject(fault, &operation, &parts, body).await,
+        }
     }
 
-    async fn apply_action(
+    async fn inject(
         &self,
-        action: Action,
+        fault: Fault,
         operation: &str,
         parts: &Parts,
         body: Bytes,
     ) -> Result<ProxyResponse, Closed> {
-        match action {
-            Action::Forward => self.forward(operation, parts, body).await.map(box_body),
-            Action::Error { status, error_header, body } => {
+        match fault {
+            Fault::Error { status, error_header, body } => {
                 error_response(status, error_header, body)
             }
-            Action::DropBefore => Err(Closed),
-            Action::DropAfter => {
-                self.forward(operation, parts, body).await?;
-                Err(Closed)
-            }
-            Action::Hang => std::future::pending().await,
-            Action::HeadersOnly => Ok(headers_only()),
-            Action::Rewrite(edit) => {
+            Fault::Hang => std::future::pending().await,
+            Fault::HeadersOnly => Ok(headers_only()),
+            Fault::Rewrite(edit) => {
                 let request = serde_json::from_slice(&body).unwrap_or_default();
                 let response = self.forward(operation, parts, body).await?;
                 Ok(box_body(
                     response.map(|response| edit_json(response, |json| edit(&request, json))),
                 ))
             }
-            Action::FailEntries { first, code, sender_fault } => {
+            Fault::FailEntries { first, code, sender_fault } => {
                 let (rest, failed) = split(&body, first, &code, sender_fault);
                 let response = match rest {
                     Some(rest) => self.forward(operation, parts, rest).await?,
@@ -152,7 +151,7 @@ impl Forwarder {
     }
 }
 
-impl Protocol for Forwarder {
+impl Serve for Forwarder {
     async fn serve(self: Arc<Self>, connection: Connection) {
         let service = service_fn(|request| self.clone().handle(request));
         // An error means that the client closed the connection, or a rule did.

@@ -16,8 +16,8 @@ const MAX_CONNECTIONS: usize = 512;
 const LISTEN_TRIES: u32 = 250;
 const ACCEPT_RETRY: Duration = Duration::from_millis(20);
 
-/// The protocol of a proxy.
-pub(crate) trait Protocol: Send + Sync + 'static {
+/// Forwards the connections of one port.
+pub(crate) trait Serve: Send + Sync + 'static {
     /// Serves one connection until it ends. Dropped at any point if the proxy closes the
     /// connection.
     fn serve(self: Arc<Self>, connection: Connection) -> impl Future<Output = ()> + Send;
@@ -42,30 +42,30 @@ pub struct Network {
 }
 
 impl Network {
-    /// Listens on a free port of loopback, and returns its address. `protocol` gets the address
+    /// Listens on a free port of loopback, and returns its address. `forwarder` gets the address
     /// too.
-    pub(crate) async fn listen<S: Protocol>(
+    pub(crate) async fn listen<S: Serve>(
         &mut self,
-        protocol: impl FnOnce(SocketAddr) -> S,
-    ) -> Result<(SocketAddr, Arc<S>), Error> {
+        forwarder: impl FnOnce(SocketAddr) -> S,
+    ) -> Result<SocketAddr, Error> {
         let port = Port::reserve()?;
         let address = SocketAddr::from(([127, 0, 0, 1], port.number));
         let listener = bind(address).await.map_err(|source| Error::Io {
             context: format!("listening on {address} failed"),
             source,
         })?;
-        let protocol = Arc::new(protocol(address));
+        let forwarder = Arc::new(forwarder(address));
         let acceptor = Acceptor {
             address,
             listener: Some(listener),
             connections: JoinSet::new(),
             faults: self.faults.clone(),
-            protocol: protocol.clone(),
+            forwarder,
         };
         let (commands, receiver) = mpsc::channel(8);
         let acceptor = tokio::spawn(acceptor.run(receiver));
         self.listeners.push(Listener { _port: port, commands, acceptor });
-        Ok((address, protocol))
+        Ok(address)
     }
 
     /// Resets every connection, like a load balancer that restarts. New connections work.
@@ -127,10 +127,10 @@ struct Acceptor<S> {
     listener: Option<TcpListener>,
     connections: JoinSet<()>,
     faults: Arc<ConnectionFaults>,
-    protocol: Arc<S>,
+    forwarder: Arc<S>,
 }
 
-impl<S: Protocol> Acceptor<S> {
+impl<S: Serve> Acceptor<S> {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         loop {
             // Each branch can be cancelled safely: connections and commands stay in their queues.
@@ -176,7 +176,7 @@ impl<S: Protocol> Acceptor<S> {
         // Otherwise a small frame would wait until the previous one is acknowledged.
         let _ = stream.set_nodelay(true);
         let connection = Connection::new(stream, self.faults.clone());
-        self.connections.spawn(self.protocol.clone().serve(connection));
+        self.connections.spawn(self.forwarder.clone().serve(connection));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Common changes for [`RuleBuilder::rewrite`](super::RuleBuilder::rewrite).
+//! Common changes for a rule's action `rewrite`.
 
 use serde_json::Value;
 

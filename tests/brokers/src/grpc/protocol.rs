@@ -1,0 +1,48 @@
+use std::sync::Arc;
+
+use crate::proxy::{Applied, Protocol, RuleBuilder};
+
+/// Changes a message of the response. Also gets the first message of the request.
+pub(super) type Edit = dyn Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync;
+
+/// gRPC. If a request or its answer is lost, the call is reset (`RST_STREAM`, `INTERNAL_ERROR`).
+/// The answer of a stream is lost after its headers.
+#[derive(Debug)]
+pub struct Grpc;
+
+impl Protocol for Grpc {
+    type Operation = String;
+    /// The first message in protobuf format, not decompressed. Empty if the call has none.
+    type Request = [u8];
+    type Fault = Fault;
+}
+
+#[derive(Clone)]
+pub enum Fault {
+    Status { code: u32, message: String },
+    Hang,
+    Rewrite(Arc<Edit>),
+}
+
+impl RuleBuilder<'_, Grpc> {
+    /// Answers with this gRPC status. The server doesn't get the call.
+    pub fn status(self, code: u32, message: &str) -> Applied {
+        self.inject(Fault::Status { code, message: message.to_owned() })
+    }
+
+    /// Never answers, and doesn't forward the call. It stays open until the client cancels it or
+    /// its connection closes.
+    pub fn hang(self) -> Applied {
+        self.inject(Fault::Hang)
+    }
+
+    /// Forwards the call, and changes every message of the answer. `edit` gets the first message of
+    /// the request and the message to change, both in protobuf format. Compressed messages aren't
+    /// changed.
+    pub fn rewrite(
+        self,
+        edit: impl Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync + 'static,
+    ) -> Applied {
+        self.inject(Fault::Rewrite(Arc::new(edit)))
+    }
+}

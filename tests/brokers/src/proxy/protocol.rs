@@ -1,0 +1,19 @@
+//! What differs between the protocols.
+
+/// The types of a protocol that the proxy speaks.
+pub trait Protocol: 'static {
+    /// The name or number by which requests are counted and matched.
+    type Operation: Clone + Ord;
+    /// What a test can see of a request.
+    type Request: ?Sized + ToOwned<Owned: Clone>;
+    /// The faults that only this protocol has.
+    type Fault: Clone;
+}
+
+/// What the proxy does with a request, instead of only forwarding it.
+#[derive(Clone)]
+pub(crate) enum Action<Fault> {
+    DropBefore,
+    DropAfter,
+    Other(Fault),
+}
