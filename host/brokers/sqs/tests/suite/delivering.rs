@@ -173,8 +173,7 @@ async fn a_receive_from_an_empty_queue_waits_for_the_requested_time(endpoint: &s
         assert!(elapsed >= min, "{wait:?}: {elapsed:?}");
 
         let requests = proxy.requests();
-        let seconds =
-            requests.iter().map(|it| it.json()["WaitTimeSeconds"].as_f64().expect("a wait"));
+        let seconds = requests.iter().map(|it| it["WaitTimeSeconds"].as_f64().expect("a wait"));
         assert!(seconds.sum::<f64>() <= wait.as_secs_f64().ceil(), "{wait:?}: {requests:?}");
     }
 }
