@@ -323,20 +323,7 @@ pub(crate) async fn settle(source: &dyn Source, delivery: &Delivery, action: Act
 }
 
 pub(crate) async fn wait_until(what: &str, condition: impl FnMut() -> bool) -> Result<()> {
-    wait_until_within(TIMEOUT, what, condition).await
-}
-
-pub(crate) async fn wait_until_within(
-    limit: Duration,
-    what: &str,
-    mut condition: impl FnMut() -> bool,
-) -> Result<()> {
-    let started = Instant::now();
-    while !condition() {
-        ensure!(started.elapsed() < limit, "timed out after {limit:?} waiting for: {what}");
-        sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
+    Ok(pumphouse_test_support::wait_until(TIMEOUT, what, condition).await?)
 }
 
 pub(crate) fn ensure_eq<T: PartialEq + Debug>(what: &str, actual: T, expected: T) -> Result<()> {

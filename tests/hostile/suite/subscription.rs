@@ -2,7 +2,7 @@
 //! destinations.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, bail};
 use pumphouse_contract::copy::names;
@@ -138,15 +138,8 @@ fn settings() -> Settings {
 }
 
 /// Waits until the condition is true.
-pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) -> Result<()> {
-    let start = Instant::now();
-    while !condition() {
-        if start.elapsed() > WAIT_TIMEOUT {
-            bail!("not within {} s: {what}", WAIT_TIMEOUT.as_secs());
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    Ok(())
+pub(crate) async fn wait_until(what: &str, condition: impl FnMut() -> bool) -> Result<()> {
+    Ok(pumphouse_test_support::wait_until(WAIT_TIMEOUT, what, condition).await?)
 }
 
 /// Ignores the pump's events.

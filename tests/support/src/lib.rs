@@ -1,4 +1,4 @@
-//! Sample messages and helpers for the tests of the brokers.
+//! Helpers for tests: waits with a time limit, and sample messages.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
@@ -7,7 +7,9 @@
 //! assert!(dead_letter.rejection.is_some());
 //! ```
 
-#![allow(clippy::expect_used, reason = "helpers for tests")]
+#![allow(clippy::expect_used, clippy::panic, reason = "helpers for tests")]
+
+mod wait;
 
 use std::time::Duration;
 
@@ -20,10 +22,7 @@ use pumphouse_contract::{
     RejectionMetadata, RejectionOrigin, TextError, Timestamp, to_dead_letter,
 };
 
-/// Waits for something that would otherwise never happen, or only much later.
-pub async fn within_a_minute<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), future).await.expect("a result within a minute")
-}
+pub use wait::{TimedOut, eventually, eventually_some, wait_until, within_a_minute};
 
 /// Settles one delivery.
 pub async fn settle(

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Database, DatabaseGrant, DatabaseUnavailable, Databases, Mark,
 };
 use pumphouse_runtime::{Brokers, Builder, EmbeddedBroker, Host};
+use pumphouse_test_support::eventually;
 use tempfile::TempDir;
 
 const GRANT: &str = "database.url.file = 'url'";
@@ -93,15 +93,6 @@ impl Fixture {
         let brokers = Brokers::new().with(EmbeddedBroker::default());
         Host::builder(pumphouse_config::load(&self.path(), &brokers).unwrap().config)
     }
-}
-
-async fn eventually(what: &str, is_done: impl Fn() -> bool) {
-    let wait = async {
-        while !is_done() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    assert!(tokio::time::timeout(Duration::from_mins(1), wait).await.is_ok(), "{what}");
 }
 
 /// No handler is deployed, so a subscription is held if nothing else is missing.

@@ -13,6 +13,8 @@ use pumphouse_sandbox::{
     DeployError, Grants, HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSettings,
     WorkerProgram,
 };
+#[allow(unused_imports, reason = "each test program uses a part of this file")]
+pub(crate) use pumphouse_test_support::{eventually, within_a_minute};
 use tempfile::{NamedTempFile, TempPath};
 
 /// The root of the repository.
@@ -189,22 +191,6 @@ pub(crate) fn description(report: &CallReport) -> &str {
         Ok(Outcome::Reject(rejection)) => &rejection.description,
         other => panic!("no rejection: {other:?}"),
     }
-}
-
-/// Waits for something that would otherwise never happen, or only much later.
-pub(crate) async fn within_a_minute<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), future).await.expect("a result within a minute")
-}
-
-/// Waits up to a minute until a condition is true.
-pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..6_000 {
-        if condition() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("not within a minute: {what}");
 }
 
 /// Returns the log of this process, with one JSON object per line. The first call installs it.

@@ -4,11 +4,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Action, Depth, Settlement, Source};
+use pumphouse_test_support::wait_until;
 use tokio::time::sleep;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, reject};
 use crate::backend::{QueueOptions, Role};
-use crate::fixture::{Fixture, Queues, both, ensure_eq, request, settle, wait_until_within};
+use crate::fixture::{Fixture, Queues, both, ensure_eq, request, settle};
 use crate::host::HostOptions;
 
 pub(super) const CASES: &[Case] = &[
@@ -55,7 +56,7 @@ async fn at_least_once(fixture: Fixture) -> Result<Verdict> {
     for tag in &tags {
         host.wait_for_ack(tag).await?;
     }
-    wait_until_within(REDELIVERY_TIMEOUT, "two redeliveries", || {
+    wait_until(REDELIVERY_TIMEOUT, "two redeliveries", || {
         host.events.count("CallStarted") >= tags.len() + 2
     })
     .await?;

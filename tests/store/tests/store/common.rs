@@ -6,8 +6,8 @@ use std::time::Duration;
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLock, LockResult};
 use pumphouse_store::Store;
 use pumphouse_test_brokers::Postgres;
+pub(crate) use pumphouse_test_support::eventually_some as eventually;
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
 
 pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
@@ -96,18 +96,4 @@ pub(crate) async fn is_handled(store: &Store, key: &Key) -> bool {
 
 pub(crate) async fn is_busy(store: &Store, key: &Key) -> bool {
     matches!(store.keys.lock(key).await.unwrap(), LockResult::Busy)
-}
-
-/// Repeats `attempt` until it returns something, for a minute at most.
-pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let attempts = async {
-        loop {
-            match attempt().await {
-                Some(value) => return value,
-                None => sleep(Duration::from_millis(20)).await,
-            }
-        }
-    };
-    let value = timeout(Duration::from_mins(1), attempts).await;
-    value.unwrap_or_else(|_| panic!("not within a minute: {what}"))
 }

@@ -261,14 +261,8 @@ impl Setup {
 }
 
 /// Waits until a condition is true. Fails after two minutes of the test's paused time.
-pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..12_000 {
-        if condition() {
-            return;
-        }
-        sleep(Duration::from_millis(10)).await;
-    }
-    panic!("not within two minutes: {what}");
+pub async fn eventually(what: &str, condition: impl FnMut() -> bool) {
+    pumphouse_test_support::wait_until(Duration::from_mins(2), what, condition).await.unwrap();
 }
 
 pub const GRACE: Duration = Duration::from_secs(30);

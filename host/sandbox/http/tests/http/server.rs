@@ -8,6 +8,7 @@ use std::time::Duration;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
+use pumphouse_test_support::eventually;
 use rustls::HandshakeKind;
 use rustls::pki_types::PrivateKeyDer;
 use tokio::io::{
@@ -15,7 +16,7 @@ use tokio::io::{
 };
 use tokio::net::TcpSocket;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
@@ -93,11 +94,7 @@ impl Server {
     }
 
     pub(crate) async fn wait_until(&self, condition: impl Fn(&Log) -> bool) {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while !condition(&self.log.lock()) {
-            assert!(Instant::now() < deadline, "the server waited for a minute");
-            sleep(Duration::from_millis(2)).await;
-        }
+        eventually("an event on the server", || condition(&self.log.lock())).await;
         // Lets the client's runtime notice what the server did.
         sleep(Duration::from_millis(2)).await;
     }

@@ -9,6 +9,7 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
     DeadLetterPolicy, PublishRequest, PubsubMessage, Subscription, Topic,
 };
 use pumphouse_test_brokers::PubsubEmulator;
+use pumphouse_test_support::eventually;
 use tonic::transport::Channel;
 
 use super::{Reader, S, text, texts};
@@ -50,15 +51,7 @@ async fn publish(emulator: &PubsubEmulator, key: &str, data: &[&str]) {
 }
 
 async fn wait_for_buffered(reader: &Reader, expected: usize) {
-    let end = Instant::now() + S(60);
-    while reader.source.buffered() != expected {
-        assert!(
-            Instant::now() < end,
-            "{} are buffered, expected {expected}",
-            reader.source.buffered()
-        );
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    eventually(&format!("{expected} buffered"), || reader.source.buffered() == expected).await;
 }
 
 /// S-6. The counts of later messages of the key go up with each release of the first one.

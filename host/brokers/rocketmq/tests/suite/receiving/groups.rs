@@ -1,13 +1,13 @@
 //! Topics and groups that other programs have used before, or still use.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use pumphouse_contract::ports::Source;
 use pumphouse_rocketmq::{Kind, Provision, ProvisionError, SourceSpec, Start};
 use pumphouse_test_brokers::remoting::{self, Message, SendBack};
 use pumphouse_test_brokers::{JavaClient, TopicKind};
-use pumphouse_test_support::{ack, release};
+use pumphouse_test_support::{ack, eventually_some, release};
 
 use super::common::{
     ARRIVAL_TIMEOUT, Fixture, body, count, send, server, settings, spec, wait_for_route,
@@ -23,21 +23,18 @@ async fn open(fixture: &Fixture, spec: SourceSpec) -> Arc<dyn Source> {
 }
 
 async fn wait_for_backlog(fixture: &Fixture, topic: &str, expected: u64) {
-    let until = Instant::now() + ARRIVAL_TIMEOUT;
-    while fixture.rocketmq.backlog(topic).await.expect("a backlog") != expected {
-        assert!(Instant::now() < until, "{topic} never had {expected} messages");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let backlog = async || fixture.rocketmq.backlog(topic).await.expect("a backlog");
+    let what = format!("{expected} messages in {topic}");
+    eventually_some(&what, async || (backlog().await == expected).then_some(())).await;
 }
 
 /// The broker adds a message to its queue shortly after it has confirmed it.
 async fn wait_until_stored(fixture: &Fixture, messages: u64) {
-    let until = Instant::now() + ARRIVAL_TIMEOUT;
-    let offsets = || remoting::offsets(&fixture.brokers[0], &fixture.name, &fixture.name);
-    while offsets().await.expect("offsets").stored < messages {
-        assert!(Instant::now() < until, "the messages aren't stored");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    eventually_some("the stored messages", async || {
+        let offsets = remoting::offsets(&fixture.brokers[0], &fixture.name, &fixture.name).await;
+        (offsets.expect("offsets").stored >= messages).then_some(())
+    })
+    .await;
 }
 
 #[tokio::test]

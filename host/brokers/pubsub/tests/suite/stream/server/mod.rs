@@ -11,9 +11,10 @@ mod model;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub(crate) use model::{Call, Model, Sent};
+use pumphouse_test_support::wait_until;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -162,15 +163,8 @@ impl ScriptedServer {
     }
 
     pub(crate) async fn wait_until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
-        let end = Instant::now() + Duration::from_secs(60);
-        while !condition(self) {
-            assert!(
-                Instant::now() < end,
-                "timed out waiting for: {what}; sent {:?}; calls {:?}",
-                self.sent(),
-                self.calls()
-            );
-            tokio::time::sleep(Duration::from_millis(5)).await;
+        if let Err(error) = wait_until(Duration::from_mins(1), what, || condition(self)).await {
+            panic!("{error}; sent {:?}; calls {:?}", self.sent(), self.calls());
         }
     }
 }
