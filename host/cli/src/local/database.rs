@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, QueryResult,
-    Queryable, ReadUrl, SqlError, Statement, Transaction,
+    Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, Interruption,
+    LockWait, QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction,
 };
+use pumphouse_pump::OpenTransaction;
 
 use crate::local::sandbox::HANDLER;
 use crate::store;
@@ -34,8 +35,23 @@ pub(crate) struct LocalDatabase {
     deadline: Duration,
 }
 
-/// Connects, so that a wrong URL or role shows before the first call.
-pub(crate) async fn open_database(read_url: ReadUrl, deadline: Duration) -> Result<LocalDatabase> {
+impl LocalDatabase {
+    pub(super) async fn begin(&self, commits: bool) -> Result<OpenTransaction> {
+        let transaction = match self.pool.begin(None).await.map_err(explain)? {
+            Begun::Open(transaction) if commits => transaction,
+            Begun::Open(transaction) => Arc::new(DryRun(transaction)),
+            Begun::Handled(_) => bail!("the database found a mark, but was given none"),
+        };
+        Ok(OpenTransaction::new(transaction, self.deadline, None))
+    }
+}
+
+/// Connects if there is a URL, so that a wrong URL or role shows before the first call.
+pub(crate) async fn open_database(
+    read_url: Option<ReadUrl>,
+    deadline: Duration,
+) -> Result<Option<LocalDatabase>> {
+    let Some(read_url) = read_url else { return Ok(None) };
     let databases =
         store::databases(None).context("this program was built without the feature `postgres`")?;
 
@@ -49,7 +65,7 @@ pub(crate) async fn open_database(read_url: ReadUrl, deadline: Duration) -> Resu
     };
     let pool = databases.open(grant);
     pool.check(false).await.map_err(explain)?;
-    Ok(LocalDatabase { pool, deadline })
+    Ok(Some(LocalDatabase { pool, deadline }))
 }
 
 fn explain(error: DatabaseUnavailable) -> anyhow::Error {
@@ -81,48 +97,38 @@ impl Queryable for MissingDatabase {
     }
 }
 
-/// Dropping it rolls back, even if the sandbox still has its reference.
-pub(super) struct OpenTransaction {
-    transaction: Arc<dyn Transaction>,
-    deadline: Instant,
+/// A transaction whose commit fails if a real one would, but changes nothing. It stays open, and is
+/// rolled back when its [`OpenTransaction`] is dropped.
+struct DryRun(Arc<dyn Transaction>);
+
+impl Queryable for DryRun {
+    fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        self.0.query(statement)
+    }
 }
 
-impl OpenTransaction {
-    pub(super) async fn begin(database: &LocalDatabase) -> Result<Self> {
-        match database.pool.begin(None).await.map_err(explain)? {
-            Begun::Open(transaction) => {
-                Ok(Self { transaction, deadline: Instant::now() + database.deadline })
-            }
-            Begun::Handled(_) => Err(anyhow!("the database found a mark, but was given none")),
-        }
+impl Transaction for DryRun {
+    fn interruption(&self) -> Option<Interruption> {
+        self.0.interruption()
     }
 
-    pub(super) fn lend(&self) -> Arc<dyn Transaction> {
-        self.transaction.clone()
+    fn lock_wait(&self) -> Option<LockWait> {
+        self.0.lock_wait()
     }
 
-    pub(super) fn time_left(&self) -> Duration {
-        self.deadline.saturating_duration_since(Instant::now())
-    }
-
-    pub(super) async fn commit(self) -> Result<(), CommitError> {
-        self.transaction.commit(Bytes::new()).await
-    }
-
-    /// Fails as a commit would.
-    pub(super) async fn check_and_roll_back(self) -> Result<(), CommitError> {
+    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
         let check = Statement { text: "SET CONSTRAINTS ALL IMMEDIATE".into(), parameters: vec![] };
-        match self.transaction.query(check).await {
-            Ok(_) => Ok(()),
-            // A failed transaction can't be committed, and the refusal names the original error.
-            Err(error) if error.code == IN_FAILED_TRANSACTION => self.commit().await,
-            Err(error) => Err(CommitError::Refused(error.to_string())),
-        }
+        Box::pin(async {
+            match self.0.query(check).await {
+                Ok(_) => Ok(()),
+                // A failed transaction can't be committed, and the refusal names the original error.
+                Err(error) if error.code == IN_FAILED_TRANSACTION => self.0.commit(messages).await,
+                Err(error) => Err(CommitError::Refused(error.to_string())),
+            }
+        })
     }
-}
 
-impl Drop for OpenTransaction {
-    fn drop(&mut self) {
-        self.transaction.roll_back();
+    fn roll_back(&self) {
+        self.0.roll_back();
     }
 }

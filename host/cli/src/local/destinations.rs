@@ -9,7 +9,7 @@ use pumphouse_admin::{MessageId, MessageList};
 use pumphouse_config::{Endpoint, HandlerConfig};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
-use pumphouse_pump::{AddressedMessage, NamedSinks};
+use pumphouse_pump::{AddressedMessage, NamedSinks, PendingMessages};
 use pumphouse_runtime::Connections;
 
 use super::show::to_message;
@@ -44,14 +44,12 @@ pub(crate) async fn connect(
     Ok(Arc::new(sinks))
 }
 
-/// Publishes the messages in order, and stops at the first error.
+/// Publishes the messages as a host does, but without retries.
 pub(crate) async fn publish(sinks: &NamedSinks, messages: &[AddressedMessage]) -> Result<()> {
-    for (sent, AddressedMessage { destination, message }) in messages.iter().enumerate() {
-        let sink = sinks.get(destination).context("the destination isn't granted")?;
-        let result = sink.publish(message.clone()).await;
-        result.with_context(|| format!("published only {sent} of {} messages", messages.len()))?;
-    }
-    Ok(())
+    let pending = PendingMessages::new(messages.to_vec());
+    pending.publish_to(sinks).await.with_context(|| {
+        format!("published only {} of {} messages", pending.confirmed().len(), messages.len())
+    })
 }
 
 struct Unconnected(String);

@@ -1,7 +1,8 @@
-//! Lets a handler publish and use SQL in `invoke`, `test` and `dev`.
+//! Calls a handler on the user's machine, for `invoke`, `test` and `dev`.
 //!
-//! This file does for one call what the pump does on a host, without marks and retries. `database`
-//! and `destinations` open what the handler is granted, and `show` presents its messages.
+//! The code that commits and publishes is that of a host's bindings, which add marks and retries.
+//! `sandbox` loads the handler, `database` and `destinations` open what it is granted, and `show`
+//! presents its messages.
 
 mod database;
 mod destinations;
@@ -9,15 +10,16 @@ pub(crate) mod sandbox;
 pub(crate) mod show;
 
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 use anyhow::Result;
-use pumphouse_contract::ports::{CommitError, Effects, Interruption, Invocation, Outbox, Version};
+use bytes::Bytes;
+use pumphouse_contract::ports::{Interruption, Invocation, Version};
 use pumphouse_contract::{CallReport, Fault, FaultKind, Message, Outcome};
-use pumphouse_pump::{AddressedMessage, CallOutbox, NamedSinks, commit_within};
+use pumphouse_pump::{AddressedMessage, CallEffects, CallOutbox, NamedSinks, TransactionEnd};
 
 pub(crate) use self::database::{DATABASE_HINT, open_database};
-use self::database::{LocalDatabase, MissingDatabase, OpenTransaction};
+use self::database::{LocalDatabase, MissingDatabase};
 pub(crate) use self::destinations::{connect, publish, unconnected};
 
 /// What the calls of a local command may change.
@@ -39,7 +41,7 @@ pub(crate) struct LocalCall {
     /// The messages that a host would drop, because the answer isn't `ack`.
     pub(crate) dropped: Vec<AddressedMessage>,
     /// `None` without a database.
-    pub(crate) transaction: Option<TransactionEnd>,
+    pub(crate) transaction: Option<TransactionStatus>,
     /// The handler tried to run a statement, but has no database.
     pub(crate) needs_database: bool,
 }
@@ -50,9 +52,10 @@ impl LocalCall {
     }
 }
 
+/// What the user is told about the transaction.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum TransactionEnd {
+pub(crate) enum TransactionStatus {
     Committed,
     RolledBack,
     /// The connection failed during the commit, or the commit was late.
@@ -65,30 +68,27 @@ impl LocalEffects {
     pub(crate) async fn call(
         &self,
         version: &dyn Version,
-        invocation: Invocation,
+        mut invocation: Invocation,
     ) -> Result<LocalCall> {
         let outbox = self.new_outbox(&invocation.message).map(Arc::new);
         let transaction = match &self.database {
-            Some(database) => Some(OpenTransaction::begin(database).await?),
+            Some(database) => Some(database.begin(self.commits).await?),
             None => None,
         };
+        let effects = CallEffects { transaction, outbox };
 
         let missing = Arc::new(MissingDatabase::default());
-        let effects = Effects {
-            outbox: outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
-            transaction: Some(match &transaction {
-                Some(transaction) => transaction.lend(),
-                None => missing.clone(),
-            }),
-            span: invocation.effects.span.clone(),
-        };
-        let mut report = version.call(Invocation { effects, ..invocation }).await;
+        invocation.effects = effects.for_sandbox(invocation.effects.span.take());
+        invocation.effects.transaction.get_or_insert(missing.clone());
+        let started = Instant::now();
+        let mut report = version.call(invocation).await;
 
-        let transaction = match transaction {
-            Some(transaction) => Some(self.end(transaction, &mut report).await),
-            None => None,
-        };
-        let messages = outbox.map(|outbox| outbox.take()).unwrap_or_default();
+        let mut transaction = None;
+        if let Some(open) = effects.transaction {
+            let end = open.end(&mut report, started.elapsed(), Bytes::new(), None).await;
+            transaction = Some(self.report_end(end, &mut report));
+        }
+        let messages = effects.outbox.map(|outbox| outbox.take()).unwrap_or_default();
         let (published, dropped) =
             if is_ack(&report) { (messages, Vec::new()) } else { (Vec::new(), messages) };
         Ok(LocalCall {
@@ -113,36 +113,23 @@ impl LocalEffects {
             .then(|| CallOutbox::new(incoming.clone(), "invoke", &identity, destinations.clone()))
     }
 
-    async fn end(&self, transaction: OpenTransaction, report: &mut CallReport) -> TransactionEnd {
-        if !is_ack(report) {
-            return TransactionEnd::RolledBack;
-        }
-
-        let time_left = transaction.time_left();
-        let (result, end) = if self.commits {
-            (commit_within(time_left, transaction.commit()).await, TransactionEnd::Committed)
-        } else {
-            let check = transaction.check_and_roll_back();
-            (commit_within(time_left, check).await, TransactionEnd::RolledBack)
+    /// A host would repeat a call whose commit is interrupted. Here, that is a fault.
+    fn report_end(&self, end: TransactionEnd, report: &mut CallReport) -> TransactionStatus {
+        let interruption = match end {
+            TransactionEnd::Committed if self.commits => return TransactionStatus::Committed,
+            TransactionEnd::Interrupted(interruption) if is_ack(report) => interruption,
+            _ => return TransactionStatus::RolledBack,
         };
-        let (why, end) = match result {
-            Ok(()) => return end,
-            Err(CommitError::Interrupted(Interruption::Outage(why))) if self.commits => {
-                (why, TransactionEnd::Unknown)
+
+        let (why, status) = match interruption {
+            Interruption::Outage(why) if self.commits => (why, TransactionStatus::Unknown),
+            Interruption::Conflict(why) | Interruption::Outage(why) | Interruption::Disk(why) => {
+                (why, TransactionStatus::RolledBack)
             }
-            Err(
-                CommitError::Refused(why)
-                | CommitError::Interrupted(
-                    Interruption::Conflict(why)
-                    | Interruption::Outage(why)
-                    | Interruption::Disk(why),
-                ),
-            ) => (why, TransactionEnd::RolledBack),
         };
-
         let detail = format!("the transaction can't be committed: {why}");
         report.result = Err(Fault::new(FaultKind::Error, detail));
-        end
+        status
     }
 }
 

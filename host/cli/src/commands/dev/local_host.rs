@@ -54,10 +54,7 @@ impl LocalHost {
         admin.configure(&mut config.host);
 
         // Never the one in `grants.database`, which may be the real one.
-        let database = match arguments.database.url_reader() {
-            Some(url) => Some(open_database(url, spec.limits.deadline).await?),
-            None => None,
-        };
+        let database = open_database(arguments.database.url_reader(), spec.limits.deadline).await?;
         let effects = LocalEffects { destinations: None, database, commits: true };
         let granted = handler.map(|handler| handler.grants.publish.keys().cloned().collect());
 

@@ -102,10 +102,7 @@ async fn open_effects(
         "--commit needs a database or destinations; add --database URL or --config pumphouse.toml"
     );
 
-    let database = match url {
-        Some(url) => Some(local::open_database(url, deadline).await?),
-        None => None,
-    };
+    let database = local::open_database(url, deadline).await?;
     let destinations = match (handler, connections, &arguments.config) {
         (Some(handler), Some(connections), Some(config)) => {
             Some(local::connect(handler, connections, config).await?)

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::args::Invoke;
 use crate::exit::print;
 use crate::local::show::{as_json, in_full};
-use crate::local::{DATABASE_HINT, LocalCall, TransactionEnd};
+use crate::local::{DATABASE_HINT, LocalCall, TransactionStatus};
 use crate::output::render::{backtrace, count, result};
 
 const GRANTS_HINT: &str =
@@ -56,12 +56,12 @@ fn describe_messages(call: &LocalCall, is_sent: Option<bool>) -> Option<String> 
 
 fn describe_transaction(call: &LocalCall) -> Option<&'static str> {
     Some(match call.transaction? {
-        TransactionEnd::Committed => "transaction committed",
-        TransactionEnd::RolledBack if call.is_ack() => {
+        TransactionStatus::Committed => "transaction committed",
+        TransactionStatus::RolledBack if call.is_ack() => {
             "transaction rolled back; add --commit to keep its changes"
         }
-        TransactionEnd::RolledBack => "transaction rolled back",
-        TransactionEnd::Unknown => "the transaction may have been committed; check the database",
+        TransactionStatus::RolledBack => "transaction rolled back",
+        TransactionStatus::Unknown => "the transaction may have been committed; check the database",
     })
 }
 

@@ -43,10 +43,8 @@ impl Runner {
         };
 
         // Never the one in `grants.database`, which may be the real one.
-        let database = match arguments.database.url_reader() {
-            Some(url) => Some(local::open_database(url, spec.limits.deadline).await?),
-            None => None,
-        };
+        let database =
+            local::open_database(arguments.database.url_reader(), spec.limits.deadline).await?;
         let destinations = handler.map(local::unconnected);
         let effects = LocalEffects { destinations, database, commits: false };
 
