@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::TextError;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 use pumphouse_contract::routing::all_handlers;
@@ -14,7 +15,10 @@ pub trait Catalog: Send + Sync {
     fn destinations(&self) -> Vec<DestinationInfo>;
 
     /// Opens a destination for reading. Fails if reading could lose messages (D-5).
-    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>>;
+    fn open_reader<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, TextError>>;
 
     /// The number of messages in a destination, if its broker reports it. Callers may ask for all
     /// destinations concurrently.
@@ -32,7 +36,7 @@ pub trait Catalog: Send + Sync {
     fn open_publisher<'a>(
         &'a self,
         subscription: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>>;
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, TextError>>;
 }
 
 /// A queue or topic with dead letters.

@@ -30,20 +30,20 @@ pub(crate) struct Context {
     pub(crate) overflow: Mutex<Overflow>,
     pub(crate) catalog: Arc<dyn Catalog>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// Has the leases of the destinations.
-    pub(crate) state: Arc<dyn KeyStore>,
+    /// Has the locks of the destinations.
+    pub(crate) keys: Arc<dyn KeyStore>,
     pub(crate) tokens: Arc<dyn Tokens>,
 }
 
 impl Context {
     pub(crate) fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
-        let (index, state) = (store.dead_letters.clone(), store.keys.clone());
+        let (index, keys) = (store.dead_letters.clone(), store.keys.clone());
         Self {
             index,
             overflow: Mutex::default(),
             catalog,
             clock,
-            state,
+            keys,
             tokens: store.tokens.clone(),
         }
     }

@@ -12,6 +12,8 @@ use pumphouse_store::dead_letters::{DeadLetterReport, Entry, JobRequest};
 use crate::progress::Progress;
 
 const AUDIT: &str = "pumphouse::audit";
+const DUPLICATE: &str = "a message with the same `deduplicate.key` has been handled; \
+    this one stays until you use `discard --duplicates`";
 const UNKNOWN_ID: &str = "no dead letter with this id was found; it may already have been \
     redriven or discarded, or another reader may hold it";
 
@@ -22,7 +24,7 @@ pub(crate) struct Job {
     pub(crate) progress: Arc<Progress>,
     rate_limiter: Option<RateLimiter>,
     /// The ids in the filter that have no result yet.
-    open_ids: Mutex<BTreeSet<String>>,
+    unfinished_ids: Mutex<BTreeSet<String>>,
 }
 
 /// What a job did with one dead letter.
@@ -38,16 +40,29 @@ impl Resolution {
     }
 }
 
-/// An error that says why a dead letter stays.
-impl From<String> for Resolution {
-    fn from(error: String) -> Self {
-        Self::new(DeadLetterResult::Failed, error)
+/// Why a dead letter must stay in its destination. The texts are for the operator.
+pub(crate) enum Unresolved {
+    /// It wasn't handled, published or discarded.
+    Failed(String),
+    /// It may have been handled or published, but nothing confirms that.
+    Unknown(String),
+    /// Another message with its deduplication key was handled.
+    Duplicate,
+}
+
+impl Unresolved {
+    pub(crate) fn failed(why: impl ToString) -> Self {
+        Self::Failed(why.to_string())
     }
 }
 
-impl From<&str> for Resolution {
-    fn from(error: &str) -> Self {
-        error.to_owned().into()
+impl From<Unresolved> for Resolution {
+    fn from(unresolved: Unresolved) -> Self {
+        match unresolved {
+            Unresolved::Failed(why) => Self::new(DeadLetterResult::Failed, why),
+            Unresolved::Unknown(why) => Self::new(DeadLetterResult::Unknown, why),
+            Unresolved::Duplicate => Self::new(DeadLetterResult::Duplicate, DUPLICATE),
+        }
     }
 }
 
@@ -60,16 +75,16 @@ impl Job {
 
         Self {
             progress: Arc::new(Progress::new(&request)),
-            open_ids: Mutex::new(request.filter.ids.clone().unwrap_or_default()),
+            unfinished_ids: Mutex::new(request.filter.ids.clone().unwrap_or_default()),
             request,
             started_at,
             rate_limiter: rate.map(|rate| RateLimiter::new(Rate::PerSecond(rate.get()))),
         }
     }
 
-    /// Waits until dead letters may begin, and returns how many, at most `max`. Returns `None` if
-    /// the job must stop.
-    pub(crate) async fn wait_to_begin(&self, max: usize) -> Option<usize> {
+    /// Waits until the job's rate allows another round of concurrent dead letters. Returns how many
+    /// it may have, at most `max`, or `None` if the job must stop.
+    pub(crate) async fn wait_for_round(&self, max: usize) -> Option<usize> {
         let wait = async {
             let mut allowed = max;
             if let Some(rate_limiter) = &self.rate_limiter {
@@ -83,7 +98,7 @@ impl Job {
         if self.progress.stopping.is_cancelled() { None } else { allowed }
     }
 
-    /// Spaces dead letters evenly. [`Job::wait_to_begin`] allows several at a time, slightly before
+    /// Spaces dead letters evenly. [`Job::wait_for_round`] allows several at a time, slightly before
     /// they are due.
     pub(crate) async fn wait_for_rate(&self) {
         if let Some(rate_limiter) = &self.rate_limiter {
@@ -94,9 +109,9 @@ impl Job {
     /// Reports the ids that matched nothing, and wakes the waiting requests.
     pub(crate) fn end(&self) {
         let has_read_all = self.progress.summary().errors.is_empty();
-        let open_ids = std::mem::take(&mut *self.open_ids.lock());
+        let unfinished_ids = std::mem::take(&mut *self.unfinished_ids.lock());
         if has_read_all && !self.request.is_scan() {
-            for id in open_ids {
+            for id in unfinished_ids {
                 let (result, detail) = (DeadLetterResult::NotFound, UNKNOWN_ID.to_owned());
                 self.progress.add_result(DeadLetterReport { id, result, detail });
             }
@@ -106,13 +121,13 @@ impl Job {
     }
 
     /// Records that this id has a result, in case the filter lists it.
-    pub(crate) fn close_id(&self, id: &str) {
-        self.open_ids.lock().remove(id);
+    pub(crate) fn finish_id(&self, id: &str) {
+        self.unfinished_ids.lock().remove(id);
     }
 
-    /// Whether the filter lists ids, and each of them has a result.
-    pub(crate) fn has_closed_all_ids(&self) -> bool {
-        self.request.filter.ids.is_some() && self.open_ids.lock().is_empty()
+    /// Whether a further dead letter could match the filter. Only a list of ids can be exhausted.
+    pub(crate) fn may_select_more(&self) -> bool {
+        self.request.filter.ids.is_none() || !self.unfinished_ids.lock().is_empty()
     }
 
     pub(crate) fn log_start(&self) {

@@ -42,18 +42,21 @@
 //!    results. `job_registry.rs` limits the jobs, and `access.rs` watches their tokens.
 //! 2. `plan.rs` chooses the destinations, and `selection.rs` says which dead letters are meant.
 //! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
-//! 4. `pass/state.rs` decides what happens to each, and in which order. It does no I/O.
+//! 4. `pass/checklist.rs` decides what happens to each, and in which order. It does no I/O.
 //! 5. `redrive.rs` checks where a dead letter belongs, and calls the handler or publishes it.
 //! 6. The pass marks it as resolved in the index, removes it, and reports its result.
 //! 7. At the end, the pass releases the other messages.
 //!
 //! A discard skips step 5. A scan selects nothing, so it only updates the index.
 //!
-//! `lease.rs` keeps two passes from reading the same destination. If hosts share their store,
+//! `lock.rs` keeps two passes from reading the same destination. If hosts share their store,
 //! `sharing.rs` lets each of them answer for the jobs of the others.
 //!
 //! [`IndexingSink`] adds the host's own rejections to the index, and `query.rs` answers summaries
 //! and lists. The crate learns about brokers and subscriptions only through a [`Catalog`].
+//!
+//! Imports point one way: from `service.rs` to `plan.rs` and `pass/`, from there to `redrive.rs`,
+//! and on to `job.rs`, `context.rs` and `catalog.rs`.
 
 mod access;
 mod catalog;
@@ -61,7 +64,7 @@ mod context;
 mod depth;
 mod job;
 mod job_registry;
-mod lease;
+mod lock;
 mod overflow;
 mod owner;
 mod pass;

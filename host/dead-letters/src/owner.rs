@@ -5,6 +5,7 @@ use tokio::sync::OnceCell;
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, NO_ROOM};
+use crate::job::Unresolved;
 
 const UNKNOWN_OWNER: &str = "it may belong to another tenant; if not, select it by its id";
 
@@ -38,7 +39,7 @@ impl<'a> OwnerCheck<'a> {
         &self,
         filter: &Filter,
         entry: &Entry,
-    ) -> Result<(), String> {
+    ) -> Result<(), Unresolved> {
         // A group belongs to one handler.
         let owners = [&filter.subscription, &filter.handler, &filter.group];
         let is_by_owner = filter.ids.is_none() && owners.into_iter().any(Option::is_some);
@@ -46,9 +47,9 @@ impl<'a> OwnerCheck<'a> {
             return Ok(());
         }
 
-        let letter = self.context.letter(&entry.id).await.map_err(|error| error.to_string())?;
-        if self.is_unknown(&letter.ok_or(NO_ROOM)?).await {
-            return Err(UNKNOWN_OWNER.to_owned());
+        let letter = self.context.letter(&entry.id).await.map_err(Unresolved::failed)?;
+        if self.is_unknown(&letter.ok_or_else(|| Unresolved::failed(NO_ROOM))?).await {
+            return Err(Unresolved::failed(UNKNOWN_OWNER));
         }
         Ok(())
     }

@@ -13,10 +13,10 @@ pub(crate) struct Progress {
     /// Cancelled when the job must start no more dead letters.
     pub(crate) stopping: CancellationToken,
     ended: CancellationToken,
-    state: Mutex<State>,
+    reported: Mutex<Reported>,
 }
 
-struct State {
+struct Reported {
     /// Without the results.
     status: JobStatus,
     results: Vec<DeadLetterReport>,
@@ -37,14 +37,14 @@ impl Progress {
             id: status.id.clone(),
             stopping: CancellationToken::new(),
             ended: CancellationToken::new(),
-            state: Mutex::new(State { status, results: Vec::new(), result_bytes: 0 }),
+            reported: Mutex::new(Reported { status, results: Vec::new(), result_bytes: 0 }),
         }
     }
 
     /// Waits until the job ends, for at most `wait`. Returns its status without the first `skip`
     /// results. Doesn't wait if it has a full page of them.
     pub(crate) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
-        let unread = self.state.lock().results.len().saturating_sub(skip);
+        let unread = self.reported.lock().results.len().saturating_sub(skip);
         if unread < JobStatus::MAX_RESULTS {
             let _ = timeout(wait, self.ended.cancelled()).await;
         }
@@ -56,26 +56,26 @@ impl Progress {
         // Read first, so that no result can follow a status that is done.
         let has_ended = self.has_ended();
 
-        let state = self.state.lock();
-        let page = state.results.iter().skip(skip).take(JobStatus::MAX_RESULTS);
+        let reported = self.reported.lock();
+        let page = reported.results.iter().skip(skip).take(JobStatus::MAX_RESULTS);
         let results: Vec<_> = page.cloned().collect();
         let next = skip + results.len();
-        let done = has_ended && next >= state.results.len();
-        JobStatus { done, results, next, ..state.status.clone() }
+        let done = has_ended && next >= reported.results.len();
+        JobStatus { done, results, next, ..reported.status.clone() }
     }
 
     /// The status without any results.
     pub(crate) fn summary(&self) -> JobStatus {
-        self.state.lock().status.clone()
+        self.reported.lock().status.clone()
     }
 
     pub(crate) fn is_action(&self) -> bool {
-        self.state.lock().status.is_action()
+        self.reported.lock().status.is_action()
     }
 
     /// The memory that the results use, roughly.
     pub(crate) fn result_bytes(&self) -> usize {
-        self.state.lock().result_bytes
+        self.reported.lock().result_bytes
     }
 
     /// Like [`stop`](Self::stop), on a client's request.
@@ -89,7 +89,7 @@ impl Progress {
     }
 
     fn stop_with(&self, why: &str, is_cancelled: bool) {
-        let status = &mut self.state.lock().status;
+        let status = &mut self.reported.lock().status;
         if !self.stopping.is_cancelled() && !self.has_ended() {
             status.errors.push(format!("stopped early, because {why}; repeat it for the rest"));
             status.cancelled = is_cancelled;
@@ -107,36 +107,36 @@ impl Progress {
     }
 
     pub(crate) fn add_read(&self, count: usize) {
-        self.state.lock().status.read += count as u64;
+        self.reported.lock().status.read += count as u64;
     }
 
     pub(crate) fn add_selected(&self, count: usize) {
-        self.state.lock().status.selected += count as u64;
+        self.reported.lock().status.selected += count as u64;
     }
 
     pub(crate) fn remove_selected(&self, count: usize) {
-        let status = &mut self.state.lock().status;
+        let status = &mut self.reported.lock().status;
         status.selected = status.selected.saturating_sub(count as u64);
     }
 
     pub(crate) fn add_result(&self, report: DeadLetterReport) {
-        let mut state = self.state.lock();
-        state.status.finished += 1;
-        state.status.failures += u64::from(!report.result.is_success());
+        let mut reported = self.reported.lock();
+        reported.status.finished += 1;
+        reported.status.failures += u64::from(!report.result.is_success());
 
-        state.result_bytes += size_of_val(&report) + report.id.len() + report.detail.len();
-        state.results.push(report);
+        reported.result_bytes += size_of_val(&report) + report.id.len() + report.detail.len();
+        reported.results.push(report);
     }
 
     /// Reports a problem that isn't about one dead letter.
     pub(crate) fn add_error(&self, error: String) {
-        let errors = &mut self.state.lock().status.errors;
+        let errors = &mut self.reported.lock().status.errors;
         if !errors.contains(&error) {
             errors.push(error);
         }
     }
 
     pub(crate) fn set_waiting_for(&self, what: Option<String>) {
-        self.state.lock().status.waiting_for = what;
+        self.reported.lock().status.waiting_for = what;
     }
 }

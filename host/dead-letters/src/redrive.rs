@@ -10,7 +10,7 @@ use pumphouse_contract::copy::{is_dead_letter, names, shorten};
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
-use pumphouse_contract::{DeadLetterResult, Message, Outgoing};
+use pumphouse_contract::{DeadLetterResult, Message, Outgoing, TextError};
 use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
 use pumphouse_store::dead_letters::{DeadLetter, Entry, JobRequest, Redrive, Via};
 use tokio::sync::Mutex;
@@ -19,7 +19,8 @@ use tokio::time::timeout;
 use crate::catalog::{DestinationInfo, Publishing, Target};
 use crate::context::{Context, NO_ROOM};
 use crate::job::Resolution;
-use crate::lease::DestinationLease;
+use crate::job::Unresolved::{self, Duplicate, Failed, Unknown};
+use crate::lock::DestinationLock;
 use crate::owner::OwnerCheck;
 
 /// The time limit for publishing one message (D-6).
@@ -30,11 +31,9 @@ const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` 
 const UNMATCHED: &str =
     "it matches the `when` of no handler; change the configuration, or use --with-body";
 const UNMATCHED_BY_NAMED: &str = "it matches the `when` of no handler in --to-handler";
-const DUPLICATE: &str = "a message with the same `deduplicate.key` has been handled; \
-    this one stays until you use `discard --duplicates`";
 
 /// A source that is open for publishing, or why it can't be opened.
-type Publisher = Result<Arc<dyn Sink>, String>;
+type Publisher = Result<Arc<dyn Sink>, TextError>;
 
 /// Redrives the dead letters of one destination.
 pub(crate) struct Redriver<'a> {
@@ -42,7 +41,7 @@ pub(crate) struct Redriver<'a> {
     request: &'a JobRequest,
     options: &'a Redrive,
     destination: &'a DestinationInfo,
-    lease: &'a DestinationLease<'a>,
+    lock: &'a DestinationLock<'a>,
     /// By subscription.
     publishers: Mutex<HashMap<String, Publisher>>,
 }
@@ -53,10 +52,10 @@ impl<'a> Redriver<'a> {
         context: &'a Context,
         request: &'a JobRequest,
         destination: &'a DestinationInfo,
-        lease: &'a DestinationLease<'a>,
+        lock: &'a DestinationLock<'a>,
     ) -> Option<Self> {
         let options = request.redrive()?;
-        Some(Self { context, request, options, destination, lease, publishers: Mutex::default() })
+        Some(Self { context, request, options, destination, lock, publishers: Mutex::default() })
     }
 
     /// Returns after the handler or the source has confirmed the message.
@@ -64,18 +63,18 @@ impl<'a> Redriver<'a> {
         &self,
         entry: &Entry,
         owners: &OwnerCheck<'_>,
-    ) -> Result<Resolution, Resolution> {
+    ) -> Result<Resolution, Unresolved> {
         let letter = self.context.letter(&entry.id).await;
-        let letter = letter.map_err(|error| error.to_string())?.ok_or(NO_ROOM)?;
+        let letter = letter.map_err(Unresolved::failed)?.ok_or(Failed(NO_ROOM.into()))?;
         let is_committed = letter.entry.is_committed();
         // Its original's mark may be gone by now, after the `ttl` or a rename.
         if letter.entry.redrive_error.as_deref() == Some(Entry::DUPLICATE) && !self.options.force {
-            return Err(Resolution::new(DeadLetterResult::Duplicate, DUPLICATE));
+            return Err(Duplicate);
         }
 
         let subscription = self.subscription_for(&letter.entry)?.to_owned();
         let target = self.check_target(&letter, &subscription, owners).await?;
-        let pump = target.pump.as_ref().ok_or(NOT_STARTED)?;
+        let pump = target.pump.as_ref().ok_or(Failed(NOT_STARTED.into()))?;
 
         let chosen = self.choose_handlers(entry, &subscription, &target)?;
         let to = recipients(entry, &letter.message, chosen.as_deref());
@@ -83,7 +82,7 @@ impl<'a> Redriver<'a> {
         if is_committed || self.options.body.is_some() {
             self.check_mark(pump, &message, to, is_committed).await?;
         }
-        self.lease.confirm().await.map_err(|error| error.to_string())?;
+        self.lock.confirm().await.map_err(Unresolved::failed)?;
         match self.options.via {
             Via::Handler => self.call_handlers(entry, pump, message, to).await,
             Via::Source => {
@@ -122,12 +121,12 @@ impl<'a> Redriver<'a> {
         self.context.catalog.target(subscription)?.pump
     }
 
-    fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, String> {
+    fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, Unresolved> {
         let own = entry.subscription.as_deref();
         let existing = own.filter(|name| self.context.catalog.target(name).is_some());
         existing.or(self.options.to.as_deref()).or(own).ok_or_else(|| {
             let choices = shorten(&self.destination.subscriptions.join(" or "), MAX_TEXT_BYTES);
-            format!("it names no subscription; add --to {choices}")
+            Failed(format!("it names no subscription; add --to {choices}"))
         })
     }
 
@@ -138,26 +137,32 @@ impl<'a> Redriver<'a> {
         letter: &DeadLetter,
         name: &str,
         owners: &OwnerCheck<'_>,
-    ) -> Result<Target, String> {
+    ) -> Result<Target, Unresolved> {
         let DestinationInfo { name: destination, subscriptions, .. } = self.destination;
         let Some(target) = self.context.catalog.target(name) else {
-            return Err(format!("subscription {name} does not exist; if it was renamed, add --to"));
+            return Err(Failed(format!(
+                "subscription {name} does not exist; if it was renamed, add --to"
+            )));
         };
         if !subscriptions.iter().any(|subscription| subscription == name) {
-            return Err(format!("{destination} is not a destination of subscription {name}"));
+            return Err(Failed(format!(
+                "{destination} is not a destination of subscription {name}"
+            )));
         }
         if let Some(queue) = &letter.entry.moved_from
             && short_name(queue) != short_name(&target.source)
         {
-            return Err(format!("it comes from {queue}, which subscription {name} doesn't read"));
+            return Err(Failed(format!(
+                "it comes from {queue}, which subscription {name} doesn't read"
+            )));
         }
 
         let is_confirmed =
             self.options.to.as_deref() == Some(name) && self.request.filter.ids.is_some();
         if !is_confirmed && owners.is_unknown(letter).await {
-            return Err(format!(
+            return Err(Failed(format!(
                 "it may belong to another tenant; if not, redrive it by its id with --to {name}"
-            ));
+            )));
         }
 
         if letter.entry.subscription.is_some() {
@@ -173,17 +178,18 @@ impl<'a> Redriver<'a> {
         message: &Message,
         to: Recipients<'_>,
         is_committed: bool,
-    ) -> Result<(), &'static str> {
-        match pump.has_mark(message, to).await {
-            Some(true) if self.options.body.is_some() => Err(
-                "its transaction is committed, so the handler won't be called; redrive it without --with-body",
-            ),
-            Some(false) if is_committed && !self.options.force => Err(
-                "its transaction is committed and has no mark now, so a redrive would apply it twice; discard it, or add --force",
-            ),
-            Some(_) => Ok(()),
-            None => Err("the handler's database is busy or unavailable; try again"),
-        }
+    ) -> Result<(), Unresolved> {
+        let why = match pump.has_mark(message, to).await {
+            Some(true) if self.options.body.is_some() => {
+                "its transaction is committed, so the handler won't be called; redrive it without --with-body"
+            }
+            Some(false) if is_committed && !self.options.force => {
+                "its transaction is committed and has no mark now, so a redrive would apply it twice; discard it, or add --force"
+            }
+            Some(_) => return Ok(()),
+            None => "the handler's database is busy or unavailable; try again",
+        };
+        Err(Unresolved::failed(why))
     }
 
     /// The full names of the handlers for a dead letter that names none of the subscription's.
@@ -193,14 +199,17 @@ impl<'a> Redriver<'a> {
         entry: &Entry,
         subscription: &str,
         target: &Target,
-    ) -> Result<Option<Vec<String>>, String> {
+    ) -> Result<Option<Vec<String>>, Unresolved> {
         let choices = || shorten(&target.handlers.join(" or "), MAX_TEXT_BYTES);
         let find = |name: &String| {
             let with_tenant = format!("{}/{name}", target.tenant());
             let found = target.handlers.iter().find(|it| *it == name || **it == with_tenant);
             found.cloned().ok_or_else(|| {
                 let name = shorten(name, MAX_TEXT_BYTES);
-                format!("subscription {subscription} has no handler {name}; use {}", choices())
+                Failed(format!(
+                    "subscription {subscription} has no handler {name}; use {}",
+                    choices()
+                ))
             })
         };
 
@@ -210,24 +219,24 @@ impl<'a> Redriver<'a> {
             && (filter.handler.is_some() || filter.group.is_some() || filter.ids.is_some());
         match entry.handler.as_deref() {
             Some(own) if target.has_handler(own) => Ok(None),
-            Some(own) if !is_one_rename => Err(format!(
+            Some(own) if !is_one_rename => Err(Failed(format!(
                 "handler {own} no longer exists in subscription {subscription}; \
                 if it was renamed, use --handler {own} --to-handler {}",
                 choices()
-            )),
+            ))),
             _ if !named.is_empty() => named.iter().map(find).collect::<Result<_, _>>().map(Some),
             _ if target.handlers.len() == 1 => Ok(Some(target.handlers.clone())),
-            _ => Err(format!(
+            _ => Err(Failed(format!(
                 "it names no handler, and some may have handled it; \
                 add --to-handler for each one that hasn't: {}",
                 choices()
-            )),
+            ))),
         }
     }
 
     /// Decodes the message with the subscription's current settings, which may have been wrong when
     /// it was rejected.
-    fn decode(&self, letter: DeadLetter, pump: &Pump) -> Result<DeadLetter, String> {
+    fn decode(&self, letter: DeadLetter, pump: &Pump) -> Result<DeadLetter, Unresolved> {
         let error = match pump.subscription().source.decode_again(&letter.message) {
             Some(Ok(message)) => return Ok(DeadLetter { message, ..letter }),
             Some(Err(error)) => format!(" ({})", shorten(&error.to_string(), MAX_TEXT_BYTES)),
@@ -235,9 +244,9 @@ impl<'a> Redriver<'a> {
         };
 
         if letter.entry.is_undecodable() && self.options.body.is_none() {
-            return Err(format!(
+            return Err(Failed(format!(
                 "its body can't be decoded{error}; send a corrected one with --with-body"
-            ));
+            )));
         }
         // The body was decoded before its rejection, or it will be replaced.
         Ok(letter)
@@ -249,13 +258,16 @@ impl<'a> Redriver<'a> {
         pump: &Pump,
         message: Message,
         to: Recipients<'_>,
-    ) -> Result<Resolution, Resolution> {
+    ) -> Result<Resolution, Unresolved> {
         let handlers = match to {
             Recipients::Handler(name) => name.to_owned(),
-            Recipients::Unfinished => matching_handlers(pump, &message, None).ok_or(UNMATCHED)?,
+            Recipients::Unfinished => {
+                matching_handlers(pump, &message, None).ok_or(Failed(UNMATCHED.into()))?
+            }
             Recipients::Named { handlers, .. } => {
-                matching_handlers(pump, &message, None).ok_or(UNMATCHED)?;
-                matching_handlers(pump, &message, Some(handlers)).ok_or(UNMATCHED_BY_NAMED)?
+                matching_handlers(pump, &message, None).ok_or(Failed(UNMATCHED.into()))?;
+                matching_handlers(pump, &message, Some(handlers))
+                    .ok_or(Failed(UNMATCHED_BY_NAMED.into()))?
             }
         };
         if self.request.dry_run {
@@ -265,29 +277,27 @@ impl<'a> Redriver<'a> {
         let detail = format!("by {handlers} (new message id {})", message.id);
         match pump.redrive(message, to).await {
             Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
-            Err(RedriveError::Host(error)) => Err(error.into()),
-            Err(RedriveError::Unknown(error)) => {
-                Err(Resolution::new(DeadLetterResult::Unknown, error))
-            }
+            Err(RedriveError::Host(error)) => Err(Failed(error.into())),
+            Err(RedriveError::Unknown(error)) => Err(Unknown(error.into())),
             Err(RedriveError::Duplicate) => {
                 // `discard --duplicates` must not remove the only record of unsent messages.
                 if !entry.is_committed() {
                     self.record_failure(entry, Entry::DUPLICATE).await;
                 }
-                Err(Resolution::new(DeadLetterResult::Duplicate, DUPLICATE))
+                Err(Duplicate)
             }
             Err(RedriveError::Handler(error)) => {
                 let error = shorten(&error, MAX_TEXT_BYTES);
                 self.record_failure(entry, &error).await;
-                Err(error.into())
+                Err(Failed(error))
             }
         }
     }
 
     /// If the index fails, the operator still sees the error in the result.
     async fn record_failure(&self, entry: &Entry, error: &str) {
-        let (index, lease) = (&self.context.index, self.lease.key_lease());
-        let _ = index.add_failure(lease, entry.id.clone(), error.to_owned()).await;
+        let (index, lock) = (&self.context.index, self.lock.key_lock());
+        let _ = index.add_failure(lock, entry.id.clone(), error.to_owned()).await;
     }
 
     async fn publish(
@@ -295,9 +305,11 @@ impl<'a> Redriver<'a> {
         subscription: &str,
         source: &str,
         message: Message,
-    ) -> Result<Resolution, Resolution> {
+    ) -> Result<Resolution, Unresolved> {
         let sink = timeout(PUBLISH_TIMEOUT, self.publisher(subscription)).await;
-        let sink = sink.map_err(|_| format!("the broker of {source} did not answer in time"))??;
+        let sink =
+            sink.map_err(|_| Failed(format!("the broker of {source} did not answer in time")))?;
+        let sink = sink.map_err(Unresolved::failed)?;
         if self.request.dry_run {
             let detail = format!("to publish to {source}");
             return Ok(Resolution::new(DeadLetterResult::Planned, detail));
@@ -310,9 +322,9 @@ impl<'a> Redriver<'a> {
                 return Err(unconfirmed(&error.to_string()));
             }
             Ok(Err(error @ PublishError::Refused(..))) => {
-                return Err(format!("{error}; use --via handler").into());
+                return Err(Failed(format!("{error}; use --via handler")));
             }
-            Ok(Err(error)) => return Err(error.to_string().into()),
+            Ok(Err(error)) => return Err(Unresolved::failed(error)),
             Err(_) => return Err(unconfirmed(&format!("{source} did not confirm it in time"))),
         };
         Ok(Resolution::new(
@@ -334,22 +346,24 @@ impl<'a> Redriver<'a> {
     }
 }
 
-fn unconfirmed(error: &str) -> Resolution {
+fn unconfirmed(error: &str) -> Unresolved {
     let detail = format!("{error}; it may have been published, and another redrive may double it");
-    Resolution::new(DeadLetterResult::Unknown, detail)
+    Unknown(detail)
 }
 
 /// Checks that the subscription `name` still has the tenant and the source in the metadata.
-fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<(), String> {
+fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<(), Unresolved> {
     let handler = letter.entry.handler.as_deref().unwrap_or_default();
     if tenant_of(handler) != target.tenant() {
-        return Err(format!("handler {handler} no longer exists in subscription {name}"));
+        return Err(Failed(format!("handler {handler} no longer exists in subscription {name}")));
     }
 
     let source = letter.message.headers.text(names::ORIGINAL_TOPIC).unwrap_or_default();
     if source != target.source && Some(source) != target.topic.as_deref() {
         let source = shorten(source, MAX_TEXT_BYTES);
-        return Err(format!("it comes from {source}, which subscription {name} doesn't read"));
+        return Err(Failed(format!(
+            "it comes from {source}, which subscription {name} doesn't read"
+        )));
     }
     Ok(())
 }
@@ -385,9 +399,10 @@ fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -
 /// Fails if the message could reach other readers or handlers, or be dropped, after its dead letter
 /// was removed (D-1). Also fails if the new id that the source gives it would hide earlier work
 /// (T-7).
-fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), String> {
-    let refuse =
-        |why| Err(format!("can't publish to {}, because {why}; use --via handler", target.source));
+fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), Unresolved> {
+    let refuse = |why| {
+        Err(Failed(format!("can't publish to {}, because {why}; use --via handler", target.source)))
+    };
 
     // During a reload, the configuration is ahead of the pump.
     let subscription = pump.subscription();

@@ -24,13 +24,13 @@ impl Selection<'_> {
         let is_eligible = match &filter.ids {
             Some(ids) => self.names_of(entry).any(|name| ids.contains(name)),
             // A later rejection may be a message that this job has redriven.
-            None => !self.is_later(entry),
+            None => !self.is_after_start(entry),
         };
         !self.request.is_scan() && is_eligible && filter.matches(entry)
     }
 
     /// Whether the dead letter was rejected after the job's start.
-    pub(crate) fn is_later(&self, entry: &Entry) -> bool {
+    pub(crate) fn is_after_start(&self, entry: &Entry) -> bool {
         entry.rejected_at > self.started_at && !self.dated_ahead.contains(&entry.id)
     }
 

@@ -69,8 +69,8 @@ impl Coverage {
         self.indexed.contains_key(id)
     }
 
-    /// Whether a dry run can't have shown this dead letter, because it was hidden until the pass
-    /// removed another one.
+    /// Whether the host couldn't know this dead letter until the pass removed an earlier one with
+    /// its key: the index didn't list it, and the broker didn't deliver it.
     pub(super) fn was_hidden(&self, entry: &Entry) -> bool {
         !self.was_indexed(&entry.id)
             && entry.ordering_key.as_ref().is_some_and(|key| self.unblocked_keys.contains(key))
@@ -84,6 +84,7 @@ impl Coverage {
     /// The ids of the indexed dead letters that the broker hasn't delivered, although nothing keeps
     /// them back.
     pub(super) fn missing(&self) -> Vec<&String> {
+        // For each key, the time of the first held message. It blocks only the later ones.
         let mut blocked_since = HashMap::new();
         for (_, Position { ordering_key, rejected_at }) in self.blocking() {
             let since = blocked_since.entry(ordering_key).or_insert(*rejected_at);

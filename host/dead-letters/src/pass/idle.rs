@@ -1,10 +1,14 @@
 //! Decides when a pass stops receiving. Most brokers never say that a queue is empty.
+//!
+//! A pass is *idle* if no receive has made progress for a while. It then stops, unless the index
+//! lists dead letters that should have arrived. For those, it waits longer.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Even if an empty receive would prove the end, it may never come, because rejections go on.
+/// The idle time for brokers whose `max_silence` is shorter. Their passes normally end at an empty
+/// receive, but there may be none while new dead letters keep arriving.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
 /// How long a pass waits for dead letters that the index knows. Some brokers need several seconds
 /// to deliver a released message again.
@@ -17,6 +21,7 @@ pub(super) struct IdleTimer {
 }
 
 impl IdleTimer {
+    /// `max_silence` is how long the broker may deliver nothing although it has messages.
     /// `old_lease` is how long an earlier pass may still hide messages, if it didn't release them.
     pub(super) fn new(now: Instant, max_silence: Duration, old_lease: Duration) -> Self {
         Self {
@@ -33,6 +38,11 @@ impl IdleTimer {
     /// Whether the broker has had enough time to deliver each available message.
     pub(super) fn is_idle(&self, now: Instant) -> bool {
         now >= self.last_progress + self.idle_time
+    }
+
+    /// Whether the messages that an earlier pass didn't release are available again.
+    pub(super) fn are_old_leases_over(&self, now: Instant) -> bool {
+        now >= self.old_leases_end
     }
 
     /// How much longer an idle pass waits for missing dead letters.

@@ -1,19 +1,40 @@
-//! One pass of a job over one destination. This file does the I/O, and [`PassState`] decides.
+//! One pass of a job over one destination.
 //!
-//! Brokers can't look up a message. So a pass receives all of them, and at the end releases those
-//! that it hasn't removed. A selected dead letter is redriven, marked as resolved in the index, and
-//! removed, in this order (D-1). After a crash, it is still in the destination. The next pass
-//! removes it if it has the mark, and otherwise redrives it again.
+//! A job *selects* the dead letters that it must redrive or discard. Brokers can't look up a
+//! message, so a pass receives all of them. It *holds* each one, which means that it keeps its
+//! lease, so that the next receive returns others.
 //!
-//! A pass stops if it has lost its lease on the destination. The index refuses its writes. Brokers
-//! and handlers can't, so the pass confirms the lease before each call, publish and removal. If its
-//! host freezes just then, the step is late. A late call or publish is only a duplicate, and a late
-//! removal is of a dead letter that is already redriven or discarded.
+//! ```text
+//! lock the destination, and load its entries from the index
+//! until nothing new arrives:
+//!     receive a batch, and add it to the index
+//!     process the selected dead letters
+//! report what should have arrived but hasn't
+//! process the selected dead letters that had to wait
+//! release the messages that are still held
+//! ```
+//!
+//! To *process* a dead letter is to redrive it (a discard skips that), record in the index that it
+//! is *resolved*, and remove it, in this order (D-1). So a crash loses nothing: the dead letter is
+//! still in the destination. If it isn't resolved, it can be redriven again. If it is, it is a
+//! *leftover*, which the next pass only removes.
+//!
+//! The index may list a dead letter that the broker doesn't deliver. It is *blocked* if it waits
+//! behind a held message with the same ordering key, and otherwise *missing*. The index has copies
+//! of both. A job with `--missing` is *index-only*: it processes copies, and receives nothing.
+//!
+//! A frozen host can lose its lock to another job. The index then refuses the pass's writes.
+//! Brokers and handlers don't know the lock, so the pass confirms it before each call, publish and
+//! removal. A freeze just after that does no harm: a late call or publish is only a duplicate, and
+//! a late removal removes what is already resolved.
+//!
+//! This file does the I/O. [`Checklist`] decides, and [`Reader`] holds the messages.
 
+mod checklist;
 mod coverage;
+mod gap;
 mod idle;
 mod reader;
-mod state;
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -23,13 +44,14 @@ use pumphouse_contract::DeadLetterResult;
 use pumphouse_store::dead_letters::{DeadLetter, DeadLetterReport, Entry, EntryState, Stored};
 use tokio::time::{Instant, timeout};
 
+use self::checklist::{Checklist, Received};
+use self::gap::InitialDepth;
 use self::idle::IdleTimer;
 use self::reader::{Reader, RemovalError};
-use self::state::{InitialDepth, PassState, Received};
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
-use crate::job::{Job, Resolution};
-use crate::lease::DestinationLease;
+use crate::job::{Job, Resolution, Unresolved};
+use crate::lock::DestinationLock;
 use crate::owner::OwnerCheck;
 use crate::redrive::Redriver;
 use crate::selection::Selection;
@@ -41,7 +63,11 @@ const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
     program has removed or leased it; the index keeps a copy, which --missing selects";
 
-/// Runs a pass over the destination, and a new one each time the job has let another job go first.
+/// Does a job's work in one destination.
+///
+/// That normally takes one pass. But jobs take *turns*: a slow redrive ends its pass if another job
+/// waits for the destination, and continues with a new pass afterwards.
+///
 /// If the broker or the index fails, each dead letter without a result is reported as failed.
 pub(crate) async fn run(
     context: &Context,
@@ -50,19 +76,19 @@ pub(crate) async fn run(
     destination: &DestinationInfo,
 ) {
     let name = &destination.name;
-    let mut previous = None;
+    let mut previous_turn = None;
 
-    while let Some(lease) = wait_for_destination(context, job, name).await {
-        let mut pass = Pass::new(context, job, selection, destination, &lease);
-        if let Some((failures, remaining)) = previous.take() {
-            pass.state.set_failures(failures);
+    while let Some(lock) = lock_destination(context, job, name).await {
+        let mut pass = Pass::new(context, job, selection, destination, &lock);
+        if let Some((failures, remaining)) = previous_turn.take() {
+            pass.checklist.set_failures(failures);
             // The new pass selects the remaining dead letters again, so don't count them twice.
             job.progress.remove_selected(remaining);
         }
 
         if let Err(error) = pass.run().await {
             job.progress.add_error(format!("{name}: {error}"));
-            for entry in pass.state.remaining() {
+            for entry in pass.checklist.remaining() {
                 pass.finish(&entry, Resolution::new(DeadLetterResult::Failed, error.to_string()));
             }
             return;
@@ -71,23 +97,23 @@ pub(crate) async fn run(
             return;
         }
 
-        let remaining = pass.state.remaining().len();
-        previous = Some((pass.state.into_failures(), remaining));
+        let remaining = pass.checklist.remaining().len();
+        previous_turn = Some((pass.checklist.into_failures(), remaining));
     }
 }
 
 /// Returns `None` if the job stops first, or if the store fails.
-async fn wait_for_destination<'a>(
+async fn lock_destination<'a>(
     context: &'a Context,
     job: &Job,
     name: &str,
-) -> Option<DestinationLease<'a>> {
+) -> Option<DestinationLock<'a>> {
     job.progress.set_waiting_for(Some(format!("another job that reads {name}")));
-    let lease = DestinationLease::acquire(&*context.state, name);
-    let lease = job.progress.stopping.run_until_cancelled(lease).await;
+    let lock = DestinationLock::acquire(&*context.keys, name);
+    let lock = job.progress.stopping.run_until_cancelled(lock).await;
     job.progress.set_waiting_for(None);
 
-    lease?.map_err(|error| job.progress.add_error(format!("{name}: {error}"))).ok()
+    lock?.map_err(|error| job.progress.add_error(format!("{name}: {error}"))).ok()
 }
 
 struct Pass<'a> {
@@ -95,11 +121,12 @@ struct Pass<'a> {
     job: &'a Job,
     selection: &'a Selection<'a>,
     destination: &'a DestinationInfo,
-    lease: &'a DestinationLease<'a>,
+    lock: &'a DestinationLock<'a>,
+    /// Detects dead letters that may be another tenant's.
     owners: OwnerCheck<'a>,
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
-    state: PassState<'a>,
+    checklist: Checklist<'a>,
     /// Whether the pass ends early, because another job waits for the destination.
     is_turn_over: bool,
 }
@@ -116,7 +143,7 @@ impl<'a> Pass<'a> {
         job: &'a Job,
         selection: &'a Selection,
         destination: &'a DestinationInfo,
-        lease: &'a DestinationLease<'a>,
+        lock: &'a DestinationLock<'a>,
     ) -> Self {
         let mut ordered_subscriptions = HashSet::new();
         for name in &destination.subscriptions {
@@ -130,44 +157,92 @@ impl<'a> Pass<'a> {
             job,
             selection,
             destination,
-            lease,
+            lock,
             owners: OwnerCheck::new(context, destination),
-            redriver: Redriver::new(context, &job.request, destination, lease),
-            state: PassState::new(selection, ordered_subscriptions, destination.reports_depth),
+            redriver: Redriver::new(context, &job.request, destination, lock),
+            checklist: Checklist::new(selection, ordered_subscriptions, destination.reports_depth),
             is_turn_over: false,
         }
     }
 
     async fn run(&mut self) -> JobResult {
-        let (context, name) = (self.context, &self.destination.name);
         self.load_index().await?;
-        if self.state.is_index_only() {
-            return self.process(None, &self.state.remaining()).await;
+        if self.checklist.is_index_only() {
+            return self.process(None, &self.checklist.remaining()).await;
         }
 
         let depth = self.read_initial_depth().await;
-        let source = timeout(BROKER_TIMEOUT, context.catalog.open_reader(name)).await;
-        let source = source.map_err(|_| "its broker did not answer in time")??;
-        let reader = Reader::new(context, name, source);
-        self.state.set_ordered(reader.is_ordered());
+        let mut reader = self.open_reader().await?;
+        self.checklist.set_ordered(reader.is_ordered());
 
-        // If an earlier pass on any host didn't release its messages, they return only when their
-        // leases end.
-        let old_lease = if self.set_leased(true).await? { reader.lease() } else { Duration::ZERO };
-        let old_leases_end = Instant::now() + old_lease;
+        // A pass that crashes leaves *old leases*, which hide messages until they end. So each pass
+        // sets a flag in the index, and clears it only if it leaves no message hidden.
+        let has_old_leases = self.swap_leased_flag(true).await?;
+        let old_lease = if has_old_leases { reader.lease_length() } else { Duration::ZERO };
+        let mut timer = IdleTimer::new(Instant::now(), self.destination.max_silence, old_lease);
 
-        let result = tokio::select! {
-            result = self.read_all(&reader, depth, old_lease) => result,
-            never = reader.keep_leases() => match never {},
-        };
+        let result = self.read_all(&mut reader, &mut timer, depth).await;
 
-        // A pass that needed only some dead letters hasn't waited for the others.
+        // A complete pass without a filter has waited for every dead letter in the index, so old
+        // leases hide none. Any other pass knows that only if their time is over.
         let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
-        let are_old_leases_over = has_waited_for_all || Instant::now() >= old_leases_end;
-        if reader.close().await && result.is_ok() && are_old_leases_over {
-            self.set_leased(false).await?;
+        let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
+        let are_own_leases_over = reader.release_all().await;
+        if result.is_ok() && are_old_leases_over && are_own_leases_over {
+            self.swap_leased_flag(false).await?;
         }
         result
+    }
+
+    /// The main loop. `depth` is the broker's count of the messages before the first receive.
+    async fn read_all(
+        &mut self,
+        reader: &mut Reader<'_>,
+        timer: &mut IdleTimer,
+        depth: InitialDepth,
+    ) -> JobResult {
+        let max_silence = self.destination.max_silence;
+
+        while self.checklist.has_pending() || self.job.may_select_more() {
+            if self.must_stop() {
+                return Ok(());
+            }
+
+            let letters = reader.receive(RECEIVE_WAIT.min(max_silence)).await?;
+            if letters.is_empty() && max_silence.is_zero() {
+                break; // this broker is never silent while it has messages
+            }
+
+            let received = self.add_to_index(letters).await?;
+            let batch = self.checklist.add_received(received);
+            self.job.progress.add_read(batch.read);
+            self.job.progress.add_selected(batch.selected);
+
+            self.remove_leftovers(reader, batch.leftovers).await?;
+            self.process(Some(reader), &batch.ready).await?;
+            if self.is_turn_over {
+                return Ok(());
+            }
+
+            if batch.is_progress {
+                timer.reset(Instant::now());
+            } else if self.has_waited_enough(timer) {
+                break;
+            }
+        }
+        self.job.progress.set_waiting_for(None);
+
+        self.finish_missing().await?;
+        self.report_gap(depth).await;
+        // These are blocked, or could only be sorted after all had arrived.
+        self.process(Some(reader), &self.checklist.remaining()).await
+    }
+
+    async fn open_reader(&self) -> JobResult<Reader<'a>> {
+        let name = &self.destination.name;
+        let source = timeout(BROKER_TIMEOUT, self.context.catalog.open_reader(name)).await;
+        let source = source.map_err(|_| "its broker did not answer in time")??;
+        Ok(Reader::new(self.context, name, source))
     }
 
     fn must_stop(&self) -> bool {
@@ -175,15 +250,16 @@ impl<'a> Pass<'a> {
     }
 
     /// Records whether a pass may hold messages of the destination. Returns the previous value.
-    async fn set_leased(&self, is_leased: bool) -> JobResult<bool> {
+    async fn swap_leased_flag(&self, is_leased: bool) -> JobResult<bool> {
         let name = self.destination.name.clone();
-        Ok(self.context.index.set_leased(self.lease.key_lease(), name, is_leased).await?)
+        Ok(self.context.index.set_leased(self.lock.key_lock(), name, is_leased).await?)
     }
 
     async fn load_index(&mut self) -> JobResult {
         let (context, name) = (self.context, &self.destination.name);
         let add = |entry: Entry| {
-            if self.state.add_indexed(entry) {
+            let is_selected = self.checklist.add_indexed(entry);
+            if is_selected {
                 self.job.progress.add_selected(1);
             }
         };
@@ -203,52 +279,14 @@ impl<'a> Pass<'a> {
         timeout(BROKER_TIMEOUT, depth).await.unwrap_or(None)
     }
 
-    /// The main loop: receives and processes messages, and then deals with the rest.
-    async fn read_all(
-        &mut self,
-        reader: &Reader<'_>,
-        depth: InitialDepth,
-        old_lease: Duration,
-    ) -> JobResult {
-        let max_silence = self.destination.max_silence;
-        let mut timer = IdleTimer::new(Instant::now(), max_silence, old_lease);
-
-        while self.state.has_pending() || !self.job.has_closed_all_ids() {
-            if self.must_stop() {
-                return Ok(());
-            }
-
-            let letters = reader.receive(RECEIVE_WAIT.min(max_silence)).await?;
-            if letters.is_empty() && max_silence.is_zero() {
-                break;
-            }
-
-            let received = self.add_to_index(letters).await?;
-            let batch = self.state.add_received(received);
-            self.job.progress.add_read(batch.read);
-            self.job.progress.add_selected(batch.selected);
-
-            self.remove_leftovers(reader, batch.leftovers).await?;
-            self.process(Some(reader), &batch.ready).await?;
-
-            if batch.is_progress || self.is_turn_over {
-                timer.reset(Instant::now());
-            } else if self.has_waited_enough(&timer) {
-                break;
-            }
-        }
-        self.job.progress.set_waiting_for(None);
-
-        self.finish_missing().await?;
-        self.report_gap(depth).await;
-        self.process(Some(reader), &self.state.remaining()).await
-    }
-
-    /// Keeps matching messages in memory if the index has no room for them.
+    /// Adds received dead letters to the index, and learns what earlier jobs have done with them.
+    ///
+    /// A redrive or an export reads the message from the index. A full index stores only the entry,
+    /// or nothing, so a message that matches the filter then waits in memory, in `overflow`.
     async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> JobResult<Vec<Received>> {
         let Context { index, overflow, .. } = self.context;
         let tenant = self.context.tenant_of(self.destination);
-        let entries = index.add(self.lease.key_lease(), tenant.as_deref(), letters.clone()).await?;
+        let entries = index.add(self.lock.key_lock(), tenant.as_deref(), letters.clone()).await?;
         let stored = index.stored(entries.iter().map(|entry| entry.id.clone()).collect()).await?;
 
         let mut received = Vec::new();
@@ -263,20 +301,21 @@ impl<'a> Pass<'a> {
                     .insert(&self.job.progress.id, DeadLetter { entry: entry.clone(), ..letter });
             }
             if is_wanted && stored == Stored::Nothing {
-                self.state.add_unindexed();
+                self.checklist.set_index_full();
             }
             received.push(Received { entry, has_ordering_key });
         }
         Ok(received)
     }
 
+    /// Whether to stop receiving. If only missing dead letters prevent that, tells the operator.
     fn has_waited_enough(&self, timer: &IdleTimer) -> bool {
         let now = Instant::now();
         if !timer.is_idle(now) {
             return false;
         }
 
-        let (missing, wait) = (self.state.missing().len(), timer.wait_for_missing(now));
+        let (missing, wait) = (self.checklist.missing().len(), timer.wait_for_missing(now));
         self.job.progress.set_waiting_for(Some(format!(
             "{missing} dead letters that may still be leased, for up to {} s",
             wait.as_secs()
@@ -284,9 +323,11 @@ impl<'a> Pass<'a> {
         missing == 0 || wait.is_zero()
     }
 
+    /// Gives up on the missing dead letters. If one is resolved, an earlier job must have removed
+    /// it without recording that.
     async fn finish_missing(&mut self) -> JobResult {
         let (mut not_found, mut removed) = (Vec::new(), Vec::new());
-        for entry in self.state.missing() {
+        for entry in self.checklist.missing() {
             if entry.state == EntryState::Waiting {
                 self.finish(&entry, Resolution::new(DeadLetterResult::NotFound, NOT_FOUND));
                 not_found.push(entry.id);
@@ -303,42 +344,49 @@ impl<'a> Pass<'a> {
         self.set_state(removed, EntryState::Removed).await
     }
 
+    /// Fails the job if the destination may have dead letters that the pass has overlooked.
     async fn report_gap(&self, depth: InitialDepth) {
-        let recount = if self.state.needs_recount(depth) { self.read_depth().await } else { None };
+        let recount =
+            if self.checklist.needs_recount(depth) { self.read_depth().await } else { None };
 
-        if let Some(gap) = self.state.gap(depth, recount) {
+        if let Some(gap) = self.checklist.gap(depth, recount) {
             let name = &self.destination.name;
             self.job.progress.add_error(format!("{name} may have more dead letters: {gap}"));
         }
     }
 
-    /// Redrives or discards dead letters, several at a time. Without a reader, they are only in the
-    /// index.
-    async fn process(&mut self, reader: Option<&Reader<'_>>, mut queue: &[Entry]) -> JobResult {
+    /// Redrives or discards dead letters in *rounds*. Those of one round are resolved concurrently,
+    /// and then removed together. `reader` is `None` in an index-only pass.
+    async fn process(
+        &mut self,
+        mut reader: Option<&mut Reader<'_>>,
+        mut queue: &[Entry],
+    ) -> JobResult {
         while !queue.is_empty() {
-            // Only a redrive can be slower than the broker: it has a rate, and waits for handlers.
+            // Only a real redrive takes turns, because its rate or its handlers can make it slow.
             let may_be_slow = self.redriver.is_some() && !self.job.request.dry_run;
-            if may_be_slow && self.lease.is_turn_over().await? {
+            if may_be_slow && self.lock.is_turn_over().await? {
                 self.is_turn_over = true;
                 break;
             }
 
             let max_calls = |entry: &Entry| self.redriver.as_ref()?.max_calls(entry);
-            let max = self.state.count_concurrent(queue, max_calls);
-            let Some(count) = self.job.wait_to_begin(max).await else { break };
-            let begun = queue.split_off(..count).unwrap_or_default();
+            let max = self.checklist.round_size(queue, max_calls);
+            let Some(count) = self.job.wait_for_round(max).await else { break };
+            let round = queue.split_off(..count).unwrap_or_default();
 
-            let attempts = join_all(begun.iter().map(|entry| self.resolve(reader, entry))).await;
+            let attempts = round.iter().map(|entry| self.resolve(reader.as_deref(), entry));
+            let attempts = join_all(attempts).await;
 
             let mut resolved = Vec::new();
-            for (entry, attempt) in begun.iter().zip(attempts) {
+            for (entry, attempt) in round.iter().zip(attempts) {
                 match attempt {
                     Ok(plan) if self.job.request.dry_run => self.finish(entry, plan),
                     Ok(resolution) => resolved.push(Resolved { entry: entry.clone(), resolution }),
-                    Err(why) => self.finish(entry, why),
+                    Err(why) => self.finish(entry, why.into()),
                 }
             }
-            self.remove(reader, resolved).await?;
+            self.remove(reader.as_deref_mut(), resolved).await?;
         }
         Ok(())
     }
@@ -348,16 +396,18 @@ impl<'a> Pass<'a> {
         &self,
         reader: Option<&Reader<'_>>,
         entry: &Entry,
-    ) -> Result<Resolution, Resolution> {
-        if let Some(first) = self.state.failed_predecessor(entry) {
-            return Err(format!("{first} has the same ordering key and must succeed first").into());
+    ) -> Result<Resolution, Unresolved> {
+        if let Some(first) = self.checklist.failed_predecessor(entry) {
+            let why = format!("{first} has the same ordering key and must succeed first");
+            return Err(Unresolved::Failed(why));
         }
 
         self.job.wait_for_rate().await;
         // Another host may have received it meanwhile.
         if reader.is_some_and(|reader| reader.has_lost(&entry.id)) {
-            return Err("its lease ended before its turn; repeat the command".into());
+            return Err(Unresolved::failed("its lease ended before its turn; repeat the command"));
         }
+        // A discard must not hit another tenant's dead letter. A redrive has its own check.
         if self.redriver.is_none() && entry.state != EntryState::Resolved {
             self.owners.check_selection(&self.job.request.filter, entry).await?;
         }
@@ -367,8 +417,9 @@ impl<'a> Pass<'a> {
             (Some(redriver), EntryState::Waiting | EntryState::Missing) => {
                 redriver.redrive(entry, &self.owners).await?
             }
+            // A discard, or a leftover: only the removal remains.
             _ => {
-                self.lease.confirm().await.map_err(|error| error.to_string())?;
+                self.lock.confirm().await.map_err(Unresolved::failed)?;
                 self.describe_removal(entry)
             }
         };
@@ -381,10 +432,11 @@ impl<'a> Pass<'a> {
         Ok(resolution)
     }
 
-    /// Whether the job discards only the index's copies. It must leave no mark: if the broker
-    /// delivers such a dead letter after all, the next job would remove it unsaved.
+    /// Whether the job discards only the index's copies. The index must then forget them, and not
+    /// list them as resolved. Otherwise, if the broker delivers one after all, the next job would
+    /// remove it as a leftover, although the operator has only asked to discard the copy.
     fn discards_copies(&self) -> bool {
-        self.state.is_index_only() && self.redriver.is_none()
+        self.checklist.is_index_only() && self.redriver.is_none()
     }
 
     /// The result of a dead letter that is removed without a redrive.
@@ -407,7 +459,11 @@ impl<'a> Pass<'a> {
         }
     }
 
-    async fn remove_leftovers(&mut self, reader: &Reader<'_>, entries: Vec<Entry>) -> JobResult {
+    async fn remove_leftovers(
+        &mut self,
+        reader: &mut Reader<'_>,
+        entries: Vec<Entry>,
+    ) -> JobResult {
         if entries.is_empty() {
             return Ok(());
         }
@@ -419,9 +475,13 @@ impl<'a> Pass<'a> {
         self.remove(Some(reader), resolved.collect()).await
     }
 
-    /// Removes dead letters from the destination and from the index, and finishes them.
-    async fn remove(&mut self, reader: Option<&Reader<'_>>, resolved: Vec<Resolved>) -> JobResult {
-        if let Err(error) = self.lease.confirm().await {
+    /// Removes dead letters from the destination, records that in the index, and finishes them.
+    async fn remove(
+        &mut self,
+        reader: Option<&mut Reader<'_>>,
+        resolved: Vec<Resolved>,
+    ) -> JobResult {
+        if let Err(error) = self.lock.confirm().await {
             for Resolved { entry, resolution } in resolved {
                 self.finish(&entry, not_removed(&resolution, &RemovalError::NotAttempted));
             }
@@ -430,32 +490,32 @@ impl<'a> Pass<'a> {
 
         let ids: Vec<_> = resolved.iter().map(|resolved| resolved.entry.id.clone()).collect();
         let errors = match reader {
-            Some(reader) => reader.remove(&ids).await,
+            Some(reader) => reader.remove(ids).await,
             None => HashMap::new(),
         };
 
-        let (mut left, mut removed) = (Vec::new(), Vec::new());
+        let (mut leftovers, mut removed) = (Vec::new(), Vec::new());
         for Resolved { entry, resolution } in resolved {
             if let Some(error) = errors.get(&entry.id) {
                 self.finish(&entry, not_removed(&resolution, error));
-                left.push(entry.id);
+                leftovers.push(entry.id);
             } else {
-                self.state.add_removed(&entry);
+                self.checklist.add_removed(&entry);
                 self.finish(&entry, resolution);
                 removed.push(entry.id);
             }
         }
 
         if self.discards_copies() {
-            return Ok(self.context.index.forget(self.lease.key_lease(), removed).await?);
+            return Ok(self.context.index.forget(self.lock.key_lock(), removed).await?);
         }
-        self.set_state(left, EntryState::Resolved).await?;
+        self.set_state(leftovers, EntryState::Resolved).await?;
         self.set_state(removed, EntryState::Removed).await
     }
 
     async fn set_state(&self, ids: Vec<String>, state: EntryState) -> JobResult {
         if !ids.is_empty() {
-            self.context.index.set_state(self.lease.key_lease(), ids, state).await?;
+            self.context.index.set_state(self.lock.key_lock(), ids, state).await?;
         }
         Ok(())
     }
@@ -463,13 +523,14 @@ impl<'a> Pass<'a> {
     /// Ends the work on a dead letter. Reports its result if the job selects it.
     fn finish(&mut self, entry: &Entry, Resolution { result, detail }: Resolution) {
         self.context.overflow.lock().remove(&entry.id);
-        if !self.state.finish(entry, result) {
+        let is_selected = self.checklist.finish(entry, result);
+        if !is_selected {
             return;
         }
 
         self.job.log_step(entry, result.label());
         for id in self.selection.names_of(entry) {
-            self.job.close_id(id);
+            self.job.finish_id(id);
         }
         self.job.progress.add_result(DeadLetterReport { id: entry.id.clone(), result, detail });
 

@@ -1,52 +1,58 @@
-//! Receives the messages of a destination and keeps them leased, so that the broker delivers each
-//! one only once.
+//! Receives the messages of a destination, and holds them until they are removed or released.
+//!
+//! A [`LeaseTable`] extends their leases and sends the settlements, as it does for a pump.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
-use parking_lot::Mutex;
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::ports::{
-    Action, Ordering, ReceiveError, ReceiveRequest, SettleError, SettleFailure, Settlement, Source,
+    Action, Ordering, ReceiveError, ReceiveRequest, SettleFailure, Source,
 };
-use pumphouse_contract::{Delivery, Lease, Mono, Receipt, RejectionCause};
+use pumphouse_contract::{Delivery, Message, RejectionCause};
+use pumphouse_pump::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
 use pumphouse_store::dead_letters::{DeadLetter, Stored};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::context::Context;
 
+/// The lease that each receive and each extension asks for.
 const LEASE: Duration = Duration::from_secs(60);
 /// The lease on brokers that can't extend it.
 const FIXED_LEASE: Duration = Duration::from_mins(5);
-const EXTEND_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_CONCURRENT_REQUESTS: usize = 16;
 /// A batch is in memory until the index has stored it.
 const MAX_BATCH: usize = 32;
-const SETTLE_ATTEMPTS: usize = 3;
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
+    length: LEASE,
+    // If the broker refuses an extension, the table asks again when this much is left.
+    reserve: Duration::from_secs(15),
+    request_timeout: Duration::from_secs(20),
+    settle_tries: 3,
+    max_concurrent_extensions: 16,
+};
 
 pub(super) struct Reader<'a> {
     context: &'a Context,
     destination: &'a str,
     source: Arc<dyn Source>,
-    /// By the dead letter's id.
-    leased: Mutex<HashMap<String, Leased>>,
+    leases: Arc<LeaseTable>,
+    /// The messages that were received and not removed, by the dead letter's id.
+    held: HashMap<String, HeldMessage>,
+    next_sequence: usize,
 }
 
-struct Leased {
-    receipt: Receipt,
-    lease: Lease,
-    /// Its place in the receive that returned it.
-    place: usize,
+struct HeldMessage {
+    delivery: LeasedDelivery,
+    /// Its place in the order of arrival.
+    sequence: usize,
 }
 
 /// Why a removal failed.
 pub(super) enum RemovalError {
-    /// The broker hasn't delivered the message.
+    /// The broker hasn't delivered the message, and only a delivered one can be removed.
     Blocked,
     LeaseEnded,
     /// The pass has failed before it asked the broker.
@@ -54,6 +60,17 @@ pub(super) enum RemovalError {
     Refused(String),
     /// The message may be gone, for example because only the broker's answer was lost.
     Unconfirmed(String),
+}
+
+impl From<Unsettled> for RemovalError {
+    fn from(Unsettled { failure, text, was_retried }: Unsettled) -> Self {
+        // The broker may refuse a second try just because the first one has succeeded.
+        if failure == SettleFailure::Refused && !was_retried {
+            Self::Refused(text)
+        } else {
+            Self::Unconfirmed(text)
+        }
+    }
 }
 
 impl fmt::Display for RemovalError {
@@ -73,7 +90,8 @@ impl fmt::Display for RemovalError {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(context: &'a Context, destination: &'a str, source: Arc<dyn Source>) -> Self {
-        Self { context, destination, source, leased: Mutex::default() }
+        let leases = LeaseTable::start(source.clone(), context.clock.clone(), LEASE_SETTINGS);
+        Self { context, destination, source, leases, held: HashMap::new(), next_sequence: 0 }
     }
 
     /// Whether the destination delivers messages with the same key in order.
@@ -82,41 +100,54 @@ impl<'a> Reader<'a> {
     }
 
     /// How long messages stay invisible if the host is killed.
-    pub(super) fn lease(&self) -> Duration {
+    pub(super) fn lease_length(&self) -> Duration {
         if self.source.capabilities().extends_lease { LEASE } else { FIXED_LEASE }
     }
 
     /// Whether the dead letter was received, but its lease has ended.
     pub(super) fn has_lost(&self, id: &str) -> bool {
-        self.leased.lock().get(id).is_some_and(|leased| leased.lease.until <= self.now())
+        self.held.get(id).is_some_and(|held| held.delivery.has_expired())
     }
 
-    pub(super) async fn receive(&self, wait: Duration) -> Result<Vec<DeadLetter>, ReceiveError> {
+    pub(super) async fn receive(
+        &mut self,
+        wait: Duration,
+    ) -> Result<Vec<DeadLetter>, ReceiveError> {
         let max = self.source.capabilities().receive_batch.min(MAX_BATCH);
         let deliveries =
-            self.source.receive(ReceiveRequest { max, wait, lease: self.lease() }).await?;
+            self.source.receive(ReceiveRequest { max, wait, lease: self.lease_length() }).await?;
 
         let mut letters = Vec::new();
-        for (place, delivery) in deliveries.into_iter().enumerate() {
-            let leased = Leased { receipt: delivery.receipt.clone(), lease: delivery.lease, place };
-            let letter = self.identify(delivery).await;
-            self.leased.lock().insert(letter.entry.id.clone(), leased);
+        for mut delivery in deliveries {
+            // A pass may hold a whole queue, so the table must not keep the bodies.
+            let message = Arc::unwrap_or_clone(std::mem::take(&mut delivery.message));
+            let letter = self.identify(message, &delivery).await;
+
+            // If the broker delivers a message again, the new delivery replaces the old one.
+            let held = HeldMessage {
+                delivery: self.leases.insert(delivery),
+                sequence: self.next_sequence,
+            };
+            self.held.insert(letter.entry.id.clone(), held);
+            self.next_sequence += 1;
             letters.push(letter);
         }
         Ok(letters)
     }
 
-    async fn identify(&self, delivery: Delivery) -> DeadLetter {
-        let Delivery { message, undecodable, moved_from, position, .. } = delivery;
-        let (message, now) = (Arc::unwrap_or_clone(message), self.context.clock.wall());
+    /// Reads a message's rejection metadata, and gives it the id that it has in the index.
+    async fn identify(&self, message: Message, delivery: &Delivery) -> DeadLetter {
+        let (moved_from, now) = (delivery.moved_from.clone(), self.context.clock.wall());
         let mut letter = DeadLetter::received(self.destination, message, moved_from, now);
-        if let Some(error) = undecodable {
-            letter.entry.error = RejectionCause::Undecodable(error).to_string();
+        if let Some(error) = &delivery.undecodable {
+            letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
         }
 
-        // Hosts give their dead letters unique message ids, but other senders may not. One that the
-        // index knows keeps its id: it may be this host's, without room for metadata.
-        let may_share_id = position.is_some() && !is_dead_letter(&letter.message.headers);
+        // A delivery has a `position` if its broker lets senders choose message ids. Hosts choose
+        // unique ones, but other senders may not, so their messages are identified by all fields.
+        // A message counts as a host's if it has rejection metadata, or if the index knows it:
+        // the host may have had no room for the metadata.
+        let may_share_id = delivery.position.is_some() && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {
             letter.entry.id = letter.id_from_all_fields();
         }
@@ -129,126 +160,53 @@ impl<'a> Reader<'a> {
         stored.is_ok_and(|stored| stored != [Stored::Nothing])
     }
 
-    /// Extends the leases until it's dropped. If that fails, the broker delivers the message again,
-    /// which does no harm.
-    pub(super) async fn keep_leases(&self) -> Infallible {
-        loop {
-            sleep(EXTEND_INTERVAL).await;
-            let due = stream::iter(self.expiring());
-            due.for_each_concurrent(MAX_CONCURRENT_REQUESTS, |id| self.extend(id)).await;
-        }
-    }
-
-    /// The ids of the dead letters whose leases should be extended now.
-    fn expiring(&self) -> Vec<String> {
-        if !self.source.capabilities().extends_lease {
-            return Vec::new();
-        }
-
-        let now = self.now();
-        let is_due = |lease: Lease| lease.until > now && lease.left(now) < LEASE / 2;
-        let leased = self.leased.lock();
-        leased.iter().filter(|(_, it)| is_due(it.lease)).map(|(id, _)| id.clone()).collect()
-    }
-
-    async fn extend(&self, id: String) {
-        let Some(receipt) = self.leased.lock().get(&id).map(|it| it.receipt.clone()) else {
-            return;
-        };
-
-        let until = self.now().plus(LEASE);
-        if self.source.extend(receipt, LEASE).await.is_ok()
-            && let Some(leased) = self.leased.lock().get_mut(&id)
-        {
-            leased.lease.until = until;
-        }
-    }
-
-    /// Removes dead letters from the destination. Returns the errors by id.
-    pub(super) async fn remove(&self, ids: &[String]) -> HashMap<String, RemovalError> {
-        let (mut errors, mut ids_by_receipt) = (HashMap::new(), HashMap::new());
+    /// Removes dead letters from the destination. Returns the errors by id. A message whose removal
+    /// fails is still held.
+    pub(super) async fn remove(&mut self, ids: Vec<String>) -> HashMap<String, RemovalError> {
+        let mut errors = HashMap::new();
+        let (mut removable_ids, mut deliveries) = (Vec::new(), Vec::new());
         for id in ids {
-            match self.valid_receipt(id) {
-                Ok(receipt) => _ = ids_by_receipt.insert(receipt, id),
-                Err(error) => _ = errors.insert(id.clone(), error),
-            }
-        }
-
-        let receipts = ids_by_receipt.keys().cloned().collect();
-        for SettleError { settlement, failure, text } in self.settle(receipts, Action::Ack).await {
-            let error = match failure {
-                SettleFailure::Refused => RemovalError::Refused(text),
-                SettleFailure::Retry | SettleFailure::Gone => RemovalError::Unconfirmed(text),
-            };
-            if let Some(id) = ids_by_receipt.remove(&settlement.receipt) {
-                errors.insert(id.clone(), error);
-            }
-        }
-
-        for id in ids_by_receipt.into_values() {
-            self.leased.lock().remove(id);
-        }
-        errors
-    }
-
-    fn valid_receipt(&self, id: &str) -> Result<Receipt, RemovalError> {
-        match self.leased.lock().get(id) {
-            None => Err(RemovalError::Blocked),
-            // Some brokers confirm a removal after the lease has ended, but keep the message.
-            Some(leased) if leased.lease.until <= self.now() => Err(RemovalError::LeaseEnded),
-            Some(leased) => Ok(leased.receipt.clone()),
-        }
-    }
-
-    /// Releases the remaining messages, and closes the source. Returns whether no message is still
-    /// leased.
-    pub(super) async fn close(&self) -> bool {
-        let now = self.now();
-        let mut leased = Vec::from_iter(std::mem::take(&mut *self.leased.lock()).into_values());
-        leased.retain(|leased| leased.lease.until > now);
-        // Some brokers deliver messages in the order of their release.
-        leased.sort_by_key(|leased| (leased.lease.received, leased.place));
-
-        let receipts = leased.into_iter().map(|leased| leased.receipt).collect();
-        let errors = timeout(LEASE, self.settle(receipts, Action::Release(Duration::ZERO))).await;
-
-        self.source.close().await;
-        errors.is_ok_and(|errors| errors.iter().all(|error| error.failure == SettleFailure::Gone))
-    }
-
-    async fn settle(&self, receipts: Vec<Receipt>, action: Action) -> Vec<SettleError> {
-        let all: Vec<_> =
-            receipts.into_iter().map(|receipt| Settlement { receipt, action }).collect();
-        let batches = all.chunks(self.source.capabilities().settle_batch);
-
-        let requests: Vec<_> = batches.map(|batch| self.settle_batch(batch.to_vec())).collect();
-        stream::iter(requests).buffer_unordered(MAX_CONCURRENT_REQUESTS).concat().await
-    }
-
-    async fn settle_batch(&self, mut batch: Vec<Settlement>) -> Vec<SettleError> {
-        let mut errors = Vec::new();
-        for attempt in 1..=SETTLE_ATTEMPTS {
-            let results = self.source.settle(std::mem::take(&mut batch)).await;
-            for error in results.into_iter().filter_map(Result::err) {
-                if error.failure == SettleFailure::Retry && attempt < SETTLE_ATTEMPTS {
-                    batch.push(error.settlement);
-                } else if error.failure == SettleFailure::Refused && attempt > 1 {
-                    // An earlier attempt may have succeeded.
-                    errors.push(SettleError { failure: SettleFailure::Retry, ..error });
-                } else {
-                    errors.push(error);
+            match self.held.get(&id) {
+                None => {
+                    errors.insert(id, RemovalError::Blocked);
+                }
+                // Some brokers confirm a removal after the lease has ended, but keep the message.
+                Some(held) if held.delivery.has_expired() => {
+                    errors.insert(id, RemovalError::LeaseEnded);
+                }
+                Some(held) => {
+                    removable_ids.push(id);
+                    deliveries.push(&held.delivery);
                 }
             }
+        }
 
-            if batch.is_empty() {
-                break;
+        let results = self.leases.settle_all(&deliveries, Action::Ack).await;
+        for (id, result) in removable_ids.into_iter().zip(results) {
+            if let Err(unsettled) = result {
+                errors.insert(id, unsettled.into());
+            } else {
+                self.held.remove(&id);
             }
-            sleep(RETRY_PAUSE).await;
         }
         errors
     }
 
-    fn now(&self) -> Mono {
-        self.context.clock.mono()
+    /// Releases the held messages, and closes the source. Returns whether all their leases are over.
+    pub(super) async fn release_all(self) -> bool {
+        let mut held = Vec::from_iter(self.held.into_values());
+        held.retain(|held| !held.delivery.has_expired());
+        // Some brokers deliver messages in the order of their release.
+        held.sort_by_key(|held| held.sequence);
+
+        let deliveries: Vec<_> = held.iter().map(|held| &held.delivery).collect();
+        let release = self.leases.settle_all(&deliveries, Action::Release(Duration::ZERO));
+        let results = timeout(LEASE, release).await;
+
+        drop(held); // or the table would go on extending the leases whose release has failed
+        self.source.close().await;
+
+        let Ok(results) = results else { return false };
+        results.into_iter().filter_map(Result::err).all(|it| it.failure == SettleFailure::Gone)
     }
 }

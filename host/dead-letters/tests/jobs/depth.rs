@@ -10,7 +10,7 @@ use pumphouse_pump::SystemClock;
 use pumphouse_sqlite::SqliteIndex;
 use pumphouse_store::dead_letters::{DeadLetter, EntryState, Index};
 
-use crate::lease::any_lease;
+use crate::lock::any_lock;
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -21,8 +21,8 @@ async fn s_7_the_index_reports_what_the_broker_does_not() {
         let message = Message { id: hours.to_string(), ..Message::default() };
         DeadLetter::new("dead", message, Timestamp(clock.wall().0 - hours * 3_600_000))
     };
-    let entries = index.add(&any_lease(), None, [9, 5, 2].map(letter).to_vec()).await.unwrap();
-    index.set_state(&any_lease(), vec![entries[0].id.clone()], EntryState::Missing).await.unwrap();
+    let entries = index.add(&any_lock(), None, [9, 5, 2].map(letter).to_vec()).await.unwrap();
+    index.set_state(&any_lock(), vec![entries[0].id.clone()], EntryState::Missing).await.unwrap();
     let depths = IndexedDepths::new(index, Arc::new(clock));
 
     for (destination, (messages, oldest_age), expected) in [

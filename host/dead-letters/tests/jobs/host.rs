@@ -1,5 +1,6 @@
 //! A small host: the embedded broker, a real index, and the pump of the subscription `work`.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
@@ -8,12 +9,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
-    ReceiveRequest, SettleError, Settlement, Sink, Source, Version,
+    ReceiveRequest, SettleError, SettleFailure, Settlement, Sink, Source, Version,
 };
 use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::{
     CallReport, Clock, Count, DeadLetterResult, Delivery, Fault, LeaseBudget, Message, Outcome,
-    Outgoing, Policy, Reason, Receipt, RejectionCause, RejectionOrigin, to_dead_letter,
+    Outgoing, Policy, Reason, Receipt, RejectionCause, RejectionOrigin, TextError, to_dead_letter,
 };
 use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
@@ -26,7 +27,7 @@ use pumphouse_store::dead_letters::{
 };
 use tempfile::TempDir;
 
-use crate::lease::ExpiringState;
+use crate::lock::ExpiringLocks;
 
 pub(crate) struct Host {
     pub(crate) service: DeadLetterService,
@@ -34,7 +35,7 @@ pub(crate) struct Host {
     pub(crate) handler: TestHandler,
     pub(crate) index: Arc<dyn Index>,
     pub(crate) binding_states: Arc<dyn BindingStates>,
-    pub(crate) state: Arc<ExpiringState>,
+    pub(crate) state: Arc<ExpiringLocks>,
     /// Publishes to the destination, and records in the index.
     indexing_sink: Arc<IndexingSink>,
     clock: Arc<dyn Clock>,
@@ -96,8 +97,9 @@ impl Host {
             is_shared: false.into(),
             is_removed: false.into(),
             senders_choose_ids: false.into(),
+            traffic: Arc::default(),
         });
-        let state = Arc::new(ExpiringState::new(store.keys));
+        let state = Arc::new(ExpiringLocks::new(store.keys));
         let store = Store { keys: state.clone(), ..store };
         let service = DeadLetterService::new(&store, catalog.clone(), clock.clone());
         Self {
@@ -233,6 +235,7 @@ pub(crate) struct TestCatalog {
     pub(crate) is_removed: AtomicBool,
     /// Whether all messages in the destination have the same id.
     pub(crate) senders_choose_ids: AtomicBool,
+    pub(crate) traffic: Arc<Mutex<Traffic>>,
 }
 
 impl Catalog for TestCatalog {
@@ -249,11 +252,15 @@ impl Catalog for TestCatalog {
         }]
     }
 
-    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
-        let mut source = self.broker.source(name).unwrap();
-        if self.senders_choose_ids.load(SeqCst) {
-            source = Arc::new(SameIds(source));
-        }
+    fn open_reader<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, TextError>> {
+        let source: Arc<dyn Source> = Arc::new(TestSource {
+            inner: self.broker.source(name).unwrap(),
+            has_same_ids: self.senders_choose_ids.load(SeqCst),
+            traffic: self.traffic.clone(),
+        });
         Box::pin(async { Ok(source) })
     }
 
@@ -277,17 +284,33 @@ impl Catalog for TestCatalog {
         })
     }
 
-    fn open_publisher<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+    fn open_publisher<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, TextError>> {
         Box::pin(async { Ok(self.broker.sink(name).unwrap()) })
     }
 }
 
-/// Like a broker whose senders choose the ids, and always choose the same.
-struct SameIds(Arc<dyn Source>);
+/// What jobs exchange with the destination's broker.
+#[derive(Default)]
+pub(crate) struct Traffic {
+    pub(crate) received: Vec<Receipt>,
+    pub(crate) settled: Vec<Settlement>,
+    /// How the next requests to settle fail.
+    pub(crate) failures: VecDeque<SettleFailure>,
+}
 
-impl Source for SameIds {
+struct TestSource {
+    inner: Arc<dyn Source>,
+    /// Like a broker whose senders choose the ids, and always choose the same.
+    has_same_ids: bool,
+    traffic: Arc<Mutex<Traffic>>,
+}
+
+impl Source for TestSource {
     fn capabilities(&self) -> &Capabilities {
-        self.0.capabilities()
+        self.inner.capabilities()
     }
 
     fn receive(
@@ -295,8 +318,9 @@ impl Source for SameIds {
         request: ReceiveRequest,
     ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         Box::pin(async move {
-            let mut deliveries = self.0.receive(request).await?;
-            for delivery in &mut deliveries {
+            let mut deliveries = self.inner.receive(request).await?;
+            self.traffic.lock().received.extend(deliveries.iter().map(|it| it.receipt.clone()));
+            for delivery in deliveries.iter_mut().filter(|_| self.has_same_ids) {
                 let id = &mut Arc::make_mut(&mut delivery.message).id;
                 delivery.position = Some(std::mem::replace(id, "same".into()));
             }
@@ -305,15 +329,22 @@ impl Source for SameIds {
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
-        self.0.settle(batch)
+        let mut traffic = self.traffic.lock();
+        if let Some(failure) = traffic.failures.pop_front() {
+            let fail =
+                move |settlement| Err(SettleError { settlement, failure, text: "no".into() });
+            return Box::pin(async move { batch.into_iter().map(fail).collect() });
+        }
+        traffic.settled.extend(batch.clone());
+        self.inner.settle(batch)
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
-        self.0.extend(receipt, lease)
+        self.inner.extend(receipt, lease)
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        self.0.close()
+        self.inner.close()
     }
 }
 

@@ -4,7 +4,8 @@
 mod depth;
 mod handlers;
 mod host;
-mod lease;
+mod lock;
+mod settling;
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;

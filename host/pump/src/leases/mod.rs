@@ -14,9 +14,10 @@ mod settler;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt, stream};
 use pumphouse_contract::ports::{Action, Settlement, Source};
 use pumphouse_contract::{Clock, Delivery, Message};
+use tokio::task::coop::unconstrained;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -25,6 +26,9 @@ use self::keeper::{Entry, Keeper, QueueKey};
 use self::settler::SettleQueue;
 pub use self::settler::Unsettled;
 use crate::progress::Progress;
+
+/// The maximum number of concurrent requests of one [`LeaseTable::settle_all`].
+const MAX_CONCURRENT_BATCHES: usize = 16;
 
 /// The leases of the deliveries from one source.
 pub struct LeaseTable {
@@ -66,7 +70,41 @@ impl LeaseTable {
         LeasedDelivery { table: self.clone(), entry, queue_key }
     }
 
-    /// Makes all settlements fail that aren't sent yet, so that the source can be closed.
+    /// Settles many different deliveries, and returns the result of each. Unlike concurrent calls
+    /// of [`LeasedDelivery::settle`], it fills the batches and starts them in the given order.
+    pub async fn settle_all(
+        &self,
+        deliveries: &[&LeasedDelivery],
+        action: Action,
+    ) -> Vec<Result<(), Unsettled>> {
+        let batches = deliveries.chunks(self.keeper.source.capabilities().settle_batch);
+        let requests: Vec<_> = batches.map(|batch| self.settle_batch(batch, action)).collect();
+        stream::iter(requests).buffered(MAX_CONCURRENT_BATCHES).concat().await
+    }
+
+    async fn settle_batch(
+        &self,
+        batch: &[&LeasedDelivery],
+        action: Action,
+    ) -> Vec<Result<(), Unsettled>> {
+        let (mut locks, mut settlements) = (Vec::new(), Vec::new());
+        for LeasedDelivery { entry, .. } in batch {
+            // Tokio would interrupt this loop even if all locks are free, and so reorder the batches.
+            locks.push(unconstrained(entry.request_lock.lock()).await);
+            let receipt = entry.delivery.receipt.clone();
+            settlements.push((Settlement { receipt, action }, entry.lease_end()));
+        }
+
+        let results = self.settle_queue.settle_now(settlements).await;
+        for (delivery, result) in batch.iter().zip(&results) {
+            if result.is_ok() {
+                delivery.entry.give_up();
+            }
+        }
+        results
+    }
+
+    /// Makes all queued settlements fail that aren't sent yet, so that the source can be closed.
     pub fn stop_settling(&self) {
         self.settle_queue.stop();
     }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use pumphouse_contract::ports::{SettleError, SettleFailure, Settlement, Source};
 use pumphouse_contract::{Clock, Mono};
 use tokio::sync::mpsc::error::TrySendError;
@@ -46,6 +47,7 @@ struct Pending {
 /// Passes settlements to the task of the [`Settler`].
 pub(super) struct SettleQueue {
     sender: mpsc::Sender<Pending>,
+    settler: Arc<Settler>,
     task: JoinHandle<()>,
 }
 
@@ -58,7 +60,7 @@ impl SettleQueue {
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_QUEUED);
         let settler = Arc::new(Settler { source, clock, settings, progress });
-        Self { sender, task: tokio::spawn(settler.run(queue)) }
+        Self { sender, settler: settler.clone(), task: tokio::spawn(settler.run(queue)) }
     }
 
     pub(super) fn stop(&self) {
@@ -81,11 +83,33 @@ impl SettleQueue {
         }
         on_queued();
 
-        answer.await.unwrap_or_else(|_| {
-            let text = "the subscription stopped before it was settled".to_owned();
-            Err(Unsettled { failure: SettleFailure::Retry, text, was_retried: false })
-        })
+        wait_for_answer(answer).await
     }
+
+    /// Sends one batch immediately, without the queue. Each settlement comes with its lease's end.
+    pub(super) async fn settle_now(
+        &self,
+        settlements: Vec<(Settlement, Mono)>,
+    ) -> Vec<Result<(), Unsettled>> {
+        let (mut batch, mut answers) = (Vec::new(), Vec::new());
+        for (settlement, lease_end) in settlements {
+            let (done, answer) = oneshot::channel();
+            batch.push(Pending { settlement, lease_end, done });
+            answers.push(wait_for_answer(answer));
+        }
+
+        self.settler.settle(batch).await;
+        join_all(answers).await
+    }
+}
+
+async fn wait_for_answer(
+    answer: oneshot::Receiver<Result<(), Unsettled>>,
+) -> Result<(), Unsettled> {
+    answer.await.unwrap_or_else(|_| {
+        let text = "the subscription stopped before it was settled".to_owned();
+        Err(Unsettled { failure: SettleFailure::Retry, text, was_retried: false })
+    })
 }
 
 struct Settler {

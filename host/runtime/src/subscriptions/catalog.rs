@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_config::{RejectionDestination, Subscription};
 use pumphouse_contract::ports::{BoxFuture, Ordering, Sink, Source};
+use pumphouse_contract::{TextError, text_error};
 use pumphouse_dead_letters::{Catalog, DestinationInfo, Publishing, Target};
 
 use super::active::ActiveConfig;
@@ -28,11 +29,18 @@ impl Catalog for Registry {
         self.active().destinations.iter().map(describe).collect()
     }
 
-    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
+    fn open_reader<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, TextError>> {
         Box::pin(async move {
             let active = self.active();
-            let reader = &active.destinations.get(name).ok_or(REMOVED)?.reader;
-            active.connections.open_dead_letters(reader).await.map_err(|error| error.message)
+            let reader = &active.destinations.get(name).ok_or(TextError::new(REMOVED))?.reader;
+            active
+                .connections
+                .open_dead_letters(reader)
+                .await
+                .map_err(|it| TextError::new(it.message))
         })
     }
 
@@ -76,18 +84,21 @@ impl Catalog for Registry {
         })
     }
 
-    fn open_publisher<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+    fn open_publisher<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, TextError>> {
         Box::pin(async move {
             let active = self.active();
-            let source = &active.subscription(name).ok_or(REMOVED)?.source;
+            let source = &active.subscription(name).ok_or(TextError::new(REMOVED))?.source;
             let why = match active.connections.other_reader(source).await {
                 Ok(None) => {
-                    return active.connections.publisher(source).await.map_err(|it| it.to_string());
+                    return active.connections.publisher(source).await.map_err(TextError::new);
                 }
                 Ok(Some(other)) => format!("{other} reads it too"),
                 Err(error) => format!("its other readers are unknown: {error}"),
             };
-            Err(format!("can't publish to the topic, because {why}; use --via handler"))
+            Err(text_error!("can't publish to the topic, because {why}; use --via handler"))
         })
     }
 }

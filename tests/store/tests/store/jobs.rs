@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
-use pumphouse_contract::{DeadLetterResult, Outgoing};
+use pumphouse_contract::{DeadLetterResult, Outgoing, TextError};
 use pumphouse_dead_letters::{Catalog, DeadLetterService, DestinationInfo, Target};
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_pump::SystemClock;
@@ -41,7 +41,10 @@ impl Catalog for OneDestination {
         vec![DestinationInfo { name, subscriptions, reports_depth: true, ..Default::default() }]
     }
 
-    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
+    fn open_reader<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, TextError>> {
         Box::pin(async {
             self.is_open.subscribe().wait_for(|is_open| *is_open).await.unwrap();
             Ok(self.broker.source(name).unwrap())
@@ -60,7 +63,10 @@ impl Catalog for OneDestination {
         None
     }
 
-    fn open_publisher<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+    fn open_publisher<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, TextError>> {
         Box::pin(async { Ok(self.broker.sink(name).unwrap()) })
     }
 }

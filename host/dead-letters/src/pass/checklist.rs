@@ -1,30 +1,31 @@
-//! The bookkeeping of a pass, as a state machine without I/O or a clock.
+//! What a pass has seen, and what it still has to do. There is no I/O and no clock here.
 //!
-//! The pass reports what happens with the `add_` methods and [`PassState::finish`]. The other
+//! The pass reports what happens with the `add_` methods and [`Checklist::finish`]. The other
 //! methods say what to do next.
 //!
-//! ```text
-//! add_indexed ──► pending ─┬─► received ─┬─► Batch::ready ──► finish
-//!                          │             └─► remaining() ───► finish    must be sorted first
-//!                          ├─► blocked ────► remaining() ───► finish    can't be removed yet
-//!                          └─► missing() ───────────────────► finish
-//! ```
+//! A dead letter is *pending* while the pass looks for it or owes it a result. A selected one stops
+//! being pending in one of four ways:
 //!
-//! A selected dead letter that the index didn't know becomes pending when it's received.
+//! | the broker…                        | it appears in  | the pass…                             |
+//! |------------------------------------|----------------|---------------------------------------|
+//! | delivers it                        | `Batch::ready` | processes it immediately              |
+//! | delivers it, perhaps out of order  | `remaining()`  | sorts it, and processes it at the end |
+//! | blocks it behind a held message    | `remaining()`  | processes the index's copy at the end |
+//! | doesn't deliver it                 | `missing()`    | reports it as not found               |
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 
-use pumphouse_contract::{DeadLetterResult, Timestamp};
+use pumphouse_contract::DeadLetterResult;
 use pumphouse_store::dead_letters::{Entry, EntryState, Operation};
 
 use super::coverage::Coverage;
+use super::gap::{Gap, InitialDepth};
 use crate::selection::Selection;
 
-/// After a crash, at most this many dead letters of a destination are handled twice.
-const MAX_CONCURRENT: usize = 32;
+/// The most dead letters that run concurrently. After a crash, so many may be handled twice.
+const MAX_ROUND_SIZE: usize = 32;
 
-pub(super) struct PassState<'a> {
+pub(super) struct Checklist<'a> {
     selection: &'a Selection<'a>,
     /// The subscriptions that must get dead letters with the same key in order.
     ordered_subscriptions: HashSet<String>,
@@ -33,19 +34,21 @@ pub(super) struct PassState<'a> {
     pending: HashMap<String, Pending>,
     next_sequence: usize,
     failures: Failures,
+    /// Whether the broker can count the destination's messages.
+    reports_depth: bool,
+
+    // The other fields are the evidence for `gap`.
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
     has_kept_hidden: bool,
-    /// Whether the broker can count the destination's messages.
-    reports_depth: bool,
     /// Whether a discard has kept dead letters, because the index didn't list them.
     has_kept_unlisted: bool,
     /// Whether a waiting dead letter wasn't found.
     has_missing: bool,
     /// The ids of the matching dead letters that earlier jobs didn't find, until they're received.
-    still_missing: HashSet<String>,
+    missing_earlier: HashSet<String>,
     /// Whether the index had no room for a matching dead letter's entry.
-    has_unindexed: bool,
+    is_index_full: bool,
 }
 
 /// What a job must remember from one pass over a destination to the next.
@@ -53,7 +56,7 @@ pub(super) struct PassState<'a> {
 pub(super) struct Failures {
     /// The ids of the selected dead letters whose result isn't a success.
     ids: HashSet<String>,
-    /// The first dead letter of each group that failed or is missing.
+    /// The first dead letter of each ordering group that failed or is missing.
     first_of_group: HashMap<OrderingGroup, Entry>,
 }
 
@@ -74,7 +77,8 @@ struct OrderingGroup {
 pub(super) struct Received {
     /// With the state that the index has for it.
     pub(super) entry: Entry,
-    /// Whether the delivered message has a key. The entry may be that of the original.
+    /// Whether the message has an ordering key in the destination. The entry can't say, because it
+    /// may have the key that the message had in its source.
     pub(super) has_ordering_key: bool,
 }
 
@@ -94,56 +98,7 @@ pub(super) struct Batch {
     pub(super) is_progress: bool,
 }
 
-/// The broker's count of a destination, before the first receive.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum InitialDepth {
-    /// The broker can't count messages.
-    Unsupported,
-    /// The broker can count them, but didn't answer.
-    Unanswered,
-    Counted {
-        messages: u64,
-        at: Timestamp,
-    },
-}
-
-/// Why a destination may have selected dead letters that the pass hasn't processed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Gap {
-    DiskFull,
-    KeptHidden,
-    KeptUnlisted,
-    Missing,
-    NotCounted,
-    Blocked,
-    Leased,
-}
-
-impl fmt::Display for Gap {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::DiskFull => "the disk of host.state is too full to list them all",
-            Self::KeptHidden => {
-                "some were hidden behind the discarded ones, and were kept; --save discards those too"
-            }
-            Self::KeptUnlisted => {
-                "some were new to this host, and were kept, because an export may lack them; use --save, or repeat the command"
-            }
-            Self::Missing => {
-                "it did not deliver some that this host knows; repeat the command if another reader holds them, or else redrive or discard them with --missing"
-            }
-            Self::NotCounted => "its broker did not report their number; repeat the command",
-            Self::Blocked => {
-                "it delivers only the first of each ordering key until that is removed"
-            }
-            Self::Leased => {
-                "another host or program has leased or just removed some; repeat the command"
-            }
-        })
-    }
-}
-
-impl<'a> PassState<'a> {
+impl<'a> Checklist<'a> {
     pub(super) fn new(
         selection: &'a Selection,
         ordered_subscriptions: HashSet<String>,
@@ -160,8 +115,8 @@ impl<'a> PassState<'a> {
             reports_depth,
             has_kept_unlisted: false,
             has_missing: false,
-            still_missing: HashSet::new(),
-            has_unindexed: false,
+            missing_earlier: HashSet::new(),
+            is_index_full: false,
         }
     }
 
@@ -183,9 +138,11 @@ impl<'a> PassState<'a> {
     pub(super) fn add_indexed(&mut self, entry: Entry) -> bool {
         let is_missing = entry.state == EntryState::Missing;
         if is_missing && !self.is_index_only() {
+            // An earlier job has waited for it in vain, so this pass doesn't. But it may be a gap
+            // if the filter would match it in the destination, where its state would be `Waiting`.
             let waiting = Entry { state: EntryState::Waiting, ..entry };
             if self.selection.request.filter.matches(&waiting) {
-                self.still_missing.insert(waiting.id);
+                self.missing_earlier.insert(waiting.id);
             }
             return false;
         }
@@ -194,7 +151,7 @@ impl<'a> PassState<'a> {
         }
         self.coverage.add_indexed(&entry);
 
-        // A scan looks for every dead letter, and each pass removes what earlier ones have left.
+        // A scan looks for every dead letter, and every pass looks for leftovers.
         let is_selected = self.selects(&entry);
         if is_selected || self.selection.request.is_scan() || entry.state == EntryState::Resolved {
             self.add_pending(entry);
@@ -211,24 +168,28 @@ impl<'a> PassState<'a> {
     pub(super) fn add_received(&mut self, messages: Vec<Received>) -> Batch {
         let mut batch = Batch::default();
         for Received { entry, has_ordering_key } in messages {
-            if !self.coverage.add_received(&entry, has_ordering_key) {
+            let is_first_delivery = self.coverage.add_received(&entry, has_ordering_key);
+            if !is_first_delivery {
                 continue;
             }
-            self.still_missing.remove(&entry.id);
+            self.missing_earlier.remove(&entry.id);
             batch.read += 1;
-            batch.is_progress |= !self.selection.is_later(&entry);
+            batch.is_progress |= !self.selection.is_after_start(&entry);
 
             if entry.state != EntryState::Waiting && !self.selection.request.dry_run {
                 batch.leftovers.push(entry);
             } else if !self.selects(&entry) {
+                // If the pass was looking for it, finding it was all there was to do.
                 self.pending.remove(&entry.id);
-            } else if self.discards_by_filter() && self.coverage.was_hidden(&entry) {
+            } else if self.must_keep_hidden(&entry) {
                 self.has_kept_hidden = true;
             } else if self.must_keep_unlisted(&entry) {
                 self.has_kept_unlisted = true;
             } else {
-                batch.selected += usize::from(self.add_pending(entry.clone()));
-                // An unordered destination may deliver a later dead letter of a group first.
+                let is_new = self.add_pending(entry.clone());
+                batch.selected += usize::from(is_new);
+                // An unordered destination may deliver a later dead letter of a group first. So
+                // groups wait until all have arrived, and `remaining` sorts them.
                 if self.coverage.is_ordered || self.ordering_group(&entry).is_none() {
                     batch.ready.push(entry);
                 }
@@ -238,8 +199,8 @@ impl<'a> PassState<'a> {
     }
 
     /// Records that the index had no room for the entry of a matching dead letter.
-    pub(super) fn add_unindexed(&mut self) {
-        self.has_unindexed = true;
+    pub(super) fn set_index_full(&mut self) {
+        self.is_index_full = true;
     }
 
     /// Records that the broker has confirmed a removal.
@@ -258,12 +219,13 @@ impl<'a> PassState<'a> {
         if !result.is_success() {
             self.failures.ids.insert(entry.id.clone());
         }
-        // A duplicate's work is done, so the later ones can't overtake it.
-        let may_be_undone = matches!(
+        // Later dead letters of its group must wait if this one may still need its handler. A
+        // duplicate doesn't, and neither does one of which only the removal has failed.
+        let may_be_unhandled = matches!(
             result,
             DeadLetterResult::Failed | DeadLetterResult::Unknown | DeadLetterResult::NotFound
         );
-        if may_be_undone && let Some(group) = self.ordering_group(entry) {
+        if may_be_unhandled && let Some(group) = self.ordering_group(entry) {
             let first = self.failures.first_of_group.entry(group).or_insert_with(|| entry.clone());
             if entry.rejected_at < first.rejected_at {
                 first.clone_from(entry);
@@ -288,14 +250,14 @@ impl<'a> PassState<'a> {
 
     /// How many of the first dead letters in `queue` may run concurrently: one of each group, and
     /// no more than `max_calls` allows for each one's subscription. At least 1.
-    pub(super) fn count_concurrent(
+    pub(super) fn round_size(
         &self,
         queue: &[Entry],
         max_calls: impl Fn(&Entry) -> Option<usize>,
     ) -> usize {
         let mut groups = HashSet::new();
         let mut count = 0;
-        for entry in queue.iter().take(MAX_CONCURRENT) {
+        for entry in queue.iter().take(MAX_ROUND_SIZE) {
             let is_full = max_calls(entry).is_some_and(|max| count >= max);
             if is_full || self.ordering_group(entry).is_some_and(|group| !groups.insert(group)) {
                 break;
@@ -309,7 +271,8 @@ impl<'a> PassState<'a> {
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
         let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
-        // If the pass holds the failed one, it came earlier. Otherwise compare the times.
+        // A held one has had its turn before this one, whatever the hosts' clocks say. For any
+        // other, the times of the rejections are all that is known.
         let is_earlier = self.coverage.holds(&failed.id) || failed.rejected_at <= entry.rejected_at;
         is_earlier.then_some(&failed.id)
     }
@@ -329,7 +292,7 @@ impl<'a> PassState<'a> {
     /// when the missing ones are finished.
     pub(super) fn gap(&self, depth: InitialDepth, recount: Option<u64>) -> Option<Gap> {
         let request = self.selection.request;
-        if self.has_unindexed && request.is_scan() {
+        if self.is_index_full && request.is_scan() {
             return Some(Gap::DiskFull);
         }
         if request.filter.ids.is_some() {
@@ -344,48 +307,66 @@ impl<'a> PassState<'a> {
 
         match depth {
             InitialDepth::Unanswered => Some(Gap::NotCounted),
-            InitialDepth::Unsupported if self.may_hide_selected() => Some(Gap::Blocked),
-            // Other jobs report each missing dead letter as a result.
-            InitialDepth::Unsupported if self.has_missing && request.is_scan() => {
-                Some(Gap::Missing)
+            InitialDepth::Unsupported => self.gap_without_count(),
+            InitialDepth::Counted { .. } if self.needs_recount(depth) => {
+                self.gap_after_recount(recount)
             }
-            // Without a count, nothing shows that another reader has stopped holding them.
-            InitialDepth::Unsupported if !self.still_missing.is_empty() => Some(Gap::Missing),
-            InitialDepth::Unsupported => None,
-            InitialDepth::Counted { .. } => {
-                let is_explained = recount.is_some_and(|now| now <= self.coverage.count_now());
-                if is_explained || !self.needs_recount(depth) {
-                    None
-                } else if self.coverage.blocking().next().is_some() {
-                    Some(Gap::Blocked)
-                } else {
-                    Some(Gap::Leased)
-                }
-            }
+            InitialDepth::Counted { .. } => None,
+        }
+    }
+
+    /// If the broker can't count, the held messages and the index are the only evidence.
+    fn gap_without_count(&self) -> Option<Gap> {
+        if self.may_block_selected() {
+            return Some(Gap::Blocked);
+        }
+
+        // A dead letter that isn't found fails a redrive or a discard with its own result. But a
+        // scan has no results, and no job has any for those that earlier jobs didn't find.
+        let has_scan_missed = self.has_missing && self.selection.request.is_scan();
+        (has_scan_missed || !self.missing_earlier.is_empty()).then_some(Gap::Missing)
+    }
+
+    /// The first count was higher than what the pass has found. `recount` is the second one.
+    fn gap_after_recount(&self, recount: Option<u64>) -> Option<Gap> {
+        if recount.is_some_and(|messages| messages <= self.coverage.count_now()) {
+            None
+        } else if self.coverage.blocking().next().is_some() {
+            Some(Gap::Blocked)
+        } else {
+            Some(Gap::Leased)
         }
     }
 
     /// Whether selected dead letters may wait behind a held one. Ignores the unsuccessful ones,
     /// whose results already fail the job.
-    fn may_hide_selected(&self) -> bool {
+    fn may_block_selected(&self) -> bool {
         let until = self.selection.request.filter.until.unwrap_or(self.selection.started_at);
         let mut blocking = self.coverage.blocking();
         blocking
             .any(|(id, position)| position.rejected_at <= until && !self.failures.ids.contains(id))
     }
 
-    /// A dead letter that has failed stays in its destination, but gets no second attempt.
+    /// Whether the job must process this dead letter. One that has failed gets no second attempt,
+    /// although the job's next pass receives it again.
     fn selects(&self, entry: &Entry) -> bool {
         self.selection.includes(entry) && !self.failures.ids.contains(&entry.id)
     }
 
+    /// Whether the job discards whatever matches, as opposed to ids that the operator has listed.
     fn discards_by_filter(&self) -> bool {
         let request = self.selection.request;
         matches!(request.operation, Operation::Discard) && request.filter.ids.is_none()
     }
 
-    /// Without a count, an export succeeds even if another reader holds dead letters that the index
-    /// doesn't know. A discard that follows it must not remove those.
+    /// A discard must not remove a dead letter that no earlier dry run or export could show.
+    fn must_keep_hidden(&self, entry: &Entry) -> bool {
+        self.discards_by_filter() && self.coverage.was_hidden(entry)
+    }
+
+    /// Protects `export && discard`. If the broker can't count, the export doesn't notice messages
+    /// that another reader holds. It adds all that it saves to the index, so a dead letter that the
+    /// index didn't list may be unsaved.
     fn must_keep_unlisted(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()
@@ -396,7 +377,7 @@ impl<'a> PassState<'a> {
     /// `None` if the dead letter needs no order.
     fn ordering_group(&self, entry: &Entry) -> Option<OrderingGroup> {
         let key = entry.ordering_key.as_ref()?;
-        // `to` gets it if its own subscription was renamed.
+        // A redrive gives it to its own subscription, or to the one that `--to` names.
         let targets = [&entry.subscription, &self.selection.request.redrive()?.to];
 
         let is_ordered =
@@ -425,5 +406,5 @@ fn sorted<'a>(pending: impl Iterator<Item = &'a Pending>) -> Vec<Entry> {
 }
 
 #[cfg(test)]
-#[path = "state_tests.rs"]
+#[path = "checklist_tests.rs"]
 mod tests;

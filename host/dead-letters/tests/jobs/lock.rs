@@ -1,4 +1,4 @@
-//! A pass that loses its lease on the destination. `tests/store` has jobs on two hosts, and the
+//! A pass that loses its lock on the destination. `tests/store` has jobs on two hosts, and the
 //! index that refuses their writes.
 
 use std::sync::Arc;
@@ -18,32 +18,32 @@ use pumphouse_store::dead_letters::{EntryState, Operation, Redrive, Via};
 use crate::host::{Host, job};
 use crate::redrive;
 
-/// SQLite's index accepts any lease.
-pub(crate) fn any_lease() -> KeyLock {
+/// SQLite's index accepts any lock.
+pub(crate) fn any_lock() -> KeyLock {
     let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
     KeyLock::new(key, 0, || ())
 }
 
-/// The real store, whose leases are lost after a number of commits.
-pub(crate) struct ExpiringState {
+/// The real store, whose locks are lost after a number of commits.
+pub(crate) struct ExpiringLocks {
     inner: Arc<dyn KeyStore>,
     commits_left: AtomicUsize,
 }
 
-impl ExpiringState {
+impl ExpiringLocks {
     pub(crate) fn new(inner: Arc<dyn KeyStore>) -> Self {
         Self { inner, commits_left: usize::MAX.into() }
     }
 }
 
-impl KeyStore for ExpiringState {
+impl KeyStore for ExpiringLocks {
     fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
         self.inner.lock(key)
     }
 
-    fn commit<'a>(&'a self, lease: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
+    fn commit<'a>(&'a self, lock: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         match self.commits_left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)) {
-            Ok(_) => self.inner.commit(lease, change),
+            Ok(_) => self.inner.commit(lock, change),
             Err(_) => Box::pin(async { Ok(CommitResult::LockLost) }),
         }
     }
@@ -73,9 +73,9 @@ impl KeyStore for ExpiringState {
 /// destination, and the job's result.
 type Effects = (Option<EntryState>, u64, u64, Option<DeadLetterResult>);
 
-/// Runs a job for one dead letter repeatedly, and takes its lease one step later each time.
+/// Runs a job for one dead letter repeatedly, and takes its lock one step later each time.
 /// Returns the different effects.
-async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
+async fn effects_of_losing_the_lock(operation: Operation) -> Vec<Effects> {
     let mut effects = Vec::new();
     for commits in 0.. {
         let host = Host::start().await;
@@ -103,13 +103,13 @@ async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
 }
 
 #[tokio::test]
-async fn a_pass_that_has_lost_its_lease_calls_publishes_and_removes_nothing() {
+async fn a_pass_that_has_lost_its_lock_calls_publishes_and_removes_nothing() {
     let publish = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
 
     for (operation, redrives) in [(redrive(), 1), (publish, 1), (Operation::Discard, 0)] {
         let expected =
             [(Some(Waiting), 0, 1, Some(Failed)), (Some(Resolved), redrives, 1, Some(NotRemoved))];
-        assert_eq!(effects_of_losing_the_lease(operation).await, expected);
+        assert_eq!(effects_of_losing_the_lock(operation).await, expected);
     }
 }
 
@@ -118,7 +118,7 @@ async fn a_job_for_one_dead_letter_does_not_forget_the_leases_of_a_dead_host() {
     let host = Host::start().await;
     let entry = host.reject(None, "a").await;
     let mark_as_leased =
-        async || host.index.set_leased(&any_lease(), "dead".into(), true).await.unwrap();
+        async || host.index.set_leased(&any_lock(), "dead".into(), true).await.unwrap();
     mark_as_leased().await;
 
     host.results(job(redrive(), &[&entry])).await;

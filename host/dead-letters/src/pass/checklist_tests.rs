@@ -7,7 +7,7 @@
 use pumphouse_contract::DeadLetterResult::{
     Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Unknown,
 };
-use pumphouse_contract::Message;
+use pumphouse_contract::{Message, Timestamp};
 use pumphouse_store::dead_letters::{DeadLetter, Filter, JobRequest, Redrive};
 
 use super::*;
@@ -63,7 +63,7 @@ fn request(command: &str) -> JobRequest {
 }
 
 /// Runs `test` on a new pass over an ordered destination, for an ordered subscription.
-fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut PassState<'_>) -> T) -> T {
+fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut Checklist<'_>) -> T) -> T {
     let request = request(command);
     let selection = Selection {
         request: &request,
@@ -71,7 +71,7 @@ fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut PassState<'
         dated_ahead: HashSet::new(),
         known_ids: HashSet::new(),
     };
-    let mut pass = PassState::new(&selection, ["work".to_owned()].into(), true);
+    let mut pass = Checklist::new(&selection, ["work".to_owned()].into(), true);
     for entry in entries(indexed) {
         pass.add_indexed(entry);
     }
@@ -80,7 +80,7 @@ fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut PassState<'
     test(&mut pass)
 }
 
-fn receive(pass: &mut PassState<'_>, text: &str) -> Batch {
+fn receive(pass: &mut Checklist<'_>, text: &str) -> Batch {
     let received =
         |entry: Entry| Received { has_ordering_key: entry.ordering_key.is_some(), entry };
     pass.add_received(entries(text).into_iter().map(received).collect())
@@ -88,7 +88,7 @@ fn receive(pass: &mut PassState<'_>, text: &str) -> Batch {
 
 /// Receives dead letters one by one, and finishes those that are ready, as a pass does if nothing
 /// fails. Then finishes the missing ones.
-fn read_all(pass: &mut PassState<'_>, text: &str) {
+fn read_all(pass: &mut Checklist<'_>, text: &str) {
     for text in text.split_whitespace() {
         for entry in receive(pass, text).ready {
             if pass.selection.request.dry_run {
@@ -283,8 +283,7 @@ fn d_1_dead_letters_run_concurrently_within_the_limits_of_keys_and_calls() {
         ("discard", "k1 j2 k3 4", None, 4),
         ("redrive", &many, Some(100), 32),
     ] {
-        let count =
-            with_pass(command, "", |pass| pass.count_concurrent(&entries(queue), |_| max_calls));
+        let count = with_pass(command, "", |pass| pass.round_size(&entries(queue), |_| max_calls));
 
         assert_eq!(count, expected, "{command}: {queue}");
     }
@@ -378,7 +377,7 @@ fn a_failed_dead_letter_is_not_also_a_gap() {
 fn only_a_scan_fails_because_the_index_is_full() {
     for (command, expected) in [("scan", Some(Gap::DiskFull)), ("redrive", None)] {
         with_pass(command, "", |pass| {
-            pass.add_unindexed();
+            pass.set_index_full();
 
             assert_eq!(pass.gap(InitialDepth::Unsupported, None), expected);
         });

@@ -1,6 +1,6 @@
 //! Lets only one job read a destination, on any host. Two would hide messages from each other.
 //!
-//! Jobs take turns. A waiting job holds a lease on a second key, `next`. That lease shows the
+//! Jobs take turns. A waiting job holds a lock on a second key, `next`. That lock shows the
 //! reading job that another one waits, and keeps it from taking the destination back first.
 
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::context::JobResult;
 
-/// The delay between attempts to lease a destination that another job reads.
+/// The delay between attempts to lock a destination that another job reads.
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// An older answer proves nothing: the host may have been frozen while it waited.
 const MAX_ANSWER_AGE: Duration = Duration::from_secs(10);
@@ -22,23 +22,23 @@ const MAX_ANSWER_AGE: Duration = Duration::from_secs(10);
 const TURN: Duration = Duration::from_secs(5);
 
 /// The right to read a destination. It ends when it's dropped, or when its host dies.
-pub(crate) struct DestinationLease<'a> {
-    state: &'a dyn KeyStore,
-    lease: KeyLock,
+pub(crate) struct DestinationLock<'a> {
+    keys: &'a dyn KeyStore,
+    lock: KeyLock,
     /// The job that reads the destination next holds this key.
     next_key: Key,
     turn_ends_at: Mutex<Option<Instant>>,
 }
 
-impl<'a> DestinationLease<'a> {
+impl<'a> DestinationLock<'a> {
     /// Waits until no other job reads the destination.
-    pub(crate) async fn acquire(state: &'a dyn KeyStore, destination: &str) -> JobResult<Self> {
+    pub(crate) async fn acquire(keys: &'a dyn KeyStore, destination: &str) -> JobResult<Self> {
         let key = Key { kind: KeyKind::Destination, scope: "".into(), name: destination.into() };
         let next_key = Key { scope: "next".into(), ..key.clone() };
 
-        let _next_lease = wait_for_lease(state, &next_key).await?;
-        let lease = wait_for_lease(state, &key).await?;
-        Ok(Self { state, lease, next_key, turn_ends_at: Mutex::default() })
+        let _next_lock = wait_for_lock(keys, &next_key).await?;
+        let lock = wait_for_lock(keys, &key).await?;
+        Ok(Self { keys, lock, next_key, turn_ends_at: Mutex::default() })
     }
 
     /// Whether the job has used up its turn and another job waits. The turn starts at the first
@@ -51,12 +51,12 @@ impl<'a> DestinationLease<'a> {
         }
 
         *self.turn_ends_at.lock() = Some(now + TURN);
-        Ok(!matches!(self.state.lock(&self.next_key).await?, LockResult::Granted(_)))
+        Ok(!matches!(self.keys.lock(&self.next_key).await?, LockResult::Granted(_)))
     }
 
-    /// For writes to the index, which checks the lease itself.
-    pub(crate) fn key_lease(&self) -> &KeyLock {
-        &self.lease
+    /// For writes to the index, which checks the lock itself.
+    pub(crate) fn key_lock(&self) -> &KeyLock {
+        &self.lock
     }
 
     /// Fails if another job may have the destination by now. Call it before each call, publish and
@@ -64,7 +64,7 @@ impl<'a> DestinationLease<'a> {
     pub(crate) async fn confirm(&self) -> JobResult {
         loop {
             let asked_at = Instant::now();
-            if self.state.commit(&self.lease, Change::Renew).await? == CommitResult::LockLost {
+            if self.keys.commit(&self.lock, Change::Renew).await? == CommitResult::LockLost {
                 return Err(LOCK_LOST.into());
             }
             if asked_at.elapsed() < MAX_ANSWER_AGE {
@@ -74,10 +74,10 @@ impl<'a> DestinationLease<'a> {
     }
 }
 
-async fn wait_for_lease(state: &dyn KeyStore, key: &Key) -> JobResult<KeyLock> {
+async fn wait_for_lock(keys: &dyn KeyStore, key: &Key) -> JobResult<KeyLock> {
     loop {
-        if let LockResult::Granted(lease) = state.lock(key).await? {
-            return Ok(lease);
+        if let LockResult::Granted(lock) = keys.lock(key).await? {
+            return Ok(lock);
         }
         sleep(BUSY_PAUSE).await;
     }

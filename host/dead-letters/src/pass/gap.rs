@@ -1,0 +1,64 @@
+//! A *gap* is a reason to doubt that a pass has seen every selected dead letter. It fails the job,
+//! so that an incomplete export doesn't look complete.
+//!
+//! The best evidence is the destination's *depth*: the number of messages that its broker counts.
+
+use std::fmt;
+
+use pumphouse_contract::Timestamp;
+
+/// The broker's count of a destination, before the first receive.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum InitialDepth {
+    /// The broker can't count messages.
+    Unsupported,
+    /// The broker can count them, but didn't answer.
+    Unanswered,
+    Counted {
+        messages: u64,
+        at: Timestamp,
+    },
+}
+
+/// Why a destination may have selected dead letters that the pass hasn't processed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Gap {
+    /// The index had no room for some entries.
+    DiskFull,
+    /// A discard has kept some that appeared only after it had removed others.
+    KeptHidden,
+    /// A discard has kept some that the index didn't list at the start.
+    KeptUnlisted,
+    /// The index lists some that the broker didn't deliver.
+    Missing,
+    /// The broker didn't answer the request for the depth.
+    NotCounted,
+    /// Some may wait behind a held message with the same ordering key.
+    Blocked,
+    /// The broker counts more than it has delivered, although nothing blocks them.
+    Leased,
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::DiskFull => "the disk of host.state is too full to list them all",
+            Self::KeptHidden => {
+                "some were hidden behind the discarded ones, and were kept; --save discards those too"
+            }
+            Self::KeptUnlisted => {
+                "some were new to this host, and were kept, because an export may lack them; use --save, or repeat the command"
+            }
+            Self::Missing => {
+                "it did not deliver some that this host knows; repeat the command if another reader holds them, or else redrive or discard them with --missing"
+            }
+            Self::NotCounted => "its broker did not report their number; repeat the command",
+            Self::Blocked => {
+                "it delivers only the first of each ordering key until that is removed"
+            }
+            Self::Leased => {
+                "another host or program has leased or just removed some; repeat the command"
+            }
+        })
+    }
+}

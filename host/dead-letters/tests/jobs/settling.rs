@@ -1,0 +1,58 @@
+//! How a pass removes and releases messages.
+
+use pumphouse_contract::DeadLetterResult::{Handled, NotRemoved, Removed};
+use pumphouse_contract::ports::SettleFailure::{Gone, Refused, Retry};
+use pumphouse_store::dead_letters::Operation;
+
+use crate::host::{Host, job};
+use crate::lock::any_lock;
+use crate::redrive;
+
+#[tokio::test]
+async fn a_dead_letter_whose_removal_fails_is_released_and_not_redriven_again() {
+    for (failures, result, detail) in [
+        (vec![Retry, Retry], Handled, "by acme/work"),
+        (vec![Refused], NotRemoved, "still in its destination"),
+        (vec![Retry, Refused], NotRemoved, "it is unknown whether"),
+        (vec![Retry, Retry, Retry], NotRemoved, "it is unknown whether"),
+        (vec![Gone], NotRemoved, "it is unknown whether"),
+    ] {
+        let host = Host::start().await;
+        host.reject(None, "a").await;
+        host.catalog.traffic.lock().failures = failures.into();
+
+        let report = host.run(job(redrive(), &[])).await.results.remove(0);
+        assert!(report.result == result && report.detail.contains(detail), "{report:?}");
+
+        if result == NotRemoved {
+            assert_eq!(host.results(job(redrive(), &[])).await, [Removed]);
+        }
+        assert_eq!((host.depth("dead"), host.handler.calls().len()), (0, 1));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pass_releases_messages_in_the_order_of_their_arrival() {
+    let host = Host::start().await;
+    for number in 0..1_100 {
+        host.reject_elsewhere(None, &number.to_string()).await;
+    }
+
+    host.results(job(Operation::Scan, &[])).await;
+
+    let traffic = host.catalog.traffic.lock();
+    assert_eq!(traffic.received.len(), 1_100);
+    assert!(traffic.settled.iter().map(|it| &it.receipt).eq(&traffic.received));
+}
+
+#[tokio::test]
+async fn a_failed_release_tells_the_next_pass_to_wait_unless_the_lease_is_gone() {
+    for (failure, must_wait) in [(Refused, true), (Gone, false)] {
+        let host = Host::start().await;
+        host.reject(None, "a").await;
+        host.catalog.traffic.lock().failures.push_back(failure);
+
+        host.results(job(Operation::Scan, &[])).await;
+        assert_eq!(host.index.set_leased(&any_lock(), "dead".into(), true).await, Ok(must_wait));
+    }
+}
