@@ -94,7 +94,7 @@ impl Health {
     pub(crate) fn is_connected(&self) -> bool {
         let state = self.state();
         match state.condition {
-            Condition::Starting | Condition::Waiting => false,
+            Condition::Starting | Condition::Undeployed | Condition::Waiting => false,
             Condition::Running | Condition::Paused | Condition::Held | Condition::Stalled => {
                 state.outages.is_empty()
             }

@@ -199,7 +199,7 @@ function* subscriptionItems(subscription, handlers) {
 
   if (canResume(subscription)) {
     details.resume = subscription;
-  } else if (condition === "held" && undeployed) {
+  } else if (condition === "undeployed" && undeployed) {
     const who = isAllHandlers(subscription.handler) ? undeployed : "its handler";
     details.detail = `${who} has no version yet`;
     details.command = command("deploy", { handler: undeployed });

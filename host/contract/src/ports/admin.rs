@@ -21,6 +21,8 @@ pub enum Condition {
     Paused,
     /// The handler has asked for a hold: no call starts until it ends.
     Held,
+    /// None of its handlers has a version yet, so its messages wait for a deployment.
+    Undeployed,
     /// The broker answers, but no message has been removed for a minute although there are some.
     Stalled,
     /// The last receive failed or timed out.
@@ -40,6 +42,7 @@ impl Condition {
             Self::Running => "running",
             Self::Paused => "paused",
             Self::Held => "held",
+            Self::Undeployed => "undeployed",
             Self::Stalled => "stalled",
             Self::Waiting => "waiting",
             Self::Draining => "draining",
@@ -86,8 +89,10 @@ impl SubscriptionStatus {
     /// Whether the subscription makes progress, has nothing to do, or is paused on purpose.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
-        matches!(self.condition, Condition::Running | Condition::Paused | Condition::Held)
-            && self.problem.is_none()
+        matches!(
+            self.condition,
+            Condition::Running | Condition::Paused | Condition::Held | Condition::Undeployed
+        ) && self.problem.is_none()
     }
 }
 

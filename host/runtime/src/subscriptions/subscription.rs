@@ -230,7 +230,7 @@ impl SubscriptionState {
             Phase::Undeployed if self.is_paused.load(Ordering::Relaxed) => {
                 (Condition::Paused, None)
             }
-            Phase::Undeployed => (Condition::Held, None),
+            Phase::Undeployed => (Condition::Undeployed, None),
             Phase::Stopped => (Condition::Stopped, None),
         };
 

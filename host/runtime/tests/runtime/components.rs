@@ -308,6 +308,6 @@ async fn a_reload_never_keeps_a_file_for_a_handler_that_takes_uploads() {
     host.reload(&path).await.unwrap();
     assert_eq!(sandbox.list()[0].digest, "");
     let condition = || host.subscriptions().list()[0].condition.label();
-    eventually("the messages wait", || condition() == "held").await;
+    eventually("the messages wait", || condition() == "undeployed").await;
     host.stop().await;
 }

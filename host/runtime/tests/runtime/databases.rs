@@ -95,10 +95,11 @@ impl Fixture {
     }
 }
 
-/// No handler is deployed, so a subscription is held if nothing else is missing.
-async fn wait_until_all_are_held(host: &Host) {
-    let are_held = || host.subscriptions().list().iter().all(|it| it.condition.label() == "held");
-    eventually("all are held", are_held).await;
+/// No handler is deployed, so a subscription is undeployed if nothing else is missing.
+async fn wait_until_all_are_undeployed(host: &Host) {
+    let are_undeployed =
+        || host.subscriptions().list().iter().all(|it| it.condition.label() == "undeployed");
+    eventually("all are undeployed", are_undeployed).await;
 }
 
 async fn wait_until_only_the_ledger_waits(host: &Host, reason: &str) {
@@ -118,7 +119,7 @@ async fn only_the_subscriptions_of_a_handler_wait_for_its_database() {
     wait_until_only_the_ledger_waits(&host, "shop/ledger can't be used: secret file").await;
 
     fixture.write_url();
-    wait_until_all_are_held(&host).await;
+    wait_until_all_are_undeployed(&host).await;
     host.stop().await;
 }
 
@@ -135,11 +136,11 @@ async fn a_handler_has_one_pool_until_its_grant_changes() {
     let (fixture, pools) = (Fixture::new(), Arc::new(Pools::default()));
     fixture.write_url();
     let host = fixture.builder().databases(pools.clone()).start().await.unwrap();
-    wait_until_all_are_held(&host).await;
+    wait_until_all_are_undeployed(&host).await;
 
     fixture.configure(GRANT, 2);
     host.reload(&fixture.path()).await.unwrap();
-    wait_until_all_are_held(&host).await;
+    wait_until_all_are_undeployed(&host).await;
     assert_eq!(pools.are_open(), [true]);
 
     // This would stop subscriptions that work.
