@@ -1,11 +1,11 @@
 //! Checks whether a dead letter belongs to the tenant that its metadata names (D-3).
 
+use pumphouse_contract::TextError;
 use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter};
 use tokio::sync::OnceCell;
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, NO_ROOM};
-use crate::job::Unresolved;
 
 const UNKNOWN_OWNER: &str = "it may belong to another tenant; if not, select it by its id";
 
@@ -39,7 +39,7 @@ impl<'a> OwnerCheck<'a> {
         &self,
         filter: &Filter,
         entry: &Entry,
-    ) -> Result<(), Unresolved> {
+    ) -> Result<(), TextError> {
         // A group belongs to one handler.
         let owners = [&filter.subscription, &filter.handler, &filter.group];
         let is_by_owner = filter.ids.is_none() && owners.into_iter().any(Option::is_some);
@@ -47,9 +47,9 @@ impl<'a> OwnerCheck<'a> {
             return Ok(());
         }
 
-        let letter = self.context.letter(&entry.id).await.map_err(Unresolved::failed)?;
-        if self.is_unknown(&letter.ok_or_else(|| Unresolved::failed(NO_ROOM))?).await {
-            return Err(Unresolved::failed(UNKNOWN_OWNER));
+        let letter = self.context.letter(&entry.id).await.map_err(TextError::new)?;
+        if self.is_unknown(&letter.ok_or_else(|| TextError::new(NO_ROOM))?).await {
+            return Err(TextError::new(UNKNOWN_OWNER));
         }
         Ok(())
     }

@@ -123,7 +123,7 @@ async fn find_unknown_owners(
             if entry.destination == destination.name
                 && let Err(why) = owners.check_selection(filter, entry).await
             {
-                unknown.insert(entry.id.clone(), why);
+                unknown.insert(entry.id.clone(), why.to_string());
             }
         }
     }

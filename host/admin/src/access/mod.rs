@@ -23,7 +23,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
 use crate::access::caller::Caller;
-use crate::access::token_cache::{self, StoreUnavailable, TokenCache};
+use crate::access::token_cache::{StoreUnavailable, TokenCache};
 use crate::http::response::{ApiError, ApiResult};
 use crate::http::stages::{Client, StageTracker};
 use crate::http::ui;

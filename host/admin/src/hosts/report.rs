@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Ten
 use pumphouse_contract::routing::is_all_handlers;
 use serde::{Deserialize, Serialize};
 
-use crate::json::{BindingCounts, CanaryStatus, FailedWorker, LastError, WorkerReport, last_error};
+use crate::json::{BindingCounts, CanaryStatus, LastError, WorkerReport, last_error};
 
 /// A handler chooses the text of its errors, so it could make the report very large.
 const MAX_TEXT_BYTES: usize = 500;
@@ -281,6 +281,7 @@ fn truncate(text: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::FailedWorker;
 
     #[test]
     fn a_tenant_sees_only_its_own_failures_in_a_hosts_report() {

@@ -78,6 +78,14 @@ async fn readiness_is_one_word_and_ignores_what_tenants_break() {
 }
 
 #[tokio::test]
+async fn the_committed_description_is_the_one_that_is_served() {
+    let (_, served) = Admin::start().await.get_json("/openapi.json").await;
+    let committed: serde_json::Value =
+        include_str!("../../../../docs/openapi.json").parse().unwrap();
+    assert!(served == committed, "run the end-to-end test d_8 with PUMPHOUSE_WRITE_OPENAPI=1");
+}
+
+#[tokio::test]
 async fn every_operation_needs_the_token_except_the_health_checks_and_signing_in() {
     let admin = Admin::start().await;
     let (_, api) = admin.get_json("/openapi.json").await;

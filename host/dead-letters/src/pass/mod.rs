@@ -409,7 +409,8 @@ impl<'a> Pass<'a> {
         }
         // A discard must not hit another tenant's dead letter. A redrive has its own check.
         if self.redriver.is_none() && entry.state != EntryState::Resolved {
-            self.owners.check_selection(&self.job.request.filter, entry).await?;
+            let filter = &self.job.request.filter;
+            self.owners.check_selection(filter, entry).await.map_err(Unresolved::failed)?;
         }
 
         self.job.log_step(entry, "started");
