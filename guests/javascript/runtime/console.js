@@ -1,4 +1,4 @@
-// The global `console`, which writes to the host's log, and the text with which the host gets a handler's error.
+// The global `console`, which writes to the host's log, and the formatting of a handler's errors.
 import logging from "wasi:logging/logging@0.1.0-draft";
 
 import { addAdvice } from "./advice.js";
@@ -10,7 +10,7 @@ const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
 /** A message of up to this many characters comes before the error's place, and a longer one after it. */
 const MAX_SHORT_TEXT = 300;
-/** More than the host keeps of a text, so it decides where to cut. But less than it refuses in one call. */
+/** Above the length at which the host truncates a text, and below the size at which it refuses the call. */
 const MAX_LENGTH = 100_000;
 
 const forHost = (text) => text.slice(0, MAX_LENGTH).toWellFormed();
@@ -53,7 +53,7 @@ function describeWithoutCause(error) {
   return (isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack;
 }
 
-/** Turns any value into text. `parents` are the objects around it, by which we notice a cycle. */
+/** Turns any value into text. `parents` are the objects that contain it, for detecting cycles. */
 function inspect(value, parents = []) {
   // Strings aren't escaped. The host hides secrets in the log, and wouldn't recognize an escaped one.
   if (typeof value === "string") return parents.length === 0 ? value : `'${value}'`;

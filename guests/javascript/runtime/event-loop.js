@@ -24,8 +24,9 @@ let lastTimerId = 0;
 /** The host's pollables, each with the function to call when it's ready. */
 const watchers = new Map();
 /**
- * The requests that could use http/shortcut.js, which blocks. They wait here until the handler's code has nothing more
- * to run, because only then do we know whether blocking would delay anything. The loop calls their `start(mayBlock)`.
+ * Small POST requests that haven't started yet. http/shortcut.js can send them faster, but blocks the loop. So they
+ * wait here until the handler's code has nothing more to run. The loop then knows whether blocking would delay other
+ * work, and calls their `start(mayBlock)`.
  */
 export const unsentRequests = [];
 /**
@@ -41,8 +42,8 @@ let currentMessage = LOADING;
 export const isLoading = () => currentMessage === LOADING;
 
 /**
- * Guards publishing and SQL. Modules load once for many messages, so their effects would be committed or dropped with
- * whichever came first.
+ * Refuses publishing and SQL in a module's top-level code. That code runs during an instance's first message, so the
+ * outcome of that unrelated message would commit or drop its effects.
  */
 export function throwIfLoading(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
@@ -117,7 +118,10 @@ export const clearTimeout = (timer) => {
   found?.close();
 };
 
-/** A timer for a request's timeout. Nothing waits for it, but unlike other such timers, it ends with the message. */
+/**
+ * Starts the timer for a timeout. It doesn't count as unfinished work. `endMessage` keeps other timers with `unref()`,
+ * but removes this one, so that it can't fire during a later message.
+ */
 export function startTimeout(callback, delay) {
   const timer = setTimeout(callback, delay).unref();
   timer.isTimeout = true;
@@ -166,6 +170,7 @@ const breakDeadlock = () =>
   openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
 
 function sendNextRequest() {
+  // Unlike `hasTimers`, this includes timers with `unref()`. They may be timeouts, which can't fire while we block.
   const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);
   const mayBlock = unsentRequests.length === 1 && watchers.size === 0 && !hasOwnTimers;
   unsentRequests.shift().start(mayBlock);
@@ -186,11 +191,11 @@ function runNextEvent() {
   if (timers[0] === timer && timer.due <= now()) fire(timers.shift());
 }
 
-/** Blocks until a watched pollable is ready, or `alarm`, which is an optional one for a timer. */
+/** Blocks until a pollable is ready, and runs the callbacks. `alarm` is an optional pollable that limits the wait. */
 function poll(alarm) {
   const pollables = [...watchers.keys()];
   if (alarm) pollables.push(alarm);
-  // The indexes of those that are ready.
+  // The indexes of the ready pollables. For a single one, `block` does the same as `io.poll` without passing lists.
   let ready = [0];
   if (pollables.length === 1) pollables[0].block();
   else ready = io.poll(pollables);
@@ -221,7 +226,10 @@ export function startLoading() {
   currentMessage = LOADING;
 }
 
-/** Nothing runs between calls. So this fires the timers that became due, or the handler could see expired cache entries. */
+/**
+ * Fires the timers that became due between calls, when nothing runs. Otherwise the handler could see cache entries that
+ * a timer should have removed.
+ */
 export function startMessage() {
   currentMessage = ++messageCount;
   if (timers.length > 0) {

@@ -25,8 +25,11 @@ export function callLambda(handler, wait) {
     const value = wait(returned);
     answer ??= { value };
   } else {
-    // As on Lambda, we wait until all work is done, even after the callback. An error or the context's flag ends that.
+    // As on Lambda, we wait until all work is done, even after the callback. We stop early if the callback gets an
+    // error, or if it was called and `callbackWaitsForEmptyEventLoop` is false.
     runUntil(() => {
+      // The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers,
+      // so without the second check we would acknowledge the message before its work has run.
       if (!answer) return isIdle() && !hasModuleTimers();
       return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
@@ -98,6 +101,7 @@ function createContext(callback) {
     callback(error, value);
   };
   context.succeed = (value) => context.done(null, value);
+  // Without a default error, `fail()` would count as success.
   context.fail = (error) => context.done(error ?? "handled");
   return context;
 }

@@ -17,10 +17,11 @@ let bundle;
 /** A function for each library, which loads it at its first call. */
 let loaders;
 /** The names of the globals from before any library was loaded. */
-let ownGlobals;
+let baseGlobals;
 
 /** The `require` of the handler and the libraries. `name` is a library's file, or one of Node's modules. */
 export function require(name) {
+  // Not `unloadLibraries`: the handler's code is already running, and would lose its globals too.
   if (snapshot.isOutdated) forgetLoaded();
   if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
 
@@ -35,9 +36,9 @@ Object.assign(require, {
   },
 });
 
-/** Forgets all loaded libraries, and the globals that they have added. */
+/** Forgets all loaded libraries, and deletes their globals, where a reloaded library would find its old state. */
 export function unloadLibraries() {
-  for (const name of Reflect.ownKeys(globalThis)) if (!ownGlobals.has(name)) Reflect.deleteProperty(globalThis, name);
+  for (const name of Reflect.ownKeys(globalThis)) if (!baseGlobals.has(name)) Reflect.deleteProperty(globalThis, name);
   forgetLoaded();
 }
 
@@ -50,7 +51,7 @@ function forgetLoaded() {
 /** Runs during the build. Leaves those libraries loaded that all instances can share. */
 export function preloadLibraries(libraries) {
   bundle = libraries;
-  ownGlobals = new Set(Reflect.ownKeys(globalThis));
+  baseGlobals = new Set(Reflect.ownKeys(globalThis));
   const restoreDate = watchDate();
 
   unloadLibraries();
@@ -59,7 +60,7 @@ export function preloadLibraries(libraries) {
     const failed = [...names].find((name) => !preload(name));
     if (!failed) break;
 
-    // It may have left modules half loaded that it shares with the others, so they start again without it.
+    // The failed library may have left a shared dependency half loaded. So we start over without that library.
     names.delete(failed);
     unloadLibraries();
   }
@@ -98,9 +99,9 @@ function watchDate() {
       throwIfBuilding();
       return original();
     },
-    construct(_, values, kind) {
+    construct(_, values, newTarget) {
       if (values.length === 0) throwIfBuilding();
-      return Reflect.construct(original, values, kind);
+      return Reflect.construct(original, values, newTarget);
     },
   });
 

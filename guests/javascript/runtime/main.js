@@ -20,7 +20,7 @@
 //
 // Imports from "wasi:…" and "pumphouse:…" call the host, as ../wit/javascript.wit declares. In all files:
 //
-// - If such a function fails, it throws an error with the host's value in `payload`. Errors without one are our own.
+// - If such a function fails, it throws an error with the host's value in `payload`. Our own errors have no `payload`.
 // - A value with several cases, such as an outcome, is `{ tag, val }`. A number of 64 bits is a BigInt.
 // - A string for the host goes through `toWellFormed()`, because UTF-8 can't express half of a surrogate pair.
 // - A handle refers to an object in the host. We must drop it, with `[Symbol.dispose]()`, to free that object.
@@ -30,8 +30,8 @@
 // - QuickJS is an interpreter, so every call and every new object costs time. That is why code that runs for each
 //   message has loops with an index, checks for empty lists first, and keeps its last result.
 // - `require("./file.js")` inside a function delays loading that file until it is needed.
-// - A `let` before a class, set in its `static` block, is a function with access to private fields. Unlike a method,
-//   it is invisible to handlers.
+// - Some functions need a class's private fields, but must not be methods, which handlers could call. We declare them
+//   with `let` before the class, and define them in its `static` block.
 import "./globals.js";
 
 import { startProcess } from "../node/process.js";
@@ -114,7 +114,8 @@ function load() {
   const isFirstTry = snapshot.isBuilding;
   snapshot.isBuilding = false;
   const variables = startProcess();
-  // The libraries are unusable if an earlier try has left state in them, or if they have missed one of the variables.
+  // Reload the libraries if an earlier try may have left state in them. Also reload them if they read a variable during
+  // the build, when it was undefined, and this instance has a value for it.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
   startLoading();
 
@@ -132,13 +133,14 @@ function load() {
   }
   if (typeof handler !== "function") throw new TypeError(`the export "${name}" isn't a function`);
 
-  // `handle(message)` is our own form. Every other function is taken for Lambda's.
+  // An export named `handle` uses our API. An export with any other name is a Lambda function.
   if (name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
+  // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an SQS event.
   return () => callOrUnload(handler);
 }
 
 /**
- * Calls a function for Lambda. If it fails with unfinished work, the next message loads the modules again.
+ * Calls a Lambda function. If it fails with unfinished work, the next message loads the modules again.
  *
  * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
  * The promise then stays pending forever. The next call runs `token.then(work)` and has nothing left to wait for, which

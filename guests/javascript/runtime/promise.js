@@ -128,7 +128,8 @@ export class Promise {
       const state = promise.#state;
       const value = promise.#value;
       if (state === PENDING) {
-        // So far, there is no waiting task, one, or an array of them.
+        // While the promise is pending, `value` holds the waiting tasks: none, one (it has `run`), or an array. Most
+        // promises have only one, which saves creating the array.
         if (value === undefined) promise.#value = task;
         else if (value.run) promise.#value = [value, task];
         else value.push(task);

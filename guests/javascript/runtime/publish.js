@@ -1,4 +1,4 @@
-// Adds a message to those that leave when the handler answers `ack`.
+// Implements `publish`. The host buffers the message, and sends it when the handler answers `ack`.
 import host from "pumphouse:handler/publisher@1.0.0";
 
 import { throwIfLoading } from "./event-loop.js";

@@ -32,7 +32,7 @@ export function random() {
   return ((words[used++] >>> 11) * 2 ** 32 + words[used++]) / 2 ** 53;
 }
 
-/** Each message for Lambda needs one, and making several together is faster. */
+/** Unused UUIDs. Each call of a Lambda function needs one, and generating them in batches is faster. */
 const uuids = [];
 
 export function randomUUID() {

@@ -49,7 +49,7 @@ function findPlace({ files, rows }, line, column) {
     else high = middle;
   }
 
-  // The row before that one covers the position, unless the position comes before the first row of its line.
+  // Use the last row at or before the position. If that row is for an earlier line, use this line's first row.
   const row = [low - 1, low].find((row) => cell(row, LINE) === line);
   const file = files[cell(row, SOURCE_FILE)];
   return file && !/^(<stdin>|external[:-])/.test(file) && `${file}:${cell(row, SOURCE_LINE)}`;

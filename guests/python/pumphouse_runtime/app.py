@@ -22,7 +22,7 @@ MAX_DELAY_MILLISECONDS = 2**64 - 1
 class IncomingHandler(wit_world.exports.IncomingHandler):
     """The host calls `handle` for each message. componentize-py finds this class and the next by their names."""
 
-    #: The content of `ENTRY_FILE`. The first message sets it, and `function`.
+    #: The content of `ENTRY_FILE`, and the handler's function. Both are loaded for the first message.
     entry = None
     function = None
 
@@ -86,7 +86,7 @@ def start_instance() -> dict:
 def load(module: str, name: str):
     """Imports the handler, and returns a function that takes a message.
 
-    `handle(message)` is our own form. Every other function is taken for Lambda's `handler(event, context)`.
+    `handle(message)` uses our API. A function with another name, or with two required arguments, is a Lambda function.
     """
     if name != "handle":
         logging.root.setLevel(logging.WARNING)  # as on Lambda

@@ -12,7 +12,7 @@ def preload(services: list[str]):
     if "botocore" not in sys.modules:
         return
 
-    # Whatever fails here, the handler loads itself if it needs it.
+    # Preloading is only for speed. If it fails, botocore loads the descriptions in the instance.
     with contextlib.suppress(Exception):
         import boto3
 

@@ -34,7 +34,7 @@ class LambdaContext:
 
 
 def needs_context(function) -> bool:
-    """Whether the function requires two arguments, `event` and `context`. Some for Lambda are named `handle`, too."""
+    """Whether the function requires `event` and `context`. This detects a Lambda function that is named `handle`."""
     if not isinstance(function, types.FunctionType):
         return False
     return function.__code__.co_argcount - len(function.__defaults__ or ()) == 2
@@ -56,7 +56,7 @@ def adapt(function):
 
 
 def to_outcome(result) -> Outcome:
-    """Lambda takes almost any result for success. We also check that the work has run, because an ack is final."""
+    """Lambda treats almost any result as success. We also check that the work has run, because an ack is final."""
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
@@ -77,7 +77,7 @@ def to_outcome(result) -> Outcome:
 
 
 def check_convertible(value):
-    """Gets each value that `json` can't convert, and raises unless Lambda can.
+    """`json.dumps` calls this for a value that it can't convert. Raises unless Lambda accepts the value's type.
 
     Such a value may be an error that was returned, or work that hasn't run. It must not count as success.
     """

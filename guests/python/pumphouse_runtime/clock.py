@@ -14,8 +14,8 @@ from types import BuiltinFunctionType
 
 from . import imports
 
-#: The functions of `time` that read the clock. `strftime` doesn't if its second argument is a time, but
-#: `sys.monitoring` shows only the first.
+#: The functions of `time` that read the clock. `strftime` reads it only without a second argument. But `sys.monitoring`
+#: shows only the first argument, so we count every call.
 FUNCTIONS = {"clock_gettime", "clock_gettime_ns", "strftime", "time", "time_ns"}
 #: These read the clock unless they get a time.
 CONVERSIONS = {"asctime", "ctime", "gmtime", "localtime"}

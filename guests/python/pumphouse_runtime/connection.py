@@ -87,6 +87,7 @@ class Connection:
             self.exchange.send_and_close()
             self.exchange = None
 
+    # Like a real socket, it closes when it is garbage collected. Otherwise its handles would stay until the call ends.
     __del__ = close
 
     def _fail(self, error: OSError):
@@ -144,8 +145,8 @@ class Connection:
         self._is_chunked = "transfer-encoding" in by_name
         # What is missing of the body, or of its current chunk.
         self._bytes_to_send = 0 if self._is_chunked else int(by_name.get("content-length", 0))
-        # With `Expect`, a library waits for permission to send the body. The server never sees that header, so we give
-        # it.
+        # With `Expect`, a library waits for "100 Continue" before it sends the body. We don't forward that header, so
+        # we must answer in place of the server.
         self.received = b"HTTP/1.1 100 Continue\r\n\r\n" if "expect" in by_name else b""
 
         authority = self._authority(by_name.get("host"))
@@ -156,13 +157,14 @@ class Connection:
     def _authority(self, header: bytes | None) -> str:
         """Returns the server as a URL names it: `example.com` or `[::1]:8080`.
 
-        The host sends that as the header Host. If the library's `header` differs, it would be silently ignored.
+        The request's Host header always gets this value. If the library has set a different `header`, we raise an error
+        instead of silently ignoring it.
         """
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        with_port = f"{host}:{self._port}"
-        authority = host if self._port == (443 if self.scheme == "https" else 80) else with_port
+        hostname = f"[{self.host}]" if ":" in self.host else self.host
+        with_port = f"{hostname}:{self._port}"
+        authority = hostname if self._port == (443 if self.scheme == "https" else 80) else with_port
 
-        if header is not None and header.decode("latin-1").lower().rstrip(".") not in (host, with_port):
+        if header is not None and header.decode("latin-1").lower().rstrip(".") not in (hostname, with_port):
             raise unsupported(f"the header Host must name the server of the URL, {authority}")
         return authority
 

@@ -5,9 +5,10 @@ the caller uses `wait` and tries again.
 
 Some handlers send a request and don't want its response. Two rules keep such a request from getting lost:
 
-- A read timeout must prove that the request was sent, because these handlers set a tiny one and ignore the error. Only
-  the host knows when it has sent a request, so the host must measure the timeout, and needs it when the request starts.
-  But we learn it only when the library reads. So a *short* request is held back until then.
+- Such a handler sets a tiny read timeout, ignores the error, and assumes that the request was sent. So the timer must
+  not start before that is true. Only the host knows that moment, so the host runs the timer. It needs the timeout when
+  the request starts, but we learn it only when the library reads. So we hold a request back until then, if it is
+  *short*: its body is complete, and has at most `MAX_SHORT_BODY` bytes.
 - A library may never read. Its request is then *unread*, and may still be held back. We send it when the library closes
   the connection or waits for another request, and at the latest before the call ends. If that fails, the call fails.
 """
@@ -25,10 +26,10 @@ READ_BYTES = 64 * 1024
 #: Keeps a timeout within the 64 bits that the host has for nanoseconds.
 MAX_SECONDS = 10**9
 
-#: The largest body of a short request. A connection takes this much in one write. So if the host's timer for the
-#: response expires, all of it was sent.
+#: The largest body of a short request. The host can write this much to its socket in one step. A larger upload could
+#: stall halfway and cause a read timeout, although the server doesn't have the whole request.
 MAX_SHORT_BODY = 16 * 1024
-#: In seconds.
+#: In seconds. A tiny timeout could round to zero, and the host would give up before it has sent the request.
 MIN_READ_TIMEOUT = 0.001
 #: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
 UNREAD_TIMEOUT = 0.25
@@ -61,7 +62,7 @@ class Exchange:
     #: The part of the request's body that the host hasn't taken yet.
     _unsent = b""
 
-    #: Whether the library takes the request as sent, but hasn't asked for the response.
+    #: Whether the library has written the whole request, but hasn't asked for the response.
     _is_unread = False
     #: Whether the host measures the time until the response.
     _has_read_timeout = False
@@ -156,7 +157,7 @@ class Exchange:
         if self not in _open:
             raise ConnectionAbortedError(errno.ECONNABORTED, "the request was closed, or its message was answered")
 
-        # A short body is complete before the request starts, so that both leave in one packet.
+        # We write the body before we start the request, so that the headers and a short body leave in one packet.
         if self._output:
             self._write()
         if self._request:
@@ -245,7 +246,7 @@ class Exchange:
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
     # A handler may write several requests before it reads a response. If we still held the others back, they would run
-    # one after another.
+    # one after another. We copy `_open`, because the garbage collector may close a `Connection` while we iterate.
     for other in [other for other in _open.copy() if other._is_unread and other._request]:
         try:
             other.flush()
@@ -269,6 +270,7 @@ def send_unread():
     """Sends the unread requests before the call ends. Raises if one has failed, so that the message isn't acknowledged.
     """
     while _open:
+        # Closing removes the exchange from `_open`, so a `for` loop over the set would raise.
         next(iter(_open)).send_and_close()
     if _unseen_errors:
         raise _unseen_errors[0]

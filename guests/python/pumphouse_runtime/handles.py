@@ -1,8 +1,8 @@
 """Makes the host's handles cheaper. This is only for speed: a request needs about a dozen.
 
 componentize-py gives each handle a `weakref.finalize`, so that the garbage collector drops it. We can't rely on that:
-the collector would do it too late, and in an order that the host refuses. So exchange.py drops every handle itself, and
-we let componentize-py create a simpler object instead.
+the collector would drop handles too late, and in an order that the host refuses. So exchange.py drops every handle
+itself, and we let componentize-py create a simpler object instead.
 """
 
 import functools

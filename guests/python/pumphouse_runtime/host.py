@@ -17,8 +17,8 @@ class Host:
     """Becomes `pumphouse._host` in an instance. In a project's tests, that is a `_TestHost`."""
 
     is_test = False
-    #: False while the handler is imported. Publishing and SQL are refused then: an import happens once for many
-    #: messages, so its effects would be committed or dropped with whichever came first.
+    #: False while the handler is imported. Publishing and SQL are refused then: the import runs during an instance's
+    #: first message, so the outcome of that unrelated message would commit or drop its effects.
     is_in_call = False
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None

@@ -18,6 +18,7 @@ from importlib.machinery import PathFinder
 
 from . import LIBRARIES, STANDARD_LIBRARY
 
+#: Limits how far `explain_native` follows an exception's causes, because they can form a cycle.
 MAX_CAUSES = 10
 
 
@@ -118,6 +119,7 @@ def is_in_project(name: str) -> bool:
 def restore(name: str):
     """Puts a library's saved modules back into `sys.modules`, with those of its dependencies."""
     for member in with_dependencies(name):
+        # `name` is already in `sys.modules`, but only as the empty module that Python has created for this import.
         if member == name or member not in sys.modules:
             sys.modules.update(packages[member].modules)
 
@@ -147,10 +149,11 @@ def running_packages() -> list[Package]:
         is_in_library = frame.f_code.co_filename.startswith(f"{LIBRARIES}/")
         if is_in_library:
             running.append(packages[frame.f_globals.get("__name__", "").partition(".")[0]])
-        # Top-level code. Code from `exec`, whose file is `<string>`, has that name too, but isn't a module.
+        # Python names a module's top-level code `<module>`. We skip code from `exec`, which is also named `<module>`,
+        # but has the file name `<string>`.
         if frame.f_code.co_name == "<module>" and not frame.f_code.co_filename.startswith("<"):
-            # If the module isn't a library's, it is standard or ours. Neither counts: the standard library reads only
-            # Python's own variables, and we keep nothing that our calls return.
+            # We record nothing if the module belongs to the standard library or to this runtime. The standard library
+            # reads only Python's own variables, and the runtime doesn't keep the results of its calls.
             return running if is_in_library else []
         frame = frame.f_back
     return []

@@ -1,4 +1,6 @@
-"""Changes that libraries need in a handler. `imports.Finder` calls each function with its module, after importing that.
+"""Changes that libraries need in a handler.
+
+When `imports.Finder` has imported a module in `BY_MODULE`, it passes the module to the function listed there.
 """
 
 import asyncio

@@ -19,7 +19,7 @@ from . import LIBRARIES, imports
 #: instances would draw the same numbers.
 generators: list[random.Random] = []
 
-#: Each of them with its first state, and the libraries that were running. Only the build needs this.
+#: For `find_used_generators`: each generator, its state right after seeding, and the libraries that created it.
 seedings: list[tuple[random.Random, tuple, list[imports.Package]]] = []
 
 is_recording = False
@@ -44,7 +44,7 @@ class Environment(type(os.environ)):
 
 
 class Replacement:
-    """Replaces a function during the build, and calls the original afterwards.
+    """A function that calls `during_build` while we record, and `original` once the recording has ended.
 
     Putting the original back isn't enough: after `from time import monotonic`, a library keeps the replacement.
     """
@@ -83,7 +83,8 @@ class ImportWatcher:
         for package in imports.running_packages() or calling_package():
             package.dependencies.add(name)
 
-        # A change before the import is the importer's. A change during the import is that of `name`.
+        # If the state changed before this import, the importing library drew numbers. If it changes during the import,
+        # the library `name` did.
         if self.has_random_changed():
             imports.depend_on_instance()
         try:
@@ -100,7 +101,8 @@ class ImportWatcher:
 def calling_package() -> list[imports.Package]:
     """Returns the innermost library on the stack, if any.
 
-    `running_packages` is empty if the runtime calls a library, as aws.py does. What that imports is still a dependency.
+    `running_packages` is empty if the runtime calls a library's function, as aws.py does. The function may import more
+    packages. We must record those as dependencies, or an instance would restore the library without them.
     """
     frame = sys._getframe()
     while frame and not frame.f_code.co_filename.startswith(f"{LIBRARIES}/"):
@@ -141,6 +143,7 @@ def recording():
     changes = [(owner, name, Replacement(getattr(owner, name), function)) for owner, name, function in functions]
     changes += [(random.Random, "seed", seed), (os.environ, "__class__", Environment)]
 
+    # componentize-py sets variables such as PYTHONHOME. `imports.can_use_snapshot` assumes that libraries saw none.
     os.environ.clear()
     with contextlib.ExitStack() as undo:
         for owner, name, replacement in changes:

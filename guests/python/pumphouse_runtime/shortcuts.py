@@ -1,8 +1,8 @@
 """Lets HTTP clients, mostly the library `requests`, skip work whose result is already known.
 
-Without these changes, everything works, but each request takes more processor time. Each handles the usual case, and
-leaves the others to the original code. `imports.Finder` calls a function with its module of `BY_MODULE`, after
-importing that.
+Without these changes, everything works, but each request takes more processor time. Each change handles the usual case,
+and leaves the others to the original code. When `imports.Finder` has imported a module in `BY_MODULE`, it passes the
+module to the function listed there.
 """
 
 import functools
@@ -73,7 +73,7 @@ def skip_absent_cookies(cookies):
 
 
 def list_headers_directly(structures):
-    """requests copies its headers several times, and looks up each name although it has stored the pairs."""
+    """`requests` copies its headers several times with `items()`, which looks up every name. This skips the lookups."""
     # Its `_store` has the pair of name and value for each lowercase name.
     header_class = structures.CaseInsensitiveDict
 

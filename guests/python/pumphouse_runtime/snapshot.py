@@ -32,7 +32,8 @@ def prepare():
     with open(f"{BUILD}/request.json") as file:
         request = json.load(file)
 
-    # An instance doesn't have the runtime's files. If the handler needs `pumphouse.sql`, it is among the libraries.
+    # An instance doesn't have the runtime's folder, so `import pumphouse.sql` would fail there. ../builder/sql.py
+    # copies that package to the libraries' folder, and this makes Python look for it there.
     pumphouse.__path__ = [f"{LIBRARIES}/pumphouse"]
 
     install_stand_ins(request["native_modules"])
@@ -64,6 +65,7 @@ def prepare():
     # visits, so each instance would get a copy of most pages. `freeze` keeps it away from the objects that exist now.
     gc.collect()
     gc.freeze()
+    # Must come last: it replaces `weakref.finalize`, and no library may get the replacement.
     handles.install()
 
 
@@ -71,6 +73,7 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["ssl"] = tls
     # Otherwise printing a string that isn't valid Unicode would raise.
     sys.stdout.reconfigure(errors="backslashreplace")
+    # Otherwise `gettempdir` would search for a folder by writing test files, and the build has no /tmp.
     tempfile.tempdir = "/tmp"
     # `expanduser` tries to import `pwd`, which doesn't exist here. With None, that fails without searching the files.
     sys.modules["pwd"] = None

@@ -161,7 +161,7 @@ def peek(file: socket.SocketIO, _size: int) -> bytes:
 
 
 def is_called_by_http_client() -> bool:
-    # Skips this function, our function that asks, and helpers such as `socket.create_connection`.
+    # Skips this function, its caller in this file, and helpers such as `socket.create_connection`.
     frame = sys._getframe(2)
     while frame.f_globals is vars(socket):
         frame = frame.f_back

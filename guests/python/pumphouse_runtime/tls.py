@@ -51,7 +51,7 @@ class SSLCertVerificationError(SSLError, ValueError):
 
 CertificateError = SSLCertVerificationError
 
-# Libraries name these, but never get one.
+# Libraries import these classes, so they must exist. We never raise or create them.
 SSLEOFError, SSLSyscallError, SSLWantReadError, SSLWantWriteError, SSLZeroReturnError = (
     type(f"SSL{name}Error", (SSLError,), {}) for name in ["EOF", "Syscall", "WantRead", "WantWrite", "ZeroReturn"]
 )

@@ -41,7 +41,10 @@ export function write(tag, ...parts) {
 export const withoutLeadingZeros = (bytes) =>
   bytes.subarray(bytes.findIndex((byte, at) => byte !== 0 || at === bytes.length - 1));
 
-/** Writes a sequence of numbers that aren't negative. One whose first bit is set gets a zero byte, or it would be. */
+/**
+ * Writes a sequence of unsigned numbers. DER reads the first bit as the sign, so a number with that bit set gets a
+ * leading zero byte.
+ */
 export function writeNumbers(numbers) {
   return write(
     SEQUENCE,

@@ -7,7 +7,7 @@ import { MAX_NATIVE_BYTES, concat } from "../text.js";
 
 const NAMES = ["md5", "sha1", "sha256", "sha384", "sha512"];
 
-/** Returns the host's name for one such as "SHA-256" or "RSA-SHA256". */
+/** Returns the host's name for an algorithm such as "SHA-256" or "RSA-SHA256". */
 export function hashName(algorithm) {
   const name = NAMES.includes(algorithm)
     ? algorithm
@@ -21,8 +21,8 @@ export function hashName(algorithm) {
 }
 
 /**
- * Collects its input. Most is short, and then needs only one call to the host, in `digest`. Longer input goes to a
- * hasher in the host, piece by piece.
+ * Buffers its input, so that short input needs only one call to the host, in `digest`. Longer input goes to a hasher in
+ * the host, piece by piece.
  */
 export class Hasher {
   #parts = [];

@@ -64,7 +64,7 @@ export class KeyObject {
     }
 
     this.asymmetricKeyType = curve ? "ec" : "rsa";
-    // The length of `n` in bits, without the leading zeros of its first byte. `clz32` counts 24 more than a byte has.
+    // The length of `n` in bits, without leading zeros. `clz32` pads the first byte to 32 bits, which adds 24 zeros.
     this.asymmetricKeyDetails = curve
       ? { namedCurve: CURVES[curve].name }
       : { modulusLength: numbers.n.length * 8 - (Math.clz32(numbers.n[0]) - 24) };

@@ -190,7 +190,7 @@ export class Response extends Body {
       throw new RangeError("the status must be between 200 and 599");
 
     this.ok = status >= 200 && status < 300;
-    // wasi:http doesn't pass on the server's text.
+    // wasi:http doesn't pass on the server's status text.
     this.statusText = (isReceived ? STATUS_CODES[status] : options?.statusText) ?? "";
     this.type = isReceived ? "basic" : "default";
     this.url = isReceived ? options.url : "";

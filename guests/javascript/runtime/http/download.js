@@ -73,7 +73,7 @@ export class Download {
       this.#unread -= this.#chunks[0].length;
       stream.enqueue(this.#chunks.shift());
     };
-    // With this mark, the stream doesn't read ahead in addition to us.
+    // This class already reads ahead. `highWaterMark: 0` keeps the stream from buffering even more.
     return new ReadableStream({ pull, cancel: () => this.#exchange?.close() }, { highWaterMark: 0 });
   }
 }

@@ -147,7 +147,8 @@ export class Exchange {
     try {
       step.call(this);
     } catch (error) {
-      // An error without a reason has the property `payload` too, but it is undefined.
+      // Rethrows errors that aren't from the host. Setters such as `setMethod` fail with `payload: undefined`, so we
+      // must also check whether the property exists.
       if (error?.payload === undefined && !Object.hasOwn(Object(error), "payload")) throw error;
       this.close();
       this.#listener.onError(networkError(error.payload, this.#request));
@@ -213,7 +214,7 @@ export class Exchange {
     if (this.#isEnded && this.#output) this.#closeOutput(true);
   }
 
-  /** Without `isComplete`, the host aborts the body, so that the server can't take a part for the whole. */
+  /** Without `isComplete`, the host aborts the upload, so that the server doesn't accept a truncated body. */
   #closeOutput(isComplete) {
     const body = this.#body;
     drop(this.#writable);

@@ -39,8 +39,8 @@ export const checkValue = rememberLast((name, value) => {
 });
 
 /**
- * The host sends the URL's name and port as the header `host`, so a handler's own may only repeat them. Some clients
- * omit the port, which doesn't make it another server.
+ * The host takes the header `host` from the URL. If the handler sets that header, it must name the same server. The
+ * port is optional, because some clients omit it.
  */
 export function checkHost(value, protocol, authority) {
   const [given, own] = [value.toLowerCase(), authority.toLowerCase()];

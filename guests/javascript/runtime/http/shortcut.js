@@ -11,8 +11,8 @@ import { rememberLast } from "./headers.js";
 const MAX_BODY_BYTES = 64 * 1024;
 
 /**
- * Other headers need exchange.js. It removes those about the connection, and sends Latin-1, where this would send
- * UTF-8.
+ * Whether the shortcut can send this header. Two kinds need exchange.js: connection headers, which it removes, and
+ * values that aren't ASCII, which it sends as Latin-1. The shortcut would send them as UTF-8.
  */
 const fitsHeader = rememberLast((name, value) => !CONNECTION_HEADERS.has(name) && !/[\x80-\xff]/.test(value));
 

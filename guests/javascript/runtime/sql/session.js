@@ -30,7 +30,7 @@ class Session {
   #owner;
   /** The other clients' actions, oldest first. */
   #waiting = [];
-  /** Set if two tasks have mixed their transactions, or a rollback failed. The call must not be committed then. */
+  /** The error of a BEGIN inside a transaction, or of a failed rollback. After either, the call must not commit. */
   #failure;
 
   constructor() {

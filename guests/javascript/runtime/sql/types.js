@@ -89,7 +89,7 @@ function parseDate(text) {
   // In seconds. The zone has hours, and perhaps minutes and seconds.
   const offset = zone.split(":").reduce((sum, part, at) => sum + part * 60 ** (2 - at), 0) * (sign === "-" ? -1 : 1);
 
-  // Date.UTC would take the years up to 99 for 1900 and later.
+  // Date.UTC would read the years 0 to 99 as 1900 to 1999.
   const date = new Date(0);
   date.setUTCFullYear(isBC ? 1 - year : year, month - 1, day);
   date.setUTCHours(hour, minute, second - offset, fraction.padEnd(3, "0").slice(0, 3));
