@@ -105,7 +105,7 @@ impl Deployer {
 
             let (handler, versions) = (candidate.handler.name(), &services.store.versions);
             let entry = match versions
-                .change_within(
+                .change(
                     candidate.quota.as_ref(),
                     handler,
                     candidate.expected,

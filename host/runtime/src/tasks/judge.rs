@@ -72,7 +72,7 @@ fn explain(counts: &CanaryCounts) -> String {
 async fn end_canary(services: &Services, handler: &str, number: u64, change: VersionChange) {
     let author = Author { token: AUTHOR.to_owned(), description: AUTHOR.to_owned() };
 
-    match services.store.versions.change(handler, number, change, &author.token).await {
+    match services.store.versions.change(None, handler, number, change, &author.token).await {
         Ok(entry) => log_change(handler, &entry, &author),
         Err(ChangeError::Conflict) => {} // another host or a user came first
         Err(error) => tracing::warn!(handler, %error, "canary not ended; trying again"),

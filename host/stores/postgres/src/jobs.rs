@@ -65,14 +65,10 @@ pub(crate) const PURGE: &str = "
     SELECT count(*) AS deleted FROM results";
 
 pub(crate) struct PostgresJobs {
-    database: Database,
+    pub(crate) database: Database,
 }
 
 impl PostgresJobs {
-    pub(crate) fn new(database: Database) -> Self {
-        Self { database }
-    }
-
     fn read_status(&self, row: &Row) -> Result<JobStatus> {
         let status: Vec<u8> = self.database.get(row, "status")?;
         serde_json::from_slice(&status).map_err(|it| self.invalid(&it))

@@ -103,7 +103,7 @@ pub async fn open(
     tokio::spawn(purge::run(Arc::downgrade(&database)));
     // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
     let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
-    let jobs = PostgresJobs::new(pool(JOB_CONNECTIONS));
+    let jobs = PostgresJobs { database: pool(JOB_CONNECTIONS) };
     let codes = PostgresSignInCodes(pool(SIGN_IN_CONNECTIONS));
     let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs, codes));
     let for_bindings = pool(BINDING_STATE_CONNECTIONS).reporting_to(&database);
@@ -114,12 +114,15 @@ pub async fn open(
         keys: Arc::new(keys),
         binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
-        values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
-        logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),
-        timeline: Arc::new(PostgresTimeline::new(
-            pool(TIMELINE_CONNECTIONS),
-            pool(TIMELINE_CONNECTIONS),
-        )),
+        values: Arc::new(PostgresValues { database: pool(VALUE_CONNECTIONS) }),
+        logs: Arc::new(PostgresLogs {
+            writer: pool(LOG_CONNECTIONS),
+            reader: pool(LOG_CONNECTIONS),
+        }),
+        timeline: Arc::new(PostgresTimeline {
+            writer: pool(TIMELINE_CONNECTIONS),
+            reader: pool(TIMELINE_CONNECTIONS),
+        }),
         versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),

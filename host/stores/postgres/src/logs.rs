@@ -46,15 +46,11 @@ const ERASE_TENANT: &str = "
 
 /// Has two pools, so that readers can't make the host drop lines.
 pub(crate) struct PostgresLogs {
-    writer: Database,
-    reader: Database,
+    pub(crate) writer: Database,
+    pub(crate) reader: Database,
 }
 
 impl PostgresLogs {
-    pub(crate) fn new(writer: Database, reader: Database) -> Self {
-        Self { writer, reader }
-    }
-
     fn read_line(&self, row: &Row) -> Result<StoredLine> {
         Ok(StoredLine {
             number: self.reader.get::<i64>(row, "number")?.unsigned_abs(),

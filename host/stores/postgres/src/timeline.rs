@@ -68,15 +68,11 @@ const SELECT_DEPLOYMENTS: &str = "
 
 /// Has two pools, so that slow reads can't delay writes until the host drops rows.
 pub(crate) struct PostgresTimeline {
-    writer: Database,
-    reader: Database,
+    pub(crate) writer: Database,
+    pub(crate) reader: Database,
 }
 
 impl PostgresTimeline {
-    pub(crate) fn new(writer: Database, reader: Database) -> Self {
-        Self { writer, reader }
-    }
-
     fn read_sum(&self, row: &Row) -> Result<MinuteRow> {
         let count = |column| self.reader.get(row, column).map(i64::unsigned_abs);
         let depth = |column| -> Result<_> {

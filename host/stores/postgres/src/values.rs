@@ -22,14 +22,10 @@ const WRITE: &str = "
     RETURNING 1";
 
 pub(crate) struct PostgresValues {
-    database: Database,
+    pub(crate) database: Database,
 }
 
 impl PostgresValues {
-    pub(crate) fn new(database: Database) -> Self {
-        Self { database }
-    }
-
     fn read_revision(&self, row: &Row) -> Result<(String, i64)> {
         Ok((self.database.get(row, "handler")?, self.database.get(row, "revision")?))
     }

@@ -5,21 +5,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, KeyStore, LockResult, StoreError,
 };
 use pumphouse_store::Store;
-use pumphouse_store::dead_letters::Index;
+use pumphouse_store::dead_letters::{Index, StoredLetter, stored_size};
 use pumphouse_store::pauses::Pauses;
 use pumphouse_store::tokens::Tokens;
 use pumphouse_store::versions::Versions;
-use rusqlite::{Connection, Row, params};
+use rusqlite::{Connection, Row};
+use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
-use crate::dead_letters::{self, Export};
+use crate::dead_letters::{self, read_entry, read_letter};
 use crate::error::{describe, failure};
-use crate::keys::binding_states;
+use crate::keys::binding_states::{SavedState, read_saved};
 use crate::keys::database::{DATABASE_FILE, Database};
 use crate::pauses::{self, PauseFiles};
 use crate::tenants::{self, TenantDatabase};
@@ -46,29 +46,53 @@ const FILES: [&str; 12] = [
     DATABASE_FILE,
 ];
 
-/// A table whose rows become changes in the shared store.
-#[derive(Clone, Copy)]
-struct Table {
-    kind: KeyKind,
-    /// Selects the scope, the name and a number of the rows after a given scope and name.
-    next_page: &'static str,
-    to_change: fn(u64) -> Change,
+/// A page ends after this many rows, or when their messages have this many bytes.
+const MAX_PAGE_ROWS: usize = 500;
+const MAX_PAGE_BYTES: i64 = 4 << 20;
+
+/// How to read all rows of a table.
+struct Table<T> {
+    select: &'static str,
+    read: fn(&Row<'_>) -> rusqlite::Result<T>,
+    message_bytes: fn(&T) -> i64,
 }
 
-const MARKS: Table = Table {
-    kind: KeyKind::Deduplication,
-    next_page: "
+const MARKS: Table<(Key, Change)> = Table {
+    select: "
         SELECT scope, key, until - unixepoch() * 1000 AS milliseconds FROM marks
-        WHERE (scope, key) > (?, ?) AND milliseconds > 0 ORDER BY scope, key LIMIT 1000",
-    to_change: |milliseconds| Change::Mark(Duration::from_millis(milliseconds)),
+        WHERE milliseconds > 0",
+    read: |row| {
+        let ttl = Duration::from_millis(row.get::<_, i64>("milliseconds")?.unsigned_abs());
+        Ok((read_key(row, KeyKind::Deduplication)?, Change::Mark(ttl)))
+    },
+    message_bytes: |_| 0,
 };
 
-const UNFINISHED_CALLS: Table = Table {
-    kind: KeyKind::Suspect,
-    next_page: "
-        SELECT scope, key, count FROM unfinished_calls
-        WHERE (scope, key) > (?, ?) ORDER BY scope, key LIMIT 1000",
-    to_change: |calls| Change::UnfinishedCalls(calls.try_into().unwrap_or(u32::MAX)),
+const UNFINISHED_CALLS: Table<(Key, Change)> = Table {
+    select: "SELECT scope, key, count FROM unfinished_calls",
+    read: |row| Ok((read_key(row, KeyKind::Suspect)?, Change::UnfinishedCalls(row.get("count")?))),
+    message_bytes: |_| 0,
+};
+
+const BINDING_STATES: Table<SavedState> = Table {
+    select: "
+        SELECT *, due - CAST(round(unixepoch('subsec') * 1000) AS INT) AS due_in
+        FROM binding_states WHERE until > unixepoch() * 1000",
+    read: read_saved,
+    message_bytes: |_| 0,
+};
+
+const DEAD_LETTERS: Table<StoredLetter> = Table {
+    select: "
+        SELECT *, size IS NOT NULL AS has_message FROM entries LEFT JOIN messages USING (sequence)
+        ORDER BY sequence",
+    read: |row| {
+        if row.get("has_message")? {
+            return Ok(read_letter(row)?.into());
+        }
+        Ok(StoredLetter { entry: read_entry(row)?, message: None, is_own: false })
+    },
+    message_bytes: |letter| letter.message.as_ref().map_or(0, stored_size),
 };
 
 /// Adds everything in the store in `directory` to `shared`, and then moves its files into a
@@ -85,9 +109,7 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError>
 
     copy_pauses(directory, &*shared.pauses).await?;
     copy_tenants(directory, shared).await?;
-    let marks = copy_table(&path, MARKS, &*shared.keys).await?;
-    copy_table(&path, UNFINISHED_CALLS, &*shared.keys).await?;
-    copy_binding_states(&path, &*shared.binding_states).await?;
+    let marks = copy_keys(&path, shared).await?;
     let dead_letters =
         copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
 
@@ -141,37 +163,24 @@ async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), 
     Ok(())
 }
 
-/// Returns the number of rows.
-async fn copy_table(path: &Path, table: Table, shared: &dyn KeyStore) -> Result<usize, StoreError> {
-    let mut connection = connect(path)?;
-    let mut last = Key { kind: table.kind, scope: "".into(), name: String::new() };
-    let mut rows = 0;
+/// Copies the tables of the main database. Returns the number of marks.
+async fn copy_keys(path: &Path, shared: &Store) -> Result<usize, StoreError> {
+    let commit = |page: Vec<(Key, Change)>| async move {
+        try_join_all(page.iter().map(|(key, change)| copy_row(key, *change, &*shared.keys))).await
+    };
+    let save = |page: Vec<SavedState>| async move {
+        let states = &shared.binding_states;
+        try_join_all(page.iter().map(|it| states.save(&it.key, &it.handler, it.state))).await
+    };
 
-    loop {
-        let page;
-        (page, connection) = read(path, connection, move |it| read_page(it, table, &last)).await?;
-
-        try_join_all(page.iter().map(|(key, change)| copy_row(key, *change, shared))).await?;
-        rows += page.len();
-        match page.last() {
-            Some((key, _)) => last = key.clone(),
-            None => return Ok(rows),
-        }
-    }
+    let marks = MARKS.copy(path, connect(path)?, commit).await?;
+    UNFINISHED_CALLS.copy(path, connect(path)?, commit).await?;
+    BINDING_STATES.copy(path, connect(path)?, save).await?;
+    Ok(marks)
 }
 
-fn read_page(
-    connection: &Connection,
-    table: Table,
-    after: &Key,
-) -> rusqlite::Result<Vec<(Key, Change)>> {
-    let read_row = |row: &Row<'_>| {
-        let (scope, name, number): (String, String, i64) = row.try_into()?;
-        let key = Key { kind: table.kind, scope: scope.into(), name };
-        Ok((key, (table.to_change)(number.unsigned_abs())))
-    };
-    let mut statement = connection.prepare_cached(table.next_page)?;
-    statement.query_map(params![&*after.scope, after.name], read_row)?.collect()
+fn read_key(row: &Row<'_>, kind: KeyKind) -> rusqlite::Result<Key> {
+    Ok(Key { kind, scope: row.get("scope")?, name: row.get("key")? })
 }
 
 /// Skips a key that stays busy, because another host is handling its message.
@@ -193,42 +202,13 @@ async fn copy_row(key: &Key, mut change: Change, shared: &dyn KeyStore) -> Resul
     Ok(())
 }
 
-async fn copy_binding_states(path: &Path, shared: &dyn BindingStates) -> Result<(), StoreError> {
-    let mut connection = connect(path)?;
-    let mut last = None;
-
-    loop {
-        let mut page;
-        (page, connection) =
-            read(path, connection, |it| binding_states::next_page(it, last)).await?;
-
-        try_join_all(page.iter().map(|it| shared.save(&it.key, &it.handler, it.state))).await?;
-        last = page.pop();
-        if last.is_none() {
-            return Ok(());
-        }
-    }
-}
-
 /// Returns the number of entries.
 async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StoreError> {
     if !path.exists() {
         return Ok(0);
     }
     let file = dead_letters::open_file(path).map_err(|error| failure(path, describe(&error)))?;
-    let mut export = Export::new(file);
-    let mut entries = 0;
-
-    loop {
-        let page;
-        (page, export) = read(path, export, Export::next_page).await?;
-
-        if page.is_empty() {
-            return Ok(entries);
-        }
-        entries += page.len();
-        shared.import(page).await?;
-    }
+    DEAD_LETTERS.copy(path, file, |page| shared.import(page)).await
 }
 
 fn connect(path: &Path) -> Result<Connection, StoreError> {
@@ -236,15 +216,45 @@ fn connect(path: &Path) -> Result<Connection, StoreError> {
     Ok(database.connection)
 }
 
-/// Runs `query` on a thread that may block, and returns `source` with the result.
-async fn read<S: Send + 'static, T: Send + 'static>(
-    path: &Path,
-    mut source: S,
-    query: impl FnOnce(&mut S) -> rusqlite::Result<T> + Send + 'static,
-) -> Result<(T, S), StoreError> {
-    let task = spawn_blocking(move || query(&mut source).map(|result| (result, source)));
-    let result = task.await.map_err(|error| failure(path, error.to_string()))?;
-    result.map_err(|error| failure(path, describe(&error)))
+impl<T: Send + 'static> Table<T> {
+    /// Reads on a thread that may block, and passes each page to `write`. Returns the number of rows.
+    async fn copy<R, F: Future<Output = Result<R, StoreError>>>(
+        self,
+        path: &Path,
+        file: Connection,
+        write: impl Fn(Vec<T>) -> F,
+    ) -> Result<usize, StoreError> {
+        let (sender, mut pages) = mpsc::channel(1);
+        let reader = spawn_blocking(move || self.send_pages(&file, &sender));
+
+        let mut rows = 0;
+        while let Some(page) = pages.recv().await {
+            rows += page.len();
+            write(page).await?;
+        }
+
+        let result = reader.await.map_err(|error| failure(path, error.to_string()))?;
+        result.map(|()| rows).map_err(|error| failure(path, describe(&error)))
+    }
+
+    fn send_pages(&self, file: &Connection, pages: &mpsc::Sender<Vec<T>>) -> rusqlite::Result<()> {
+        let mut statement = file.prepare(self.select)?;
+        let mut rows = statement.query_map([], self.read)?.fuse();
+
+        loop {
+            let (mut page, mut bytes) = (Vec::new(), 0);
+            while page.len() < MAX_PAGE_ROWS
+                && bytes < MAX_PAGE_BYTES
+                && let Some(row) = rows.next().transpose()?
+            {
+                bytes += (self.message_bytes)(&row);
+                page.push(row);
+            }
+            if page.is_empty() || pages.blocking_send(page).is_err() {
+                return Ok(());
+            }
+        }
+    }
 }
 
 fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {

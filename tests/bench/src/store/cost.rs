@@ -98,7 +98,7 @@ impl Costs {
         let after_checkpoint =
             handle(server, &store, MESSAGES_AFTER_CHECKPOINT, HIGH_CONCURRENCY).await?;
 
-        // Only marks that went through a lease have their real size.
+        // Only marks that went through a lock have their real size.
         server.execute("TRUNCATE pumphouse.keys").await?;
         handle(server, &store, options.scaled(MESSAGES), HIGH_CONCURRENCY).await?;
         let bytes_per_mark = server.number(TABLE_SIZE).await? / server.number(KEYS).await?;

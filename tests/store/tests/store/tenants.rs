@@ -29,7 +29,7 @@ async fn upload(
 
     quota.check(history, change.clone())?;
     put(store, handler, &component).await;
-    versions.change_within(Some(&quota), handler, expected, change, "ci").await.map(drop)
+    versions.change(Some(&quota), handler, expected, change, "ci").await.map(drop)
 }
 
 async fn used(store: &Store, tenant: &str) -> u64 {
@@ -63,7 +63,7 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
     for tenant in tenants {
         let handler = format!("{tenant}/orders");
         let digest = put(a, &handler, b"code").await;
-        a.versions.change(&handler, 0, Deploy(digest), "ci").await.unwrap();
+        a.versions.change(None, &handler, 0, Deploy(digest), "ci").await.unwrap();
         put(a, &format!("{tenant}/interrupted"), b"code").await;
         a.logs.append([(handler, vec!["line".to_owned()])].into()).await.unwrap();
 

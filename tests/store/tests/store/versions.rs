@@ -33,7 +33,7 @@ pub(crate) async fn history(store: &Store) -> History {
 
 async fn change(store: &Store, change: VersionChange) -> Result<HistoryEntry, ChangeError> {
     let expected = history(store).await.desired.number;
-    store.versions.change(ORDERS, expected, change, "laptop").await
+    store.versions.change(None, ORDERS, expected, change, "laptop").await
 }
 
 pub(crate) async fn put(store: &Store, handler: &str, component: &[u8]) -> Digest {
@@ -121,7 +121,7 @@ async fn of_concurrent_changes_one_succeeds(hosts: Hosts) {
     for expected in 0..5 {
         let attempts = [a, b, a, b].into_iter().zip(0..).map(|(store, host)| async move {
             let digest = put(store, ORDERS, &[expected, host]).await;
-            store.versions.change(ORDERS, expected.into(), Deploy(digest), "laptop").await
+            store.versions.change(None, ORDERS, expected.into(), Deploy(digest), "laptop").await
         });
         let mut results = join_all(attempts).await;
 
@@ -147,7 +147,8 @@ async fn a_component_belongs_to_its_handler(hosts: Hosts) {
     assert!(get(b, ORDERS, &digest).await == component);
 
     assert!(get(b, "other/orders", &digest).await.is_empty());
-    let stolen = b.versions.change("other/orders", 0, Rollback(digest.clone()), "thief").await;
+    let stolen =
+        b.versions.change(None, "other/orders", 0, Rollback(digest.clone()), "thief").await;
     assert_eq!(stolen, Err(ChangeError::UnknownVersion(digest.to_string())));
 }
 
@@ -207,7 +208,7 @@ async fn a_canary_is_promoted_rolled_back_or_replaced(hosts: Hosts) {
     assert_eq!(history(a).await.entries.pop().unwrap().error.as_deref(), Some("line 7:\0"));
 
     let two = start(b"two").await.unwrap().digest;
-    let late = b.versions.change(ORDERS, bad.number, PromoteCanary, "host").await;
+    let late = b.versions.change(None, ORDERS, bad.number, PromoteCanary, "host").await;
     assert_eq!(late, Err(ChangeError::Conflict));
     change(b, PromoteCanary).await.unwrap();
     assert_eq!(state().await, (two, None));

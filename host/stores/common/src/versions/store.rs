@@ -67,22 +67,8 @@ impl dyn Versions {
     /// Of several callers that expect the same number, one succeeds.
     ///
     /// # Errors
-    /// Another change came first, this one isn't possible, or the store failed.
+    /// Another change came first, this one isn't possible or exceeds the quota, or the store failed.
     pub async fn change(
-        &self,
-        handler: &str,
-        expected: u64,
-        change: VersionChange,
-        author: &str,
-    ) -> Result<HistoryEntry, ChangeError> {
-        self.change_within(None, handler, expected, change, author).await
-    }
-
-    /// Like `change`, and also applies the quota, if there is one.
-    ///
-    /// # Errors
-    /// Those of `change`, or the quota is exceeded.
-    pub async fn change_within(
         &self,
         quota: Option<&Quota>,
         handler: &str,

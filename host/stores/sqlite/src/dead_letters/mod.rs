@@ -1,6 +1,5 @@
 //! The index of dead letters, in SQLite.
 
-mod export;
 mod query;
 mod rows;
 
@@ -20,10 +19,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-pub(crate) use self::export::Export;
-use self::rows::{
-    erase_unneeded, insert_entry, insert_message, read_known, read_letter, read_stored,
-};
+use self::rows::{erase_unneeded, insert_entry, insert_message, read_known, read_stored};
+pub(crate) use self::rows::{read_entry, read_letter};
 use crate::connection::{connect, truncate_log};
 use crate::error::{StoreOpenError, describe, failure};
 use crate::space::Space;

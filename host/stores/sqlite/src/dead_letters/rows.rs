@@ -118,7 +118,7 @@ pub(super) fn read_stored(sql: &Connection, id: &str) -> Result<Stored> {
 }
 
 /// Reads columns by position, because names would make long lists slow.
-pub(super) fn read_entry(row: &Row<'_>) -> Result<Entry> {
+pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
     Ok(Entry {
         id: row.get(1)?,
         destination: row.get(2)?,
@@ -140,7 +140,7 @@ pub(super) fn read_entry(row: &Row<'_>) -> Result<Entry> {
     })
 }
 
-pub(super) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
+pub(crate) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
     let entry = read_entry(row)?;
     let headers = serde_json::from_str(&row.get::<_, String>("headers")?)
         .map_err(|error| Error::FromSqlConversionFailure(0, Type::Text, error.into()))?;

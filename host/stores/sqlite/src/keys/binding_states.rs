@@ -35,11 +35,6 @@ const PURGE: &str = "
     DELETE FROM binding_states WHERE (scope, hash, handler) IN
         (SELECT scope, hash, handler FROM binding_states WHERE until <= ?1 ORDER BY until LIMIT ?2)";
 
-const NEXT_PAGE: &str = "
-    SELECT scope, hash, handler, due - ?4 AS due_in FROM binding_states
-    WHERE (scope, hash, handler) > (?1, ?2, ?3) AND until > ?4
-    ORDER BY scope, hash, handler LIMIT 1000";
-
 /// The states of one message, by handler.
 pub(crate) type States = BTreeMap<String, BindingState>;
 
@@ -51,7 +46,7 @@ pub(crate) struct SavedState {
     pub(crate) state: BindingState,
 }
 
-/// A key that no message has. It sorts before all others.
+/// A key that no message has.
 pub(crate) fn unused_key() -> MessageKey {
     MessageKey { scope: "".into(), hash: [0; 16] }
 }
@@ -88,20 +83,9 @@ pub(crate) fn purge(connection: &Connection, max: i64) -> rusqlite::Result<usize
     connection.prepare_cached(PURGE)?.execute([to_sql(now()), max])
 }
 
-/// The rows that follow `last`, or the first ones.
-pub(crate) fn next_page(
-    connection: &Connection,
-    last: Option<SavedState>,
-) -> rusqlite::Result<Vec<SavedState>> {
-    let (key, handler) = last.map_or((unused_key(), String::new()), |it| (it.key, it.handler));
-    let read_row = |row: &Row<'_>| {
-        let scope = row.get::<_, String>("scope")?.into();
-        let key = MessageKey { scope, hash: row.get("hash")? };
-        Ok(SavedState { key, handler: row.get("handler")?, state: read_state(row)? })
-    };
-
-    let mut statement = connection.prepare_cached(NEXT_PAGE)?;
-    statement.query_map(params![&*key.scope, key.hash, handler, to_sql(now())], read_row)?.collect()
+pub(crate) fn read_saved(row: &Row<'_>) -> rusqlite::Result<SavedState> {
+    let key = MessageKey { scope: row.get("scope")?, hash: row.get("hash")? };
+    Ok(SavedState { key, handler: row.get("handler")?, state: read_state(row)? })
 }
 
 /// `due_in` is negative if the binding is overdue.

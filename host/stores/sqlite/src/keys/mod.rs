@@ -81,11 +81,9 @@ impl SqliteKeyStore {
     /// Completes the pending requests, closes the database and ends the thread. Later calls fail.
     /// Waits at most 10 s.
     pub async fn close(&self) {
-        let (sender, closed) = oneshot::channel();
         let exchange = async {
-            if self.requests.send(Request::Close(sender)).await.is_ok() {
-                let _ = closed.await;
-            }
+            let _ = self.requests.send(Request::Close).await;
+            self.requests.closed().await;
         };
         if tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.is_err() {
             tracing::warn!(path = %self.path, "store not closed in time");

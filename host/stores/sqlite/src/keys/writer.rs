@@ -23,18 +23,28 @@ pub(crate) enum Request {
     /// Runs outside the batch's transaction, and sends its own reply.
     Read(Box<dyn FnOnce(&mut Tables) + Send>),
     Write(Write, Reply<()>),
-    /// Closes the database, then answers.
-    Close(oneshot::Sender<()>),
+    /// Closes the database after this batch.
+    Close,
 }
 
 /// Answers requests until one closes the store or all senders are dropped.
 pub(crate) fn run(mut tables: Tables, mut requests: mpsc::Receiver<Request>) {
     let mut batch = Vec::with_capacity(MAX_BATCH);
-    let mut closing = Vec::new();
+    let mut is_closing = false;
     let mut last_purge = Instant::now();
-    while closing.is_empty() && requests.blocking_recv_many(&mut batch, MAX_BATCH) > 0 {
+    while !is_closing && requests.blocking_recv_many(&mut batch, MAX_BATCH) > 0 {
         tables.begin_batch();
-        let writes = answer_reads(&mut tables, batch.drain(..), &mut closing);
+
+        // Reads come before the writes, so that no caller relies on a mark that isn't stored yet.
+        let mut writes = Vec::new();
+        for request in batch.drain(..) {
+            match request {
+                Request::Read(read) => read(&mut tables),
+                Request::Write(write, reply) => writes.push((write, reply)),
+                Request::Close => is_closing = true,
+            }
+        }
+
         if !writes.is_empty() {
             answer_writes(&mut tables, writes);
             last_purge = Instant::now();
@@ -44,30 +54,8 @@ pub(crate) fn run(mut tables: Tables, mut requests: mpsc::Receiver<Request>) {
         }
     }
 
-    requests.close();
+    // Callers of `close` wait until `requests` is dropped, so the file must be closed first.
     drop(tables);
-    for closed in closing {
-        let _ = closed.send(());
-    }
-}
-
-/// Answers reads before the writes of the same batch, so that no caller relies on a mark that isn't
-/// stored yet.
-fn answer_reads(
-    tables: &mut Tables,
-    batch: impl Iterator<Item = Request>,
-    closing: &mut Vec<oneshot::Sender<()>>,
-) -> Vec<(Write, Reply<()>)> {
-    let mut writes = Vec::new();
-    for request in batch {
-        match request {
-            Request::Read(read) => read(tables),
-            Request::Write(write, reply) => writes.push((write, reply)),
-            Request::Close(closed) => closing.push(closed),
-        }
-    }
-
-    writes
 }
 
 /// Writes even if a caller has stopped waiting, because its message was handled.
