@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::common::ledger::{Has, Ledger, Publish, redriven};
 use crate::common::{
-    self, CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop,
+    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop,
 };
 
 const CANARY_DIGEST: &str = "cccccccccccccccc";

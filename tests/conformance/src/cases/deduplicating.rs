@@ -135,7 +135,7 @@ async fn duplicate(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_events("Duplicate", 1).await?;
     stop_when_empty(&queues, &host).await?;
     ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
-    store.keys.inner.close().await;
+    store.state.inner.close().await;
     Ok(Holds)
 }
 
@@ -149,14 +149,14 @@ async fn before_the_ack(fixture: Fixture) -> Result<Verdict> {
     stop_when_empty(&queues, &host).await?;
     ensure_eq("calls", host.calls.counts("m"), vec![0])?;
     ensure!(host.source.deliveries().len() > 1, "it was not delivered again");
-    store.keys.inner.close().await;
+    store.state.inner.close().await;
     Ok(Holds)
 }
 
 async fn before_the_mark(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_short_lease_queues().await?;
     let store = Store::open()?;
-    store.keys.failures_left.store(usize::MAX, Ordering::SeqCst);
+    store.state.failures_left.store(usize::MAX, Ordering::SeqCst);
     let first = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
     send(&queues, "m", Some("k")).await?;
     first.wait_for_ack("m").await?;
@@ -164,12 +164,12 @@ async fn before_the_mark(fixture: Fixture) -> Result<Verdict> {
         .await?;
     ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
     first.abort().await;
-    store.keys.failures_left.store(2, Ordering::SeqCst);
+    store.state.failures_left.store(2, Ordering::SeqCst);
     let second = queues.start_host(store.options(-1)).await?;
     second.wait_for_ack("m").await?;
     stop_when_empty(&queues, &second).await?;
     ensure_eq("calls while the store recovers", second.calls.len(), 1)?;
-    store.keys.inner.close().await;
+    store.state.inner.close().await;
     Ok(Holds)
 }
 
@@ -185,6 +185,6 @@ async fn no_key(fixture: Fixture) -> Result<Verdict> {
     stop_when_empty(&queues, &host).await?;
     ensure_eq("calls for the first message", host.calls.counts("one"), vec![0])?;
     ensure_eq("calls for the second message", host.calls.counts("other"), vec![0])?;
-    store.keys.inner.close().await;
+    store.state.inner.close().await;
     Ok(Holds)
 }
