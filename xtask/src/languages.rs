@@ -14,7 +14,7 @@ use crate::run::{check, join, root, run};
 use crate::tools::{self, Missing, Tool};
 
 /// Files that affect the components of all languages.
-const SHARED: [&str; 3] = ["wit", "host/build/src", "xtask/src/languages.rs"];
+const SHARED: [&str; 3] = ["wit", "host/build", "xtask/src/languages.rs"];
 
 struct Language {
     name: &'static str,

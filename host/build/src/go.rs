@@ -11,28 +11,10 @@ use std::{fs, io};
 use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::bundle::Built;
+use crate::guests::GO_OVERLAY;
 use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
-
-macro_rules! overlay {
-    ($($path:literal,)+) => {
-        &[$(($path, include_str!(concat!("../../../guests/go/overlay/", $path)))),+]
-    };
-}
-
-/// The files to add or replace, by their paths in the standard library.
-const OVERLAY: &[(&str, &str)] = overlay![
-    "net/http/internal/wasi/abi.go",
-    "net/http/internal/wasi/body.go",
-    "net/http/internal/wasi/errors.go",
-    "net/http/internal/wasi/poll.go",
-    "net/http/internal/wasi/send.go",
-    "net/http/internal/wasi/upload.go",
-    "net/http/request_wasip1.go",
-    "net/http/roundtrip.go",
-    "runtime/idle_wasip1.go",
-];
 
 /// The file with the scheduler's empty hook, which `runtime/idle_wasip1.go` replaces.
 const HOOK_FILE: &str = "runtime/lock_wasip1.go";
@@ -75,7 +57,7 @@ fn create_root(project: &Project, root: &Path) -> Result<()> {
     ensure!(with_hook.contains(HOOK), "this version of Go isn't supported; use Go 1.26");
     let without_hook = with_hook.replace(HOOK, "func _(");
 
-    for (path, text) in OVERLAY.iter().copied().chain([(HOOK_FILE, without_hook.as_str())]) {
+    for (path, text) in GO_OVERLAY.iter().copied().chain([(HOOK_FILE, without_hook.as_str())]) {
         replace_file(root, &Path::new("src").join(path), text)
             .with_context(|| format!("can't write {path} into {}", root.display()))?;
     }

@@ -11,6 +11,7 @@ mod c;
 mod entry;
 mod file;
 mod go;
+pub mod guests;
 mod host_files;
 mod javascript;
 mod project;

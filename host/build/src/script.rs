@@ -11,13 +11,12 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result};
 
 use crate::bundle::{Built, Bundle};
+use crate::guests::Files;
 use crate::project::Project;
 use crate::{tool, wit};
 
-/// Paths and texts of the files that a script consists of, and that it builds into the component.
-pub(crate) type Sdk = [(&'static str, &'static str)];
-
-pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -> Result<Built> {
+/// `sdk` has the files that the script consists of, and those that it builds into the component.
+pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files) -> Result<Built> {
     let work = project.work_folder()?;
     write_files(&work.join("sdk"), sdk)?;
     write_files(&work.join("sdk/wit/deps"), &wit::PACKAGES)?;
@@ -33,7 +32,7 @@ pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -
     Ok(Built { component: fs::read(work.join("component.wasm"))?, files })
 }
 
-fn write_files(folder: &Path, files: &Sdk) -> Result<()> {
+fn write_files(folder: &Path, files: &Files) -> Result<()> {
     for (path, text) in files {
         let path = folder.join(path);
         fs::create_dir_all(path.parent().unwrap_or(folder))

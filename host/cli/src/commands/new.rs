@@ -6,7 +6,6 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use self::projects::Project;
 use crate::args::{New, quote};
 use crate::exit::{Exit, note, print};
 use crate::remote::target::{URL_VARIABLE, variable};
@@ -45,7 +44,7 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
         bail!("{name} already exists; choose another name");
     }
 
-    for (path, text) in Project::of(arguments.lang).files(name) {
+    for (path, text) in projects::files(arguments.lang, name) {
         write(&folder.join(path), &text)?;
     }
 

@@ -1,6 +1,8 @@
 //! The project templates by language. The SDKs are part of this program, so that a project matches
 //! the host that created it.
 
+use pumphouse_build::guests::{C_SDK, GO_SDK, PYTHON_SDK, RUST_SDK};
+
 use crate::args::Language;
 
 /// Files with their texts, which may contain placeholders such as `{name}`.
@@ -18,8 +20,10 @@ macro_rules! guests {
     };
 }
 
-/// The cases for `pumphouse test`, which are the same in all languages.
-const CASES: Files = &[
+/// The files that are the same in all languages.
+const COMMON: Files = &[
+    ("message.json", template!("message.json.in")),
+    ("pumphouse.toml", template!("pumphouse.toml.in")),
     ("test-cases/accepts-an-order.toml", template!("test-cases/accepts-an-order.toml")),
     ("test-cases/defers-a-large-order.toml", template!("test-cases/defers-a-large-order.toml")),
     ("test-cases/rejects-an-empty-order.toml", template!("test-cases/rejects-an-empty-order.toml")),
@@ -34,30 +38,6 @@ const RUST: Files = &[
     ("README.md", template!("rust/README.md.in")),
 ];
 
-const RUST_SDK: Files = &[
-    ("sdk/Cargo.toml", guests!("rust/Cargo.toml")),
-    ("sdk/src/lib.rs", guests!("rust/src/lib.rs")),
-    ("sdk/src/message.rs", guests!("rust/src/message.rs")),
-    ("sdk/src/outcome.rs", guests!("rust/src/outcome.rs")),
-    ("sdk/src/http.rs", guests!("rust/src/http.rs")),
-    ("sdk/src/log.rs", guests!("rust/src/log.rs")),
-    ("sdk/src/config.rs", guests!("rust/src/config.rs")),
-    ("sdk/src/secrets.rs", guests!("rust/src/secrets.rs")),
-    ("sdk/src/subscription.rs", guests!("rust/src/subscription.rs")),
-    ("sdk/src/publisher.rs", guests!("rust/src/publisher.rs")),
-    ("sdk/src/sql/mod.rs", guests!("rust/src/sql/mod.rs")),
-    ("sdk/src/sql/array.rs", guests!("rust/src/sql/array.rs")),
-    ("sdk/src/sql/error.rs", guests!("rust/src/sql/error.rs")),
-    ("sdk/src/sql/from_sql.rs", guests!("rust/src/sql/from_sql.rs")),
-    ("sdk/src/sql/row.rs", guests!("rust/src/sql/row.rs")),
-    ("sdk/src/sql/testing.rs", guests!("rust/src/sql/testing.rs")),
-    ("sdk/src/sql/to_sql.rs", guests!("rust/src/sql/to_sql.rs")),
-    ("sdk/src/wit.rs", guests!("rust/src/wit.rs")),
-    ("sdk/wit/handler.wit", guests!("rust/wit/handler.wit")),
-    ("sdk/wit/deps/config/config.wit", guests!("rust/wit/deps/config/config.wit")),
-    ("sdk/wit/deps/logging/logging.wit", guests!("rust/wit/deps/logging/logging.wit")),
-];
-
 const C: Files = &[
     ("handler.c", template!("c/handler.c.in")),
     ("pricing.h", guests!("c/probe/pricing.h")),
@@ -66,12 +46,6 @@ const C: Files = &[
     ("Makefile", template!("c/Makefile.in")),
     (".gitignore", "/build\n/state\n*.wasm\n"),
     ("README.md", template!("c/README.md.in")),
-    ("sdk/pumphouse.h", guests!("c/sdk/pumphouse.h")),
-    ("sdk/pumphouse.c", guests!("c/sdk/pumphouse.c")),
-    ("sdk/pumphouse_abi.h", guests!("c/sdk/pumphouse_abi.h")),
-    ("sdk/pumphouse_abi.c", guests!("c/sdk/pumphouse_abi.c")),
-    ("sdk/ph_json.h", guests!("c/sdk/ph_json.h")),
-    ("sdk/ph_json.c", guests!("c/sdk/ph_json.c")),
 ];
 
 const GO: Files = &[
@@ -82,19 +56,6 @@ const GO: Files = &[
     ("handler_test.go", template!("go/handler_test.go.in")),
     (".gitignore", "/state\n*.wasm\n"),
     ("README.md", template!("go/README.md.in")),
-    ("pumphouse/pumphouse.go", guests!("go/orders/pumphouse/pumphouse.go")),
-    ("pumphouse/errors.go", guests!("go/orders/pumphouse/errors.go")),
-    ("pumphouse/services.go", guests!("go/orders/pumphouse/services.go")),
-    ("pumphouse/publish.go", guests!("go/orders/pumphouse/publish.go")),
-    ("pumphouse/sql.go", guests!("go/orders/pumphouse/sql.go")),
-    ("pumphouse/abi.go", guests!("go/orders/pumphouse/abi.go")),
-    ("pumphouse/abi_effects.go", guests!("go/orders/pumphouse/abi_effects.go")),
-    ("pumphouse/native.go", guests!("go/orders/pumphouse/native.go")),
-    ("pumphouse/sqldriver/arrays.go", guests!("go/orders/pumphouse/sqldriver/arrays.go")),
-    ("pumphouse/sqldriver/driver.go", guests!("go/orders/pumphouse/sqldriver/driver.go")),
-    ("pumphouse/sqldriver/rows.go", guests!("go/orders/pumphouse/sqldriver/rows.go")),
-    ("pumphouse/sqldriver/savepoints.go", guests!("go/orders/pumphouse/sqldriver/savepoints.go")),
-    ("pumphouse/sqldriver/values.go", guests!("go/orders/pumphouse/sqldriver/values.go")),
 ];
 
 const JS: Files = &[
@@ -124,42 +85,25 @@ const PYTHON: Files = &[
     ("README.md", template!("python/README.md.in")),
 ];
 
-const PYTHON_SDK: Files = &[
-    ("pumphouse/__init__.py", guests!("python/pumphouse/__init__.py")),
-    ("pumphouse/sql/__init__.py", guests!("python/pumphouse/sql/__init__.py")),
-    ("pumphouse/sql/connection.py", guests!("python/pumphouse/sql/connection.py")),
-    ("pumphouse/sql/cursor.py", guests!("python/pumphouse/sql/cursor.py")),
-    ("pumphouse/sql/dialect.py", guests!("python/pumphouse/sql/dialect.py")),
-    ("pumphouse/sql/errors.py", guests!("python/pumphouse/sql/errors.py")),
-    ("pumphouse/sql/parameters.py", guests!("python/pumphouse/sql/parameters.py")),
-    ("pumphouse/sql/results.py", guests!("python/pumphouse/sql/results.py")),
-    ("pumphouse/sql/savepoints.py", guests!("python/pumphouse/sql/savepoints.py")),
-    ("pumphouse/sql/types.py", guests!("python/pumphouse/sql/types.py")),
-];
-
-pub(super) struct Project {
-    files: &'static [Files],
+/// The files that depend on the language, each group with its folder in the project.
+fn folders(language: Language) -> [(&'static str, Files); 2] {
+    match language {
+        Language::Rust => [("", RUST), ("sdk/", RUST_SDK)],
+        Language::C => [("", C), ("sdk/", C_SDK)],
+        Language::Go => [("", GO), ("pumphouse/", GO_SDK)],
+        Language::Js => [("", JS), ("", NPM)],
+        Language::Ts => [("", TS), ("", NPM)],
+        Language::Python => [("", PYTHON), ("pumphouse/", PYTHON_SDK)],
+    }
 }
 
-impl Project {
-    pub(super) fn of(language: Language) -> Self {
-        match language {
-            Language::Rust => Self { files: &[RUST, RUST_SDK] },
-            Language::C => Self { files: &[C] },
-            Language::Go => Self { files: &[GO] },
-            Language::Js => Self { files: &[JS, NPM] },
-            Language::Ts => Self { files: &[TS, NPM] },
-            Language::Python => Self { files: &[PYTHON, PYTHON_SDK] },
-        }
+/// The paths and texts of all files of a new project.
+pub(super) fn files(language: Language, name: &str) -> Vec<(String, String)> {
+    let mut all = Vec::new();
+    for (folder, files) in folders(language).into_iter().chain([("", COMMON)]) {
+        all.extend(files.iter().map(|(path, text)| (format!("{folder}{path}"), fill(text, name))));
     }
-
-    /// All files of the project, with their paths inside it.
-    pub(super) fn files(&self, name: &str) -> Vec<(&'static str, String)> {
-        let message = ("message.json", template!("message.json.in"));
-        let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
-        let files = self.files.iter().copied().flatten().chain(CASES).chain([&message, &config]);
-        files.map(|(path, text)| (*path, fill(text, name))).collect()
-    }
+    all
 }
 
 fn fill(text: &str, name: &str) -> String {
@@ -179,7 +123,7 @@ mod tests {
     #[test]
     fn every_placeholder_is_replaced() {
         for language in ALL {
-            for (_, text) in Project::of(language).files("my-orders") {
+            for (_, text) in files(language, "my-orders") {
                 for placeholder in ["{name}", "{deploy}"] {
                     assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
@@ -190,9 +134,8 @@ mod tests {
     #[test]
     fn the_libraries_are_copied_unchanged() {
         for language in ALL {
-            let project = Project::of(language);
-            for (path, text) in project.files.iter().copied().flatten() {
-                if path.starts_with("sdk/") || path.contains("pumphouse") {
+            for (_, sdk) in folders(language).into_iter().filter(|(folder, _)| !folder.is_empty()) {
+                for (path, text) in sdk {
                     // With this name, the imports of Go's SQL driver stay the same too.
                     assert_eq!(fill(text, "orders"), *text, "{path}");
                 }
@@ -221,7 +164,7 @@ mod tests {
     #[test]
     fn a_new_project_still_retries_after_five_minutes() {
         use pumphouse_contract::{Budget, Count, JitterSample};
-        let files = Project::of(Language::Rust).files("orders");
+        let files = files(Language::Rust, "orders");
         let (path, text) = files.iter().find(|(path, _)| *path == "pumphouse.toml").unwrap();
         let loaded = pumphouse_config::parse(text, path.as_ref(), &crate::brokers::all()).unwrap();
         assert!(loaded.warnings.is_empty());

@@ -1,0 +1,73 @@
+//! Embeds folders of `guests/` in the program, as the constants in `src/guests.rs`.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+/// Each constant, its folder in `guests/`, and the files and folders to take from there.
+const CONSTANTS: &[(&str, &str, &[&str])] = &[
+    ("C_SDK", "c/sdk", &[""]),
+    ("GO_SDK", "go/orders/pumphouse", &[""]),
+    ("PYTHON_SDK", "python/pumphouse", &[""]),
+    ("RUST_SDK", "rust", &["Cargo.toml", "src", "wit/handler.wit", "wit/deps"]),
+    ("GO_OVERLAY", "go/overlay", &[""]),
+    ("PYTHON_BUILDER", "python", &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"]),
+    (
+        "JAVASCRIPT_BUILDER",
+        "javascript",
+        &[
+            "build.js",
+            "build",
+            "node",
+            "package-lock.json",
+            "package.json",
+            "pumphouse.d.ts",
+            "runtime",
+            "testing.js",
+            "wit",
+        ],
+    ),
+];
+
+/// Only these files are taken from a folder, so that caches and editors' backups stay out.
+const SOURCE_ENDINGS: [&str; 7] = [".c", ".h", ".go", ".js", ".py", ".rs", ".wit"];
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let mut code = String::new();
+    for (name, folder, parts) in CONSTANTS {
+        code += &format!("/// Files of `guests/{folder}`.\npub const {name}: &Files = &[\n");
+
+        let folder = Path::new("../../guests").join(folder);
+        for part in *parts {
+            for file in list_sources(folder.join(part))? {
+                // Watching the folders would rebuild the program whenever Python writes a cache. A
+                // new file is found when another one changes, for example to import it.
+                println!("cargo::rerun-if-changed={}", file.display());
+
+                let source = format!(r#"concat!(env!("CARGO_MANIFEST_DIR"), "/", {file:?})"#);
+                code += &format!("({:?}, include_str!({source})),\n", file.strip_prefix(&folder)?);
+            }
+        }
+        code += "];\n";
+    }
+    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("guests.rs"), code)?)
+}
+
+/// The file itself, or the sources in a folder, without hidden files and tests.
+fn list_sources(path: PathBuf) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path]);
+    }
+
+    let mut files = Vec::new();
+    for entry in fs::read_dir(path)? {
+        let path = entry?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let is_source = path.is_dir() || SOURCE_ENDINGS.iter().any(|it| name.ends_with(it));
+        if is_source && !name.starts_with('.') && !name.contains("_test.") {
+            files.extend(list_sources(path)?);
+        }
+    }
+    files.sort();
+    Ok(files)
+}
