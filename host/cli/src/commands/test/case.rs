@@ -127,7 +127,7 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
 
 fn read_message(table: &Table<'_>) -> SavedMessage {
     let date = string("a date such as \"2026-12-24T18:00:00Z\"", |text| {
-        Timestamp::parse(text).ok_or_else(|| format!("invalid date {text:?}"))
+        Timestamp::parse(text).ok_or_else(|| format!("invalid date {text:?}").into())
     });
 
     let message = Message {
@@ -187,12 +187,14 @@ fn read_published(table: &Table<'_>) -> Option<ExpectedMessage> {
 
 fn read_exchange(table: &Table<'_>) -> Option<Exchange> {
     let method = string("a method such as \"POST\"", |text| {
-        text.to_ascii_uppercase().parse::<Method>().map_err(|_| format!("invalid method {text:?}"))
+        text.to_ascii_uppercase()
+            .parse::<Method>()
+            .map_err(|_| format!("invalid method {text:?}").into())
     });
     let url = string("http or https URL", |text| {
         let url = text.parse::<Uri>().ok();
         let url = url.filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
-        url.ok_or_else(|| format!("invalid URL {text:?}"))
+        url.ok_or_else(|| format!("invalid URL {text:?}").into())
     });
     let method = table.optional("method", method).unwrap_or(Method::GET);
     let url = table.required("url", url);
@@ -215,7 +217,7 @@ fn read_response(table: &Table<'_>) -> Response<Bytes> {
 
 fn read_body(table: &Table<'_>) -> Option<Bytes> {
     let base64 = string("base64", |text| {
-        STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}"))
+        STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}").into())
     });
     let text = table.optional("body", any_text());
     let binary = table.optional("body_base64", base64);
