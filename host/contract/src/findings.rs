@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::iter::successors;
 use std::time::Duration;
 
 use crate::Reason;
@@ -29,33 +30,24 @@ impl fmt::Display for Address {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Rule {
     /// `max_deliveries` is 0 or less than −1.
-    F1,
+    F1 = 1,
     /// The broker's own limit applies before `max_deliveries`.
-    F2,
+    F2 = 2,
     /// `max_deliveries` can't be enforced.
-    F3,
+    F3 = 3,
     /// Messages may be retried forever.
-    F4,
+    F4 = 4,
     /// A destination is missing, or leads back to its source.
-    F5,
+    F5 = 5,
     /// Messages are retried without a delay.
-    F6,
+    F6 = 6,
     /// Messages may return after their marks for deduplication have expired.
-    F7,
+    F7 = 7,
 }
 
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let number = match self {
-            Self::F1 => 1,
-            Self::F2 => 2,
-            Self::F3 => 3,
-            Self::F4 => 4,
-            Self::F5 => 5,
-            Self::F6 => 6,
-            Self::F7 => 7,
-        };
-        write!(f, "F-{number}")
+        write!(f, "F-{}", *self as u8)
     }
 }
 
@@ -382,7 +374,10 @@ fn chain_back_to(start: usize, subscriptions: &[SubscriptionInfo]) -> Option<Vec
     while let Some(at) = queue.pop_front() {
         for (_, to) in subscriptions.get(at).into_iter().flat_map(exits) {
             if to == goal {
-                return Some(trace(start, at, &previous));
+                let mut chain =
+                    Vec::from_iter(successors(Some(at), |at| previous.get(at).copied()));
+                chain.reverse();
+                return Some(chain);
             }
             for next in readers_of(to, subscriptions) {
                 if next != start && !previous.contains_key(&next) {
@@ -401,18 +396,6 @@ fn readers_of<'a>(
     subscriptions: &'a [SubscriptionInfo],
 ) -> impl Iterator<Item = usize> + 'a {
     subscriptions.iter().enumerate().filter(|(_, info)| info.source == *address).map(|(i, _)| i)
-}
-
-fn trace(start: usize, end: usize, previous: &HashMap<usize, usize>) -> Vec<usize> {
-    let mut chain = vec![end];
-    let mut at = end;
-    while at != start {
-        let Some(before) = previous.get(&at) else { break };
-        at = *before;
-        chain.push(at);
-    }
-    chain.reverse();
-    chain
 }
 
 #[cfg(test)]

@@ -7,9 +7,10 @@ use crate::{Count, FaultKind, Reason};
 
 /// `max_deliveries`: the maximum number of deliveries, including the first. If the last one is
 /// deferred, the message is rejected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Budget {
     /// `-1`, the default: no maximum.
+    #[default]
     Unlimited,
     /// 1 or more.
     Deliveries(u32),
@@ -163,7 +164,7 @@ impl OnFault {
 }
 
 /// The settings that [`decide`](crate::decide()) applies.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Policy {
     /// `max_deliveries`.
     pub budget: Budget,
@@ -173,17 +174,6 @@ pub struct Policy {
     pub window: Option<Duration>,
     /// `on_fault`.
     pub on_fault: OnFault,
-}
-
-impl Default for Policy {
-    fn default() -> Self {
-        Self {
-            budget: Budget::Unlimited,
-            backoff: Backoff::default(),
-            window: None,
-            on_fault: OnFault::default(),
-        }
-    }
 }
 
 /// One of a subscription's two rejection destinations.

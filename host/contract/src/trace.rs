@@ -79,33 +79,19 @@ impl TraceContext {
     /// The trace's id for logs: 32 hexadecimal digits.
     #[must_use]
     pub fn trace(self) -> impl fmt::Display {
-        Hexadecimal::<32>(self.trace_id)
+        fmt::from_fn(move |f| write!(f, "{:032x}", self.trace_id))
     }
 
     /// The parent span's id for logs: 16 hexadecimal digits.
     #[must_use]
     pub fn parent(self) -> impl fmt::Display {
-        Hexadecimal::<16>(u128::from(self.parent_id))
+        fmt::from_fn(move |f| write!(f, "{:016x}", self.parent_id))
     }
 }
 
 impl fmt::Display for TraceContext {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "00-{:032x}-{:016x}-{:02x}",
-            self.trace_id,
-            self.parent_id,
-            u8::from(self.sampled)
-        )
-    }
-}
-
-struct Hexadecimal<const DIGITS: usize>(u128);
-
-impl<const DIGITS: usize> fmt::Display for Hexadecimal<DIGITS> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:0DIGITS$x}", self.0)
+        write!(f, "00-{}-{}-{:02x}", self.trace(), self.parent(), u8::from(self.sampled))
     }
 }
 

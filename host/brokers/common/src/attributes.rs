@@ -363,7 +363,7 @@ pub fn metadata_to_send(message: &Outgoing) -> Option<&RejectionMetadata> {
 /// hexadecimal.
 #[must_use]
 pub fn hash_key(key: &str) -> String {
-    Sha256::digest(key).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(key))
 }
 
 /// `pumphouse`, `pumphouse-2` and so on.
@@ -375,8 +375,5 @@ fn take_content_type(headers: &mut Vec<Header>) -> Option<String> {
     let is_content_type =
         |(name, value): &Header| name == CONTENT_TYPE && matches!(value, HeaderValue::Text(_));
     let index = headers.iter().position(is_content_type)?;
-    match headers.remove(index).1 {
-        HeaderValue::Text(text) => Some(text),
-        HeaderValue::Number(_) | HeaderValue::Binary(_) => None,
-    }
+    headers.remove(index).1.as_str().map(str::to_owned)
 }

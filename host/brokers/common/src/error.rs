@@ -147,20 +147,20 @@ pub fn none_if_missing<T, S>(result: Result<T, CallError<S>>) -> Result<Option<T
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProvisionError {
     /// The configuration is invalid. No request was sent.
-    #[error("{resource}: {}", problems.join("; "))]
+    #[error("{resource}: {problem}")]
     Invalid {
         /// The resource.
         resource: String,
-        /// Everything that is wrong.
-        problems: Vec<String>,
+        /// What is wrong.
+        problem: String,
     },
     /// Something is missing, or differs from the configuration.
-    #[error("{resource} differs from the configuration: {}", differences.join("; "))]
+    #[error("{resource} differs from the configuration: {}", join(differences))]
     Differs {
         /// The resource.
         resource: String,
         /// Every difference.
-        differences: Vec<String>,
+        differences: Vec<Difference>,
     },
     /// The credentials don't allow a request.
     #[error("{resource}: {call} is denied: {text}")]
@@ -198,7 +198,7 @@ impl ProvisionError {
     /// The configuration has one problem.
     #[must_use]
     pub fn invalid(resource: &str, problem: String) -> Self {
-        Self::Invalid { resource: resource.to_owned(), problems: vec![problem] }
+        Self::Invalid { resource: resource.to_owned(), problem }
     }
 
     /// The resource doesn't exist. `kind` is a word such as `queue`.
@@ -206,7 +206,7 @@ impl ProvisionError {
     pub fn missing(kind: &str, resource: &str) -> Self {
         Self::Differs {
             resource: resource.to_owned(),
-            differences: vec![describe_missing(kind, resource)],
+            differences: vec![Difference::missing(kind, resource)],
         }
     }
 
@@ -214,7 +214,7 @@ impl ProvisionError {
     ///
     /// # Errors
     /// [`ProvisionError::Differs`].
-    pub fn check_differences(resource: &str, differences: Vec<String>) -> Result<(), Self> {
+    pub fn check_differences(resource: &str, differences: Vec<Difference>) -> Result<(), Self> {
         if differences.is_empty() {
             return Ok(());
         }
@@ -228,13 +228,38 @@ impl ProvisionError {
     }
 }
 
-/// What [`describe_missing`] tells the operator to do.
-pub const MISSING_ADVICE: &str = "create it, or set provision = \"create\"";
+/// One way in which a broker differs from the configuration. Its text says what to do.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Difference {
+    /// This resource doesn't exist.
+    #[error("{0} does not exist: create it, or set provision = \"create\"")]
+    Missing(String),
+    /// This resource no longer exists, and the host creates it only when it starts.
+    #[error("{0} does not exist: create it, or restart the host")]
+    Deleted(String),
+    /// A resource exists, but is set up differently.
+    #[error("{0}")]
+    Other(String),
+}
 
-/// Describes a missing resource, as one of the differences in [`ProvisionError::Differs`].
-#[must_use]
-pub fn describe_missing(kind: &str, name: &str) -> String {
-    format!("{kind} {name} does not exist: {MISSING_ADVICE}")
+impl Difference {
+    /// A resource doesn't exist. `kind` is a word such as `queue`.
+    #[must_use]
+    pub fn missing(kind: &str, name: &str) -> Self {
+        Self::Missing(format!("{kind} {name}"))
+    }
+
+    /// Puts words before the text, to say where the difference is.
+    #[must_use]
+    pub fn with_prefix(mut self, prefix: &str) -> Self {
+        let (Self::Missing(text) | Self::Deleted(text) | Self::Other(text)) = &mut self;
+        text.insert_str(0, prefix);
+        self
+    }
+}
+
+fn join(differences: &[Difference]) -> String {
+    differences.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
 #[cfg(test)]

@@ -93,10 +93,7 @@ pub use config::{
     SinkConfig, SourceConfig,
 };
 pub use connection::{ConnectContext, Connection, OpenError, OpenSource, SourceInfo};
-pub use error::{
-    CallError, ErrorKind, MISSING_ADVICE, ProvisionError, describe_missing, none_if_missing,
-    with_timeout,
-};
+pub use error::{CallError, Difference, ErrorKind, ProvisionError, none_if_missing, with_timeout};
 pub use settings::Settings;
 
 /// What to do about queues, topics, subscriptions and consumer groups before using them.

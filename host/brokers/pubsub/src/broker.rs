@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
     NativePolicy, OpenError, Provision, Section, Settings, SinkConfig, SourceConfig,
-    SubscriptionView, Timeouts,
+    SubscriptionView,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{TextError, text_error};
@@ -21,10 +21,8 @@ const MAX_ID_LEN: usize = 255;
 
 /// Pub/Sub as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
-pub struct PubsubBroker {
-    /// How long calls may take.
-    pub timeouts: Timeouts,
-}
+#[non_exhaustive]
+pub struct PubsubBroker;
 
 impl Broker for PubsubBroker {
     fn info(&self) -> BrokerInfo {
@@ -51,7 +49,6 @@ impl Broker for PubsubBroker {
             project: table.optional("project", string("project id", parse_project)),
             endpoint: table.optional("endpoint", url()),
             credentials_file: table.optional_path("credentials_file"),
-            timeouts: self.timeouts,
             ..PubsubSettings::default()
         };
 

@@ -101,7 +101,9 @@ impl Pubsub {
         settings: PubsubSettings,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, PubsubError> {
-        credentials::install_crypto_provider();
+        // Google's libraries and our connections need a default crypto provider, and rustls can't
+        // choose one if several are linked. This does nothing if one is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
         let endpoint = resolve_endpoint(&settings);
         let is_emulator = endpoint.starts_with("http://");
         let receive_channel = open_channel(&endpoint, &settings.timeouts)?;

@@ -85,7 +85,10 @@ impl Pubsub {
         spec: &SourceSpec,
     ) -> Result<SubscriptionProperties, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
-        provision::properties(&pubsub, &pubsub.subscription_name(&spec.subscription)).await
+        let name = pubsub.subscription_name(&spec.subscription);
+        let actual = provision::Admin::new(&pubsub, &name).await?.find_subscription(&name).await?;
+        let actual = actual.ok_or_else(|| ProvisionError::missing("subscription", &name))?;
+        Ok(provision::subscription::properties(&actual))
     }
 
     /// Boxed, because the client's futures are large and it's called in several places.

@@ -29,15 +29,6 @@ const USER_FILE: &str = "application_default_credentials.json";
 /// How soon credentials that were refused are tried again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Google's libraries and our connections need a default crypto provider. rustls can't choose one
-/// if several are linked.
-pub(crate) fn install_crypto_provider() {
-    if rustls::crypto::CryptoProvider::get_default().is_none() {
-        // It fails if another thread installed one first.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-    }
-}
-
 /// Emulators need no credentials.
 pub(crate) fn anonymous() -> Credentials {
     anonymous::Builder::new().build()

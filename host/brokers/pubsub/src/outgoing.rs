@@ -24,6 +24,7 @@
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{AttributeRules, TotalLimit, hash_key, metadata_to_send};
+use pumphouse_contract::copy::names::MOVED_PREFIX;
 use pumphouse_contract::{Outgoing, TextError, text_error};
 
 const MAX_ATTRIBUTES: usize = 100;
@@ -36,8 +37,6 @@ const REQUEST_OVERHEAD: usize = 2_048;
 
 /// Google's client libraries add attributes with this prefix to every message that they publish.
 const CLIENT_PREFIX: &str = "googclient_";
-/// Pub/Sub adds attributes with this prefix to messages that its dead-letter policy forwards.
-const DEAD_LETTER_PREFIX: &str = "CloudPubSubDeadLetterSource";
 
 pub(crate) const RULES: AttributeRules = AttributeRules {
     total: TotalLimit::Count(MAX_ATTRIBUTES),
@@ -78,7 +77,8 @@ pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, TextError> {
     }
 
     let has_metadata = metadata_to_send(&message).is_some();
-    message.headers.retain(|name| !name.starts_with(DEAD_LETTER_PREFIX));
+    // Pub/Sub adds these attributes to messages that its dead-letter policy forwards.
+    message.headers.retain(|name| !name.starts_with(MOVED_PREFIX));
     if !has_metadata {
         message.headers.retain(|name| !name.starts_with(CLIENT_PREFIX));
     }

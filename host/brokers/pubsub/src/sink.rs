@@ -4,7 +4,7 @@ use futures_util::FutureExt;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, PubsubMessage};
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
 use pumphouse_broker_common::{ErrorKind, ProvisionError, with_timeout};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use tonic::{Code, Status};
 
@@ -137,11 +137,6 @@ impl Sink for PubsubSink {
 
     fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         encode(message.clone()).map(drop)
-    }
-
-    /// Pub/Sub's API doesn't report the depth (S-7).
-    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(std::future::ready(Ok(Depth::default())))
     }
 
     fn max_message_bytes(&self) -> Option<usize> {

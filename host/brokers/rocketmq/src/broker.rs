@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section,
-    Settings, SinkConfig, SourceConfig, SubscriptionView, Timeouts,
+    Settings, SinkConfig, SourceConfig, SubscriptionView,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{TextError, text_error};
@@ -13,7 +13,6 @@ use pumphouse_reader::parser::{as_strings, is_name, one_of, string};
 use pumphouse_reader::{Code, Parser, Problem, Report, Secret, Setting, Table};
 
 use crate::config::{namespace, to_source, to_topic};
-use crate::connection::RocketmqConnection;
 use crate::settings::{DEAD_LETTER_GROUP, DLQ_PREFIX, RETRY_PREFIX, full_name, split_group_topic};
 use crate::{
     AccessKeys, Kind, Rocketmq, RocketmqSection, RocketmqSettings, SinkSpec, SourceSpec, Start,
@@ -35,10 +34,8 @@ const RESERVED_TOPICS: [&str; 7] = [
 
 /// RocketMQ as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
-pub struct RocketmqBroker {
-    /// How long calls may take.
-    pub timeouts: Timeouts,
-}
+#[non_exhaustive]
+pub struct RocketmqBroker;
 
 impl Broker for RocketmqBroker {
     fn info(&self) -> BrokerInfo {
@@ -64,7 +61,6 @@ impl Broker for RocketmqBroker {
         let settings = RocketmqSettings {
             namespace: table.optional("namespace", namespace),
             tls: read_tls(&table.table("tls")),
-            timeouts: self.timeouts,
             ..RocketmqSettings::new(name_servers)
         };
 
@@ -182,9 +178,10 @@ impl Broker for RocketmqBroker {
             let client = Arc::new(client.map_err(OpenError::fatal)?);
 
             if let Some((keys, access)) = access_keys.zip(access) {
+                // The task has a weak reference, so it ends with the connection.
                 tokio::spawn(keys.refresh(Arc::downgrade(&client), access));
             }
-            Ok(Arc::new(RocketmqConnection(client)) as Arc<dyn Connection>)
+            Ok(client as Arc<dyn Connection>)
         })
     }
 }

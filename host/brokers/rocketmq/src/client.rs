@@ -31,16 +31,10 @@ const MAX_IDLE_HANDLES: usize = 256;
 /// server.
 const CLIENT_DOMAIN: u64 = 1;
 
-/// Why the client can't connect to RocketMQ.
+/// Why the client can't be started.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RocketmqError {
-    /// The settings contain no name server.
-    #[error("rocketmq has no name server: set name_servers to a list of host:port")]
-    NoNameServer,
-    /// The client can't start.
-    #[error("can't start the rocketmq client: {0}")]
-    Client(String),
-}
+#[error("can't start the rocketmq client: {0}")]
+pub struct RocketmqError(String);
 
 /// The connection to RocketMQ. Clones share it.
 ///
@@ -76,19 +70,17 @@ impl Rocketmq {
     /// Starts the client and its threads. Doesn't call name servers or brokers.
     ///
     /// # Errors
-    /// There is no name server in the settings, or the client can't start.
+    /// The client can't start.
     pub async fn connect(
         settings: RocketmqSettings,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, RocketmqError> {
-        if settings.name_servers.is_empty() {
-            return Err(RocketmqError::NoNameServer);
-        }
-        install_crypto_provider();
+        // The client uses the process's default crypto provider, and panics if two are compiled in
+        // and none is installed. This does nothing if one is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
         let client = Client::new(&settings)?;
-        let first =
-            client.create_handle().map_err(|error| RocketmqError::Client(with_causes(&error)))?;
-        first.start().await.map_err(|error| RocketmqError::Client(with_causes(&error)))?;
+        let first = client.create_handle().map_err(|error| RocketmqError(with_causes(&error)))?;
+        first.start().await.map_err(|error| RocketmqError(with_causes(&error)))?;
         client.return_handle(first);
         let RocketmqSettings { namespace, timeouts, .. } = settings;
         Ok(Self { client: Arc::new(client), namespace: namespace.map(Into::into), timeouts, clock })
@@ -135,7 +127,7 @@ impl Rocketmq {
 
 impl Client {
     fn new(settings: &RocketmqSettings) -> Result<Self, RocketmqError> {
-        let failed = RocketmqError::Client;
+        let failed = RocketmqError;
         let threads = RuntimeConfig {
             worker_threads: THREADS,
             thread_name: "rocketmq".to_owned(),
@@ -241,13 +233,5 @@ fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
     if let (Some(certificate), Some(key)) = (&tls.cert_file, &tls.key_file) {
         config.set_tls_client_cert_path(certificate);
         config.set_tls_client_key_path(key);
-    }
-}
-
-/// The client uses the process's default crypto provider. It panics if two are compiled in and none
-/// is installed.
-fn install_crypto_provider() {
-    if rustls::crypto::CryptoProvider::get_default().is_none() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
     }
 }

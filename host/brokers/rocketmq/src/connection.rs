@@ -8,9 +8,10 @@ use pumphouse_broker_common::{
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
+use crate::provision::Warnings;
 use crate::sink::TopicSink;
 use crate::source::PopSource;
-use crate::{GroupProperties, Kind, Rocketmq, SinkSpec, SourceSpec, provision};
+use crate::{Kind, Rocketmq, SinkSpec, SourceSpec, provision};
 
 impl Rocketmq {
     /// Provisions a topic and a consumer group according to `spec`, and returns the source that
@@ -35,41 +36,28 @@ impl Rocketmq {
         Ok(Arc::new(TopicSink::new(self, &spec)))
     }
 
-    /// The number of messages that wait in a consumer group's `%RETRY%` or `%DLQ%` topic. 0 if it
-    /// doesn't exist.
+    /// Repeats the checks of [`source`](Self::source), without creating or logging anything.
+    /// Returns the most deliveries that the group allows its other clients (F-2).
     ///
     /// # Errors
-    /// The brokers can't be asked.
-    pub async fn backlog(&self, topic: &str) -> Result<u64, ProvisionError> {
-        provision::backlog(self, topic).await
-    }
-
-    /// Reads the topic's kind and the group's retry limit.
-    ///
-    /// # Errors
-    /// The topic is missing, or the brokers can't be asked.
-    pub async fn properties(&self, spec: &SourceSpec) -> Result<GroupProperties, ProvisionError> {
-        provision::properties(self, spec).await
+    /// The same as [`source`](Self::source).
+    pub async fn validate(&self, spec: &SourceSpec) -> Result<Option<u32>, ProvisionError> {
+        let spec = SourceSpec { provision: Provision::Validate, ..spec.clone() };
+        provision::ensure_source(self, &spec, Warnings::Skip).await
     }
 }
 
-/// The task that refreshes the access keys has a weak reference, so it ends with the connection.
-pub(crate) struct RocketmqConnection(pub(crate) Arc<Rocketmq>);
-
-impl Connection for RocketmqConnection {
+impl Connection for Rocketmq {
     fn open_source<'a>(
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let spec: &SourceSpec = source.endpoint.settings()?;
-            let source = self.0.source(spec.clone()).await?;
+            let advisory_limit = provision::source(self, spec).await?;
 
-            let mut info = SourceInfo::default();
-            if spec.provision != Provision::Assume {
-                info.advisory_limit = self.0.properties(spec).await?.retry_limit;
-            }
-            Ok(OpenSource { source, info })
+            let info = SourceInfo { advisory_limit, ..SourceInfo::default() };
+            Ok(OpenSource { source: Arc::new(PopSource::new(self, spec)), info })
         })
     }
 
@@ -77,7 +65,7 @@ impl Connection for RocketmqConnection {
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.0.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
+        Box::pin(async { Ok(self.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
     }
 
     /// Checks the topic with its kind, but reads it as a normal one. If a FIFO topic is read in
@@ -91,7 +79,7 @@ impl Connection for RocketmqConnection {
 
             let spec = reader.endpoint.settings::<SourceSpec>()?.clone();
             let unordered = SourceSpec { kind: Kind::Normal, provision: Provision::Assume, ..spec };
-            Ok(OpenSource::new(self.0.source(unordered).await?))
+            Ok(OpenSource::new(self.source(unordered).await?))
         })
     }
 
@@ -99,11 +87,7 @@ impl Connection for RocketmqConnection {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
-            let spec = source.endpoint.settings::<SourceSpec>()?.clone();
-            let spec = SourceSpec { provision: Provision::Validate, ..spec };
-            provision::validate_source(&self.0, &spec).await
-        })
+        Box::pin(async { self.validate(source.endpoint.settings()?).await.map(drop) })
     }
 
     fn validate_sink<'a>(
@@ -112,7 +96,7 @@ impl Connection for RocketmqConnection {
     ) -> BoxFuture<'a, Result<(), ProvisionError>> {
         Box::pin(async {
             let spec = sink.settings::<SinkSpec>()?.clone();
-            self.0.sink(SinkSpec { provision: Provision::Validate, ..spec }).await.map(drop)
+            self.sink(SinkSpec { provision: Provision::Validate, ..spec }).await.map(drop)
         })
     }
 
@@ -120,10 +104,10 @@ impl Connection for RocketmqConnection {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<Option<String>, ProvisionError>> {
-        Box::pin(async { provision::other_group(&self.0, source.endpoint.settings()?).await })
+        Box::pin(async { provision::other_group(self, source.endpoint.settings()?).await })
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.0.close())
+        Box::pin(Rocketmq::close(self))
     }
 }

@@ -56,7 +56,6 @@ pub use crate::capabilities::capabilities;
 pub use crate::client::{Rocketmq, RocketmqError};
 pub use crate::config::RocketmqSection;
 pub use crate::settings::{
-    Access, DEAD_LETTER_GROUP, GroupProperties, Kind, RocketmqSettings, SinkSpec, SourceSpec,
-    Start, Tls,
+    Access, DEAD_LETTER_GROUP, Kind, RocketmqSettings, SinkSpec, SourceSpec, Start, Tls,
 };
 pub use crate::wire::incoming::broker_count;

@@ -175,16 +175,6 @@ impl SinkSpec {
     }
 }
 
-/// Facts about a topic and its group that findings need.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupProperties {
-    /// The maximum number of deliveries according to the group's `retryMaxTimes`. The broker
-    /// doesn't apply it to POP, but other clients of the group do.
-    pub retry_limit: Option<u32>,
-    /// The kind of the topic. `None` if the broker doesn't report it.
-    pub kind: Option<Kind>,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,7 +2,7 @@
 
 use cheetah_string::CheetahString;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use rocketmq_model::common::message::message_client_id_setter::MessageClientIDSetter;
 use rocketmq_protocol::protocol::header::message_operation_header::send_message_request_header_v2::SendMessageRequestHeaderV2;
@@ -165,11 +165,5 @@ impl Sink for TopicSink {
 
     fn check(&self, message: &Outgoing) -> Result<(), TextError> {
         check(message, self.kind, &MessageClientIDSetter::create_uniq_id())
-    }
-
-    /// Unknown, because RocketMQ only counts waiting messages for each consumer group, and the host
-    /// has no group here (S-7).
-    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(std::future::ready(Ok(Depth::default())))
     }
 }

@@ -13,15 +13,13 @@ use pumphouse_reader::{Code, Problem, Report, Table};
 use crate::config::{parse_topic, queue, to_sink, to_source};
 use crate::name::is_fifo;
 use crate::settings::short_name;
-use crate::{Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials};
+use crate::{Credentials, Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings};
 
 /// SQS as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone, Default)]
 pub struct SqsBroker {
     /// The credentials of connections without a `profile`. By default, the SDK finds them.
-    pub credentials: Option<StaticCredentials>,
-    /// How long calls may take.
-    pub timeouts: Timeouts,
+    pub credentials: Option<Credentials>,
 }
 
 impl Broker for SqsBroker {
@@ -47,7 +45,7 @@ impl Broker for SqsBroker {
             endpoint: table.optional("endpoint", url()),
             profile: table.optional("profile", text("profile name")),
             credentials: self.credentials.clone(),
-            timeouts: self.timeouts,
+            timeouts: Timeouts::default(),
         };
 
         Section {

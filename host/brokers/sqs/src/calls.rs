@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aws_sdk_sqs::config::http::HttpResponse;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
+use aws_sdk_sqs::types::BatchResultErrorEntry;
 use futures_util::TryFutureExt;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::with_causes;
@@ -41,7 +42,17 @@ where
     CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
 }
 
-pub(crate) fn format_error(code: &str, message: &str) -> String {
+/// The error of one entry of a batch.
+pub(crate) fn from_entry(entry: &BatchResultErrorEntry) -> CallError {
+    let (code, message) = (entry.code(), entry.message().unwrap_or_default());
+    let kind = match classify(code, message) {
+        ErrorKind::Refused if !entry.sender_fault() => ErrorKind::Unavailable,
+        kind => kind,
+    };
+    CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
+}
+
+fn format_error(code: &str, message: &str) -> String {
     match (code, message) {
         ("", "") => "the service gave no reason".to_owned(),
         (code, "") => code.to_owned(),
@@ -51,7 +62,7 @@ pub(crate) fn format_error(code: &str, message: &str) -> String {
 }
 
 /// Classifies an error code. Servers return the same code with and without a namespace.
-pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
+fn classify(code: &str, message: &str) -> ErrorKind {
     match code.rsplit(['.', '#']).next().unwrap_or_default() {
         // The encryption key is missing, not the queue.
         "NotFoundException" if code.contains("KMS.") => ErrorKind::Refused,

@@ -11,14 +11,14 @@ use aws_config::provider_config::ProviderConfig;
 use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
-use aws_sdk_sqs::config::{Credentials, SharedCredentialsProvider, StalledStreamProtectionConfig};
+use aws_sdk_sqs::config::{SharedCredentialsProvider, StalledStreamProtectionConfig};
 use aws_smithy_http_client::tls::TrustStore;
 use pumphouse_broker_common::environment::{check_variables, variable};
 use pumphouse_contract::Clock;
 
 use crate::credentials::RotatingCredentials;
 use crate::settings::region_of;
-use crate::{SqsError, SqsSettings, StaticCredentials, Timeouts, http};
+use crate::{SqsError, SqsSettings, Timeouts, http};
 
 /// The variables that the SDK uses without trimming them. We trim the region and the keys.
 const UNTRIMMED_VARIABLES: [&str; 13] = [
@@ -77,11 +77,8 @@ impl Sqs {
     /// outside EC2.
     ///
     /// # Errors
-    /// No region is configured, or the endpoint, a variable or the certificates are invalid.
+    /// No region is configured, or a variable or the certificates are invalid.
     pub async fn connect(settings: SqsSettings, clock: Arc<dyn Clock>) -> Result<Self, SqsError> {
-        if let Some(invalid) = settings.endpoint.as_deref().filter(|url| !is_http_url(url)) {
-            return Err(SqsError::Endpoint(invalid.to_owned()));
-        }
         check_variables(&UNTRIMMED_VARIABLES)?;
         let trust = http::load_trust_store(profile_name(&settings)).await?;
         let shared = load_config(&settings, &trust).await?;
@@ -132,12 +129,6 @@ pub(crate) async fn load_default_config() -> Result<SdkConfig, SqsError> {
     load_config(&settings, &trust).await
 }
 
-fn is_http_url(endpoint: &str) -> bool {
-    ["http://", "https://"].iter().any(|scheme| {
-        endpoint.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty() && !rest.contains(' '))
-    })
-}
-
 /// The AWS CLI reads `AWS_DEFAULT_PROFILE`, and the SDK doesn't.
 fn profile_name(settings: &SqsSettings) -> Option<String> {
     let from_variables = || variable("AWS_PROFILE").or_else(|| variable("AWS_DEFAULT_PROFILE"));
@@ -151,7 +142,7 @@ async fn load_config(settings: &SqsSettings, trust: &TrustStore) -> Result<SdkCo
         loader = loader.region(Region::new(region));
     }
     if let (Some(credentials), None) = (&settings.credentials, &settings.profile) {
-        return Ok(loader.credentials_provider(to_sdk_credentials(credentials)).load().await);
+        return Ok(loader.credentials_provider(credentials.clone()).load().await);
     }
 
     let config = loader.load().await;
@@ -187,16 +178,6 @@ fn new_loader(settings: &SqsSettings, trust: &TrustStore) -> ConfigLoader {
         Some(profile) => loader.profile_name(profile),
         None => loader,
     }
-}
-
-fn to_sdk_credentials(credentials: &StaticCredentials) -> Credentials {
-    Credentials::new(
-        &credentials.access_key_id,
-        &credentials.secret_access_key,
-        credentials.session_token.clone(),
-        None,
-        "configuration",
-    )
 }
 
 fn sqs_client(

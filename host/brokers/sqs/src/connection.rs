@@ -9,6 +9,7 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
 use crate::name::short_name;
+use crate::provision::Admin;
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
 use crate::{QueueProperties, SinkSpec, SourceSpec, Sqs, config, provision};
@@ -43,7 +44,14 @@ impl Sqs {
     /// is unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let sqs = self.for_resource(&spec.queue);
-        let (url, max_message_bytes) = provision::sink(&sqs, &spec).await?;
+        let admin = Admin::new(&sqs, &spec.queue, spec.provision);
+        let (url, max_message_bytes) = if spec.provision == Provision::Assume {
+            (admin.find_url(&spec.queue).await?, None)
+        } else {
+            let queue = admin.ensure_destination(&spec.queue).await?;
+            let queue = queue.ok_or_else(|| admin.missing_error())?;
+            (Some(queue.url.clone()), queue.properties().max_message_bytes)
+        };
         Ok(Arc::new(SqsSink::new(&sqs, spec.queue, url, max_message_bytes)))
     }
 
@@ -52,7 +60,9 @@ impl Sqs {
     /// # Errors
     /// The queue doesn't exist, or can't be read.
     pub async fn properties(&self, spec: &SourceSpec) -> Result<QueueProperties, ProvisionError> {
-        provision::properties(&self.for_resource(&spec.queue), &spec.queue).await
+        let sqs = self.for_resource(&spec.queue);
+        let admin = Admin::new(&sqs, &spec.queue, Provision::Validate);
+        Ok(admin.find_queue(&spec.queue).await?.ok_or_else(|| admin.missing_error())?.properties())
     }
 }
 

@@ -49,6 +49,7 @@ mod source;
 mod sts;
 mod wire;
 
+pub use aws_sdk_sqs::config::Credentials;
 pub use pumphouse_broker_common::attributes::{ENCODING, PACKED};
 pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 
@@ -56,7 +57,6 @@ pub use crate::broker::SqsBroker;
 pub use crate::client::Sqs;
 pub use crate::settings::{
     Envelope, NativeRedrive, QueueProperties, SinkSpec, SourceSpec, SqsError, SqsSettings,
-    StaticCredentials,
 };
 pub use crate::source::CAPABILITIES;
 pub use crate::sts::StsClient;

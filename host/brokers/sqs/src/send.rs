@@ -1,15 +1,14 @@
 //! Sends messages to a queue, alone or in batches. Each entry of a batch can fail separately.
 
 use aws_sdk_sqs::types::{
-    BatchResultErrorEntry, MessageSystemAttributeNameForSends, MessageSystemAttributeValue,
-    SendMessageBatchRequestEntry,
+    MessageSystemAttributeNameForSends, MessageSystemAttributeValue, SendMessageBatchRequestEntry,
 };
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, SendResult, unconfirmed};
 use tokio::sync::OnceCell;
 
 use crate::Sqs;
-use crate::calls::{CallError, classify, format_error, from_sdk};
+use crate::calls::{CallError, from_entry, from_sdk};
 use crate::name::resolve_url;
 use crate::settle::MAX_BATCH;
 use crate::wire::outgoing::WireMessage;
@@ -59,7 +58,7 @@ impl QueueSender {
         let result_of = |index: usize| {
             let id = index.to_string();
             if let Some(failed) = response.failed.iter().find(|entry| entry.id == id) {
-                return Err(to_error(failed));
+                return Err(from_entry(failed));
             }
             let sent = response.successful.iter().find(|entry| entry.id == id);
             sent.map(|entry| entry.message_id.clone()).ok_or_else(unconfirmed)
@@ -109,13 +108,4 @@ fn to_entry(index: usize, wire: &WireMessage) -> Result<SendMessageBatchRequestE
         entry = entry.message_system_attributes(name, value.build().map_err(refuse)?);
     }
     entry.build().map_err(refuse)
-}
-
-fn to_error(entry: &BatchResultErrorEntry) -> CallError {
-    let (code, message) = (entry.code(), entry.message().unwrap_or_default());
-    let kind = match classify(code, message) {
-        ErrorKind::Refused if !entry.sender_fault() => ErrorKind::Unavailable,
-        kind => kind,
-    };
-    CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
 }

@@ -1,8 +1,8 @@
 //! The settings of connections, sources and destinations.
 
-use std::fmt;
 use std::time::Duration;
 
+use aws_sdk_sqs::config::Credentials;
 use pumphouse_broker_common::environment::InvalidVariable;
 use pumphouse_broker_common::{Provision, Timeouts};
 
@@ -18,28 +18,9 @@ pub struct SqsSettings {
     /// The profile in AWS's shared files. Its credentials replace all others.
     pub profile: Option<String>,
     /// Static credentials. By default, the SDK finds and refreshes them.
-    pub credentials: Option<StaticCredentials>,
+    pub credentials: Option<Credentials>,
     /// How long calls may take.
     pub timeouts: Timeouts,
-}
-
-/// Credentials that are never refreshed.
-#[derive(Clone, PartialEq, Eq)]
-pub struct StaticCredentials {
-    /// The access key's id.
-    pub access_key_id: String,
-    /// The secret access key.
-    pub secret_access_key: String,
-    /// The session token of temporary credentials.
-    pub session_token: Option<String>,
-}
-
-impl fmt::Debug for StaticCredentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StaticCredentials")
-            .field("access_key_id", &self.access_key_id)
-            .finish_non_exhaustive()
-    }
 }
 
 /// The form of a queue's message bodies.
@@ -147,9 +128,6 @@ pub enum SqsError {
     /// No region is configured.
     #[error("sqs has no region: set its region, AWS_REGION, or a region in the profile")]
     NoRegion,
-    /// The endpoint isn't an HTTP URL.
-    #[error("invalid sqs endpoint {0}: it must begin with http:// or https://")]
-    Endpoint(String),
     /// A standard variable can't be used.
     #[error(transparent)]
     Variable(#[from] InvalidVariable),

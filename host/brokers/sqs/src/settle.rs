@@ -12,7 +12,7 @@ use pumphouse_contract::Mono;
 use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 
 use crate::Sqs;
-use crate::calls::{CallError, call_aws, classify, format_error};
+use crate::calls::{CallError, call_aws, from_entry};
 use crate::wire::receipt;
 
 /// SQS's maximum number of messages per receive, and of entries per batch request.
@@ -136,18 +136,10 @@ fn collect_failures<'a>(
         let Some(failure) = parse_id(entry.id()).and_then(|index| failures.get_mut(&index)) else {
             continue;
         };
-        *failure = classify_entry(entry);
+        let error = from_entry(entry);
+        *failure = (error.kind.settle_failure(), error.text);
     }
     failures
-}
-
-fn classify_entry(entry: &BatchResultErrorEntry) -> (SettleFailure, String) {
-    let message = entry.message().unwrap_or_default();
-    let failure = match classify(entry.code(), message) {
-        ErrorKind::Refused if !entry.sender_fault() => SettleFailure::Retry,
-        kind => kind.settle_failure(),
-    };
-    (failure, format_error(entry.code(), message))
 }
 
 /// If the whole request fails, every entry fails.

@@ -34,7 +34,6 @@ const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 6] = [
 ];
 
 pub(crate) struct SqsSource {
-    sqs: Sqs,
     settler: Settler,
     /// The name in the configuration.
     queue: String,
@@ -57,7 +56,6 @@ impl SqsSource {
         let is_fifo = is_fifo(&spec.queue);
         let ordering = if is_fifo { Ordering::Key } else { Ordering::None };
         Self {
-            sqs: sqs.clone(),
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
             topic: spec.topic.clone(),
@@ -68,20 +66,20 @@ impl SqsSource {
     }
 
     async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
+        let Settler { sqs, url } = &self.settler;
         let wait = request.wait.min(MAX_WAIT);
         let lease_seconds = ceil_seconds(request.lease.clamp(Duration::from_secs(1), MAX_LEASE));
-        let call = self
-            .sqs
+        let call = sqs
             .receive_client
             .receive_message()
-            .queue_url(&self.settler.url)
+            .queue_url(url)
             .max_number_of_messages(saturating_i32(request.max.clamp(1, MAX_BATCH)))
             .wait_time_seconds(saturating_i32(wait.as_secs()))
             .visibility_timeout(saturating_i32(lease_seconds))
             .set_message_system_attribute_names(Some(SYSTEM_ATTRIBUTES.to_vec()))
             .message_attribute_names("All")
             .send();
-        let response = call_aws(wait + self.sqs.timeouts.poll_margin, call)
+        let response = call_aws(wait + sqs.timeouts.poll_margin, call)
             .await
             .map_err(|error| error.into_receive_error(&self.queue))?;
         let messages = response.messages.unwrap_or_default();
@@ -89,7 +87,7 @@ impl SqsSource {
             // A wait below one second was rounded to 0, so sleep here to avoid busy polling.
             tokio::time::sleep(wait).await;
         }
-        let lease = Lease::from(self.sqs.clock.mono(), Duration::from_secs(lease_seconds));
+        let lease = Lease::from(sqs.clock.mono(), Duration::from_secs(lease_seconds));
         if !messages.iter().all(has_id_and_receipt) {
             self.release_all(&messages, lease).await;
             let text = "the response has a message without an id or a receipt handle".to_owned();

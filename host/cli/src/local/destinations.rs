@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use pumphouse_admin::{MessageId, MessageList};
 use pumphouse_config::{Endpoint, HandlerConfig};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use pumphouse_pump::{AddressedMessage, NamedSinks, PendingMessages};
 use pumphouse_runtime::Connections;
@@ -66,10 +66,6 @@ impl Sink for Unconnected {
     fn check(&self, _: &Outgoing) -> Result<(), TextError> {
         Ok(())
     }
-
-    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(ready(Ok(Depth::default())))
-    }
 }
 
 /// Publishes through the running host, because only it can open its store.
@@ -115,9 +111,5 @@ impl Sink for EmbeddedQueue {
             return Err("`invoke --commit` can't delay a message in an embedded queue".into());
         }
         to_request(&to_message(message)).map(drop).map_err(TextError::new)
-    }
-
-    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(ready(Ok(Depth::default())))
     }
 }

@@ -8,7 +8,7 @@ use toml_span::value::{Table, ValueInner};
 pub(crate) fn of_table(table: &Table<'_>, omitted_key: &str) -> String {
     let mut hasher = Sha256::new();
     add_table(&mut hasher, table, Some(omitted_key));
-    hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(hasher.finalize())
 }
 
 /// The parser has sorted the keys.

@@ -70,11 +70,14 @@ pub trait Sink: Send + Sync {
         }
     }
 
-    /// Returns how many messages are in the destination.
+    /// Returns how many messages are in the destination. Unknown by default (S-7): Pub/Sub's API
+    /// doesn't report it, and RocketMQ only counts the messages that wait for a consumer group.
     ///
     /// # Errors
     /// The broker didn't answer.
-    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>>;
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(std::future::ready(Ok(Depth::default())))
+    }
 
     /// The size of the largest message that the destination accepts, if it's known.
     fn max_message_bytes(&self) -> Option<usize> {

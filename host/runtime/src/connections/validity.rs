@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_broker_common::{ConnectionConfig, MISSING_ADVICE, Provision, ProvisionError};
+use pumphouse_broker_common::{ConnectionConfig, Difference, Provision, ProvisionError};
 use pumphouse_config::Endpoint;
 use tokio::time::Instant;
 
@@ -25,19 +25,25 @@ impl Validity {
         provision: Provision,
         connection: &ConnectionConfig,
     ) -> Self {
-        let mut problem = match result {
+        let mut error = match result {
             // Receiving and settling report the permissions that they lack.
             Ok(()) | Err(ProvisionError::Denied { .. }) => return Self::Valid,
             Err(ProvisionError::Unavailable { .. } | ProvisionError::Refused { .. }) => {
                 return Self::Unknown;
             }
-            Err(error) => error.to_string(),
+            Err(error) => error,
         };
 
-        if provision == Provision::Create {
-            problem = problem.replace(MISSING_ADVICE, "create it, or restart the host");
+        if provision == Provision::Create
+            && let ProvisionError::Differs { differences, .. } = &mut error
+        {
+            for difference in differences {
+                if let Difference::Missing(resource) = difference {
+                    *difference = Difference::Deleted(resource.clone());
+                }
+            }
         }
-        Self::Invalid(connection.prefix_problem(problem))
+        Self::Invalid(connection.prefix_problem(error.to_string()))
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::{self, BoxFuture, Effects, Invocation};
-use pumphouse_contract::{CallReport, Count, Fault, FaultKind, HeaderValue, Outcome};
+use pumphouse_contract::{CallReport, Count, Fault, FaultKind, Outcome};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
@@ -234,13 +234,7 @@ fn ran_out_of_time(fault: &Fault) -> bool {
 /// The size of the data that the guest receives with a message, in bytes.
 fn invocation_size(Invocation { message, source, .. }: &Invocation) -> u64 {
     let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
-    let headers = message.headers.iter().map(|(name, value)| {
-        let value = match value {
-            HeaderValue::Text(text) | HeaderValue::Number(text) => text.len(),
-            HeaderValue::Binary(bytes) => bytes.len(),
-        };
-        name.len() + value
-    });
+    let headers = message.headers.iter().map(|(name, value)| name.len() + value.len());
 
     let required = message.id.len() + source.len() + message.body.len();
     let optional = length(&message.content_type) + length(&message.ordering_key);

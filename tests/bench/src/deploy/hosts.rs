@@ -63,7 +63,7 @@ async fn start_host(
         "#
     );
 
-    let broker = SqsBroker { credentials: settings.credentials, ..SqsBroker::default() };
+    let broker = SqsBroker { credentials: settings.credentials };
     let brokers = Brokers::new().with(EmbeddedBroker::default()).with(broker);
     fs::create_dir(folder)?;
     let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &brokers)?;

@@ -34,7 +34,7 @@ pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) ->
     let settings = server.settings();
     let (region, endpoint) =
         (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
-    let broker = SqsBroker { credentials: settings.credentials, ..SqsBroker::default() };
+    let broker = SqsBroker { credentials: settings.credentials };
 
     let host = HostSpec {
         folder,

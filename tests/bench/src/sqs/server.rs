@@ -6,7 +6,7 @@ use aws_sdk_sqs::config::{Config, Credentials, Region};
 use aws_sdk_sqs::types::{MessageAttributeValue, SendMessageBatchRequestEntry};
 use aws_smithy_http_client::Builder;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use pumphouse_sqs::{SqsSettings, StaticCredentials};
+use pumphouse_sqs::SqsSettings;
 use pumphouse_test_brokers::Fauxqs;
 
 use super::BATCH;
@@ -36,11 +36,7 @@ impl Server {
         SqsSettings {
             region: Some(REGION.to_owned()),
             endpoint: Some(self.endpoint()),
-            credentials: Some(StaticCredentials {
-                access_key_id: KEY.to_owned(),
-                secret_access_key: KEY.to_owned(),
-                session_token: None,
-            }),
+            credentials: Some(Credentials::new(KEY, KEY, None, None, "test")),
             ..SqsSettings::default()
         }
     }

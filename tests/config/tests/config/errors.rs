@@ -191,3 +191,9 @@ fn a_syntax_error_has_a_position() {
     );
     assert!(inner.message.contains("first set in line 2"), "{}", inner.message);
 }
+
+#[test]
+fn an_endpoint_needs_a_scheme() {
+    let report = parse_invalid("[sqs]\nendpoint = \"localhost:9324\"\n");
+    assert!(report.iter().any(|it| it.key == "sqs.endpoint"), "{report}");
+}

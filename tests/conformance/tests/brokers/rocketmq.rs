@@ -236,9 +236,10 @@ impl Backend for Rocketmq {
     }
 
     async fn settings(&self, names: &QueueNames) -> Result<QueueSettings> {
-        let found = self.service.client.properties(&self.spec(&names.of(Role::Source))).await?;
-        ensure!(found.kind == Some(self.kind()), "the topic's kind is {:?}", found.kind);
-        Ok(QueueSettings { advisory_limit: found.retry_limit, ..QueueSettings::default() })
+        // Fails if the topic is of another kind.
+        let advisory_limit =
+            self.service.client.validate(&self.spec(&names.of(Role::Source))).await?;
+        Ok(QueueSettings { advisory_limit, ..QueueSettings::default() })
     }
 
     /// Whether the broker itself moved a message of the source to a dead-letter topic. It creates

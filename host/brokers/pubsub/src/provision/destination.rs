@@ -1,7 +1,7 @@
 //! Topics for rejected messages. Pub/Sub keeps a message only if its topic has a subscription or a
 //! retention.
 
-use pumphouse_broker_common::describe_missing;
+use pumphouse_broker_common::Difference;
 
 use super::Admin;
 use super::subscription::{expires_after, never_expiring, to_duration};
@@ -19,7 +19,7 @@ pub(super) async fn ensure(
     topic: &str,
     subscription: Option<&str>,
     may_create: bool,
-) -> Result<Option<String>, ProvisionError> {
+) -> Result<Option<Difference>, ProvisionError> {
     let has_retention = match admin.find_topic(topic).await? {
         Some(actual) => {
             to_duration(actual.message_retention_duration).is_some_and(|it| !it.is_zero())
@@ -28,14 +28,14 @@ pub(super) async fn ensure(
             admin.create_topic(topic).await?;
             false
         }
-        None => return Ok(Some(describe_missing("topic", topic))),
+        None => return Ok(Some(Difference::missing("topic", topic))),
     };
     let keeps_messages = (has_retention && !may_create) || admin.has_subscription(topic).await?;
     if !keeps_messages && !may_create {
         pubsub.unsubscribed.lock().insert(topic.to_owned());
-        return Ok(Some(format!(
+        return Ok(Some(Difference::Other(format!(
             "topic {topic} has no subscription and no retention, so messages would be lost: add one"
-        )));
+        ))));
     }
 
     pubsub.unsubscribed.lock().remove(topic);
@@ -50,7 +50,7 @@ async fn ensure_reader(
     topic: &str,
     name: &str,
     may_create: bool,
-) -> Result<Option<String>, ProvisionError> {
+) -> Result<Option<Difference>, ProvisionError> {
     let mut actual = admin.find_subscription(name).await?;
     if actual.is_none() && may_create {
         let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
@@ -65,10 +65,10 @@ async fn ensure_reader(
     }
 
     Ok(match actual.map(|actual| actual.topic) {
-        None => Some(describe_missing("subscription", name)),
-        Some(other) if other != topic => {
-            Some(format!("topic {topic} needs a subscription, but {name} belongs to topic {other}"))
-        }
+        None => Some(Difference::missing("subscription", name)),
+        Some(other) if other != topic => Some(Difference::Other(format!(
+            "topic {topic} needs a subscription, but {name} belongs to topic {other}"
+        ))),
         Some(_) => None,
     })
 }

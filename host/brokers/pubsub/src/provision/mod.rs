@@ -4,9 +4,9 @@
 mod admin;
 pub(crate) mod destination;
 mod iam;
-mod subscription;
+pub(crate) mod subscription;
 
-use pumphouse_broker_common::describe_missing;
+use pumphouse_broker_common::Difference;
 
 pub(crate) use self::admin::Admin;
 use self::subscription::{compare, from_spec};
@@ -36,7 +36,8 @@ pub(crate) async fn source(
 
     let admin = Admin::new(pubsub, name).await?;
     let mut actual = admin.find_subscription(name).await?;
-    let mut differences: Vec<_> = actual.iter().flat_map(|actual| compare(actual, &spec)).collect();
+    let mut differences: Vec<_> =
+        actual.iter().flat_map(|actual| compare(actual, &spec)).map(Difference::Other).collect();
     // Create nothing for a subscription that has to be fixed first.
     let may_create = spec.provision == Provision::Create && differences.is_empty();
     // A topic exists if the subscription reports its name.
@@ -46,22 +47,23 @@ pub(crate) async fn source(
     {
         match may_create {
             true => admin.create_topic(topic).await?,
-            false => differences.push(describe_missing("topic", topic)),
+            false => differences.push(Difference::missing("topic", topic)),
         }
     }
     if let Some(topic) = dead_letter_topic {
         let problem = destination::ensure(pubsub, &admin, topic, None, may_create).await?;
-        differences.extend(problem.map(|problem| format!("dead-letter {problem}")));
+        differences.extend(problem.map(|problem| problem.with_prefix("dead-letter ")));
     }
     if may_create
         && actual.is_none()
         && let Some(topic) = &spec.topic
     {
         actual = admin.create_subscription(from_spec(&spec, topic)).await?;
-        differences.extend(actual.iter().flat_map(|actual| compare(actual, &spec)));
+        differences
+            .extend(actual.iter().flat_map(|actual| compare(actual, &spec)).map(Difference::Other));
     }
     let Some(actual) = actual else {
-        differences.push(describe_missing("subscription", name));
+        differences.push(Difference::missing("subscription", name));
         return Err(ProvisionError::Differs { resource: name.clone(), differences });
     };
     ProvisionError::check_differences(name, differences)?;
@@ -87,16 +89,6 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
         destination::ensure(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
             .await?;
     ProvisionError::check_differences(&topic, problem.into_iter().collect())
-}
-
-pub(crate) async fn properties(
-    pubsub: &Pubsub,
-    name: &str,
-) -> Result<SubscriptionProperties, ProvisionError> {
-    let actual = Admin::new(pubsub, name).await?.find_subscription(name).await?;
-    Ok(subscription::properties(
-        &actual.ok_or_else(|| ProvisionError::missing("subscription", name))?,
-    ))
 }
 
 fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {

@@ -55,8 +55,8 @@ async fn has_project(settings: PubsubSettings, expected: &str) {
     let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await;
     if expected == NONE {
         let error = sink.err().expect("no project");
-        let ProvisionError::Invalid { problems, .. } = error else { panic!("{error}") };
-        assert_eq!(problems, [PubsubError::NoProject.to_string()]);
+        let ProvisionError::Invalid { problem, .. } = error else { panic!("{error}") };
+        assert_eq!(problem, PubsubError::NoProject.to_string());
         let full = SinkSpec::new("projects/p/topics/orders", Provision::Assume);
         assert!(pubsub.sink(full).await.is_ok(), "a full name needs none");
     } else {

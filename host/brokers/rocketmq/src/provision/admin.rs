@@ -6,8 +6,6 @@ use std::time::Duration;
 use cheetah_string::CheetahString;
 use pumphouse_broker_common::{ErrorKind, none_if_missing, saturating_i32};
 use rocketmq_protocol::protocol::header::create_topic_request_header::CreateTopicRequestHeader;
-use rocketmq_protocol::protocol::header::get_subscription_group_config_request_header::GetSubscriptionGroupConfigRequestHeader;
-use rocketmq_protocol::protocol::header::get_topic_config_request_header::GetTopicConfigRequestHeader;
 use rocketmq_protocol::protocol::route::route_data_view::BrokerData;
 use rocketmq_protocol::{RemotingCommand, RequestCode};
 use serde_json::{Value, json};
@@ -128,10 +126,7 @@ impl<'a> Admin<'a> {
         broker: &BrokerNode,
         topic: &str,
     ) -> Result<Option<Value>, ProvisionError> {
-        let header =
-            GetTopicConfigRequestHeader { topic: topic.into(), topic_request_header: None };
-        let code = RequestCode::GetTopicConfig;
-        let request = RemotingCommand::create_request_command(code, header);
+        let request = request_with_fields(RequestCode::GetTopicConfig, &[("topic", topic)]);
         self.read("GET_TOPIC_CONFIG", broker, request).await
     }
 
@@ -170,12 +165,8 @@ impl<'a> Admin<'a> {
         broker: &BrokerNode,
         group: &str,
     ) -> Result<Option<Value>, ProvisionError> {
-        let header = GetSubscriptionGroupConfigRequestHeader {
-            group: group.into(),
-            rpc_request_header: None,
-        };
-        let code = RequestCode::GetSubscriptionGroupConfig;
-        let request = RemotingCommand::create_request_command(code, header);
+        let request =
+            request_with_fields(RequestCode::GetSubscriptionGroupConfig, &[("group", group)]);
         self.read("GET_SUBSCRIPTIONGROUP_CONFIG", broker, request).await
     }
 
@@ -246,16 +237,6 @@ impl<'a> Admin<'a> {
         }
     }
 
-    /// Sends a request that consists of these fields and changes something.
-    pub(super) async fn update(
-        &self,
-        (code, call): Call,
-        broker: &BrokerNode,
-        fields: &[(&str, &str)],
-    ) -> Result<(), ProvisionError> {
-        self.write(call, broker, request_with_fields(code, fields)).await
-    }
-
     /// The JSON in the response. `None` if the broker doesn't have the resource.
     async fn read(
         &self,
@@ -274,7 +255,8 @@ impl<'a> Admin<'a> {
         })
     }
 
-    async fn write(
+    /// Sends a request that changes something.
+    pub(super) async fn write(
         &self,
         call: &'static str,
         broker: &BrokerNode,
@@ -299,7 +281,7 @@ impl<'a> Admin<'a> {
     }
 }
 
-fn request_with_fields(code: RequestCode, fields: &[(&str, &str)]) -> RemotingCommand {
+pub(super) fn request_with_fields(code: RequestCode, fields: &[(&str, &str)]) -> RemotingCommand {
     let mut request = RemotingCommand::create_remoting_command(code);
     for (name, value) in fields {
         request.add_ext_field(CheetahString::from_slice(name), CheetahString::from_slice(value));

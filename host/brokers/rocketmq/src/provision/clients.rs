@@ -14,7 +14,7 @@ const GET_RECENT: Call =
 
 /// Whether a check logs what is only suspicious. Repeated checks don't.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Warnings {
+pub(crate) enum Warnings {
     Log,
     Skip,
 }

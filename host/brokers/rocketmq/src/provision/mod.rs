@@ -6,46 +6,40 @@ mod clients;
 mod offsets;
 mod topic;
 
-use pumphouse_broker_common::describe_missing;
+use pumphouse_broker_common::Difference::{self, Other};
 use serde_json::Value;
 
 use self::admin::{Admin, BrokerNode};
-use self::clients::Warnings;
-pub(crate) use self::offsets::backlog;
+pub(crate) use self::clients::Warnings;
 use self::topic::Permission;
-use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
+use crate::{Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
-/// Provisions a topic and the group that reads it.
-pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
-    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
-    let admin = Admin::new(rocketmq, &topic);
-
+/// Provisions a topic and the group that reads it. Returns the group's [`retry_limit`], which is
+/// unknown under `Assume`.
+pub(crate) async fn source(
+    rocketmq: &Rocketmq,
+    spec: &SourceSpec,
+) -> Result<Option<u32>, ProvisionError> {
+    let mut limit = None;
     if spec.provision != Provision::Assume {
-        ensure_source(&admin, spec, &topic, &group, Warnings::Log).await?;
+        limit = ensure_source(rocketmq, spec, Warnings::Log).await?;
         warn_about_unread_topics(rocketmq, spec).await;
     }
     if spec.start == Start::Latest {
-        offsets::start_at_latest(&admin, &topic, &group).await?;
+        let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
+        offsets::start_at_latest(&Admin::new(rocketmq, &topic), &topic, &group).await?;
     }
-    Ok(())
+    Ok(limit)
 }
 
-pub(crate) async fn validate_source(
+/// Returns the lowest [`retry_limit`] that the group has on any broker.
+pub(crate) async fn ensure_source(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
-) -> Result<(), ProvisionError> {
-    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
-    ensure_source(&Admin::new(rocketmq, &topic), spec, &topic, &group, Warnings::Skip).await
-}
-
-/// The names of the topic and the group include the namespace.
-async fn ensure_source(
-    admin: &Admin<'_>,
-    spec: &SourceSpec,
-    topic: &str,
-    group: &str,
     warnings: Warnings,
-) -> Result<(), ProvisionError> {
+) -> Result<Option<u32>, ProvisionError> {
+    let (topic, group) = (&rocketmq.namespaced(&spec.topic), &rocketmq.namespaced(&spec.group));
+    let admin = &Admin::new(rocketmq, topic);
     let SourceSpec { kind, queues, provision, .. } = *spec;
     let tags = spec.tags.as_deref().unwrap_or("*");
     let topic_spec = SinkSpec { topic: topic.to_owned(), kind, queues, provision };
@@ -53,26 +47,31 @@ async fn ensure_source(
 
     // Don't create groups for a topic that has to be fixed first.
     let may_create = provision == Provision::Create && differences.is_empty();
+    let mut limits = Vec::new();
     for broker in &brokers {
         if may_create && !admin.has_group(broker, group).await? {
             admin.create_group(broker, group, kind).await?;
         }
         let problem = match admin.find_group(broker, group).await? {
             Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => {
-                clients::check(admin, broker, topic, group, tags, warnings).await
+                limits.extend(retry_limit(&settings));
+                clients::check(admin, broker, topic, group, tags, warnings).await.map(Other)
             }
-            Some(_) => Some(format!("group {group}: consumeEnable is false: set it to true")),
-            None => Some(describe_missing("group", group)),
+            Some(_) => {
+                Some(Other(format!("group {group}: consumeEnable is false: set it to true")))
+            }
+            None => Some(Difference::missing("group", group)),
         };
-        differences.extend(problem.map(|problem| format!("broker {}: {problem}", broker.name)));
+        differences.extend(problem.map(|it| it.with_prefix(&format!("broker {}: ", broker.name))));
     }
-    ProvisionError::check_differences(topic, differences)
+    ProvisionError::check_differences(topic, differences)?;
+    Ok(limits.into_iter().min())
 }
 
 /// POP doesn't deliver what the group's push consumers have left behind.
 async fn warn_about_unread_topics(rocketmq: &Rocketmq, spec: &SourceSpec) {
     for topic in &spec.unread_topics {
-        match backlog(rocketmq, topic).await {
+        match rocketmq.backlog(topic).await {
             Ok(0) => {}
             Ok(messages) => tracing::warn!(
                 topic,
@@ -97,26 +96,6 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), Pro
     ProvisionError::check_differences(&spec.topic, differences)
 }
 
-pub(crate) async fn properties(
-    rocketmq: &Rocketmq,
-    spec: &SourceSpec,
-) -> Result<GroupProperties, ProvisionError> {
-    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
-    let admin = Admin::new(rocketmq, &topic);
-    let brokers = admin.find_route(&topic).await?;
-    let mut properties = GroupProperties::default();
-    for broker in &brokers.ok_or_else(|| ProvisionError::missing("topic", &topic))? {
-        if let Some(settings) = admin.find_topic(broker, &topic).await? {
-            properties.kind = properties.kind.or(topic::kind(&settings));
-        }
-        if let Some(settings) = admin.find_group(broker, &group).await? {
-            properties.retry_limit =
-                properties.retry_limit.into_iter().chain(retry_limit(&settings)).min();
-        }
-    }
-    Ok(properties)
-}
-
 pub(crate) async fn other_group(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
@@ -139,7 +118,7 @@ async fn ensure_topic(
     admin: &Admin<'_>,
     spec: &SinkSpec,
     permission: Permission,
-) -> Result<(Vec<BrokerNode>, Vec<String>), ProvisionError> {
+) -> Result<(Vec<BrokerNode>, Vec<Difference>), ProvisionError> {
     let brokers = match admin.find_route(&spec.topic).await? {
         Some(brokers) => brokers,
         None if spec.provision == Provision::Create => create_topic(admin, spec).await?,
@@ -148,10 +127,13 @@ async fn ensure_topic(
     let mut differences = Vec::new();
     for broker in &brokers {
         let problems = match admin.find_topic(broker, &spec.topic).await? {
-            Some(settings) => topic::compare(&settings, spec.kind, permission),
-            None => vec![describe_missing("topic", &spec.topic)],
+            Some(settings) => {
+                topic::compare(&settings, spec.kind, permission).into_iter().map(Other).collect()
+            }
+            None => vec![Difference::missing("topic", &spec.topic)],
         };
-        differences.extend(problems.iter().map(|text| format!("broker {}: {text}", broker.name)));
+        let prefix = format!("broker {}: ", broker.name);
+        differences.extend(problems.into_iter().map(|problem| problem.with_prefix(&prefix)));
     }
     Ok((brokers, differences))
 }
@@ -172,7 +154,8 @@ async fn create_topic(
     admin.wait_for_route(&spec.topic, &brokers).await
 }
 
-/// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`.
+/// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`. The broker
+/// doesn't apply it to POP.
 fn retry_limit(group: &Value) -> Option<u32> {
     u32::try_from(group.get("retryMaxTimes")?.as_u64()?.checked_add(1)?).ok()
 }

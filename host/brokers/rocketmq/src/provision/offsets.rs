@@ -3,7 +3,7 @@
 use futures_util::future::try_join_all;
 use rocketmq_protocol::RequestCode;
 
-use super::admin::{Admin, BrokerNode, Call};
+use super::admin::{Admin, BrokerNode, Call, request_with_fields};
 use super::topic;
 use crate::calls::CallError;
 use crate::settings::{DEAD_LETTER_GROUP, RETRY_PREFIX};
@@ -48,19 +48,25 @@ pub(super) async fn start_at_latest(
     Ok(())
 }
 
-/// Counts the retries that their group hasn't read, or the dead letters that no job has read.
-pub(crate) async fn backlog(rocketmq: &Rocketmq, topic: &str) -> Result<u64, ProvisionError> {
-    let group = rocketmq.namespaced(topic.strip_prefix(RETRY_PREFIX).unwrap_or(DEAD_LETTER_GROUP));
-    let topic = rocketmq.namespaced(topic);
-    let admin = Admin::new(rocketmq, &topic);
+impl Rocketmq {
+    /// The number of messages that wait in a consumer group's `%RETRY%` or `%DLQ%` topic. 0 if it
+    /// doesn't exist.
+    ///
+    /// # Errors
+    /// The brokers can't be asked.
+    pub async fn backlog(&self, topic: &str) -> Result<u64, ProvisionError> {
+        let group = self.namespaced(topic.strip_prefix(RETRY_PREFIX).unwrap_or(DEAD_LETTER_GROUP));
+        let topic = self.namespaced(topic);
+        let admin = Admin::new(self, &topic);
 
-    let mut messages = 0_u64;
-    for queue in list_queues(&admin, &topic).await? {
-        let position = queue.position(&group).await?.unwrap_or_default();
-        let next = position.max(queue.bound(GET_MIN).await?);
-        messages = messages.saturating_add(queue.bound(GET_MAX).await?.saturating_sub(next));
+        let mut messages = 0_u64;
+        for queue in list_queues(&admin, &topic).await? {
+            let position = queue.position(&group).await?.unwrap_or_default();
+            let next = position.max(queue.bound(GET_MIN).await?);
+            messages = messages.saturating_add(queue.bound(GET_MAX).await?.saturating_sub(next));
+        }
+        Ok(messages)
     }
-    Ok(messages)
 }
 
 /// Empty if the topic doesn't exist.
@@ -104,7 +110,8 @@ impl Queue<'_> {
             ("consumerGroup", group),
             ("commitOffset", &offset),
         ];
-        self.admin.update(SET_POSITION, &self.broker, &fields).await
+        let (code, call) = SET_POSITION;
+        self.admin.write(call, &self.broker, request_with_fields(code, &fields)).await
     }
 
     async fn read_offset(

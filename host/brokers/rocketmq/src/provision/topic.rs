@@ -42,15 +42,6 @@ fn type_name(kind: Kind) -> &'static str {
     }
 }
 
-/// The kind that the topic's attributes name.
-pub(super) fn kind(settings: &Value) -> Option<Kind> {
-    match message_type(settings)? {
-        NORMAL => Some(Kind::Normal),
-        FIFO => Some(Kind::Fifo),
-        _ => None,
-    }
-}
-
 /// Describes how a broker's topic differs from the configuration, and what to do about it.
 pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> Vec<String> {
     let differences = [
@@ -195,15 +186,5 @@ mod tests {
                     .all(|(difference, text)| difference.contains(text));
             assert!(fits, "{differences:#?}, expected {expected:#?}");
         }
-    }
-
-    #[test]
-    fn the_kind_comes_from_the_message_type() {
-        let kind_of = |kind| super::kind(&topic(kind, 6, 8, 8));
-        assert_eq!(
-            (kind_of(Some(FIFO)), kind_of(Some(NORMAL))),
-            (Some(Kind::Fifo), Some(Kind::Normal))
-        );
-        assert_eq!((kind_of(None), kind_of(Some("DELAY"))), (None, None));
     }
 }

@@ -1,5 +1,6 @@
 //! Remembers brokers that failed, and checks whether they are reachable again.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
@@ -16,31 +17,27 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Brokers that have failed and not answered since, and until when requests avoid them.
 #[derive(Debug, Default)]
-pub(crate) struct FailedBrokers(Vec<(CheetahString, Instant)>);
+pub(crate) struct FailedBrokers(HashMap<CheetahString, Instant>);
 
 impl FailedBrokers {
     /// Records a failure. Returns true if the broker was working before.
     pub(crate) fn add(&mut self, broker: &CheetahString) -> bool {
-        let was_working = !self.remove(broker);
-        self.0.push((broker.clone(), Instant::now() + AVOID_FOR));
-        was_working
+        self.0.insert(broker.clone(), Instant::now() + AVOID_FOR).is_none()
     }
 
     /// Records a response. Returns true if the broker had failed.
     pub(crate) fn remove(&mut self, broker: &CheetahString) -> bool {
-        let before = self.0.len();
-        self.0.retain(|(name, _)| name != broker);
-        self.0.len() < before
+        self.0.remove(broker).is_some()
     }
 
     /// Whether the broker has failed and not answered since.
     pub(crate) fn contains(&self, broker: &CheetahString) -> bool {
-        self.0.iter().any(|(name, _)| name == broker)
+        self.0.contains_key(broker)
     }
 
     /// Whether requests should avoid the broker for now.
     pub(crate) fn is_avoided(&self, broker: &CheetahString) -> bool {
-        self.0.iter().any(|(name, until)| name == broker && *until > Instant::now())
+        self.0.get(broker).is_some_and(|until| *until > Instant::now())
     }
 
     /// The items whose brokers needn't be avoided. All items if every broker failed.

@@ -271,11 +271,6 @@ impl Source for PopSource {
     fn interrupt(&self) {
         self.shutdown.begin();
     }
-
-    /// Does nothing, because other subscriptions share the connections.
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
-    }
 }
 
 #[cfg(test)]

@@ -5,10 +5,11 @@ mod policy;
 mod queue;
 mod topic;
 
-use pumphouse_broker_common::describe_missing;
+use pumphouse_broker_common::Difference;
 
-use self::queue::{Admin, RedrivePolicy};
-use crate::{Provision, ProvisionError, QueueProperties, SinkSpec, SourceSpec, Sqs};
+pub(crate) use self::queue::Admin;
+use self::queue::RedrivePolicy;
+use crate::{Provision, ProvisionError, QueueProperties, SourceSpec, Sqs};
 
 /// Returns the queue's URL and its facts, which are empty under `Assume`.
 pub(crate) async fn source(
@@ -30,38 +31,19 @@ pub(crate) async fn source(
                     target_arn: target.arn().to_owned(),
                 })
             }
-            None => differences.push(describe_missing("dead-letter queue", &native.dead_letter)),
+            None => differences.push(Difference::missing("dead-letter queue", &native.dead_letter)),
         }
     }
     let Some(queue) = admin.ensure_source(&spec.queue, redrive.as_ref()).await? else {
-        differences.push(describe_missing("queue", &spec.queue));
+        differences.push(Difference::missing("queue", &spec.queue));
         return Err(ProvisionError::Differs { resource: spec.queue.clone(), differences });
     };
-    differences.extend(redrive.and_then(|expected| queue.compare_redrive_policy(&expected)));
+    differences.extend(
+        redrive.and_then(|expected| queue.compare_redrive_policy(&expected)).map(Difference::Other),
+    );
     if let Some(topic) = &spec.topic {
         differences.extend(admin.ensure_topic(topic, &queue, spec.envelope).await?);
     }
     ProvisionError::check_differences(&spec.queue, differences)?;
     Ok((queue.url.clone(), queue.properties()))
-}
-
-/// Returns the queue's URL and its maximum message size. Under `Assume`, the size is unknown and
-/// the queue may be missing.
-pub(crate) async fn sink(
-    sqs: &Sqs,
-    spec: &SinkSpec,
-) -> Result<(Option<String>, Option<usize>), ProvisionError> {
-    let admin = Admin::new(sqs, &spec.queue, spec.provision);
-    if spec.provision == Provision::Assume {
-        return Ok((admin.find_url(&spec.queue).await?, None));
-    }
-    let queue =
-        admin.ensure_destination(&spec.queue).await?.ok_or_else(|| admin.missing_error())?;
-    let max_message_bytes = queue.properties().max_message_bytes;
-    Ok((Some(queue.url), max_message_bytes))
-}
-
-pub(crate) async fn properties(sqs: &Sqs, queue: &str) -> Result<QueueProperties, ProvisionError> {
-    let admin = Admin::new(sqs, queue, Provision::Validate);
-    Ok(admin.find_queue(queue).await?.ok_or_else(|| admin.missing_error())?.properties())
 }

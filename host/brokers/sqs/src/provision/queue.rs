@@ -19,7 +19,7 @@ use crate::{Provision, ProvisionError, QueueProperties, Sqs};
 const MAX_RETENTION_SECONDS: u64 = 14 * 24 * 60 * 60;
 
 /// Makes the calls that provision one source or destination.
-pub(super) struct Admin<'a> {
+pub(crate) struct Admin<'a> {
     pub(super) sqs: &'a Sqs,
     /// The configured queue. Every error names it, even if the call is about its topic or
     /// dead-letter queue.
@@ -29,17 +29,17 @@ pub(super) struct Admin<'a> {
 }
 
 impl<'a> Admin<'a> {
-    pub(super) fn new(sqs: &'a Sqs, resource: &'a str, provision: Provision) -> Self {
+    pub(crate) fn new(sqs: &'a Sqs, resource: &'a str, provision: Provision) -> Self {
         Self { sqs, resource, may_create: provision == Provision::Create }
     }
 
     /// `None` if the queue doesn't exist. A configured URL isn't checked.
-    pub(super) async fn find_url(&self, queue: &str) -> Result<Option<String>, ProvisionError> {
+    pub(crate) async fn find_url(&self, queue: &str) -> Result<Option<String>, ProvisionError> {
         let url = resolve_url(&self.sqs.client, queue, self.sqs.timeouts.admin).await;
         none_if_missing(url).map_err(self.error_of("GetQueueUrl"))
     }
 
-    pub(super) async fn find_queue(&self, queue: &str) -> Result<Option<Queue>, ProvisionError> {
+    pub(crate) async fn find_queue(&self, queue: &str) -> Result<Option<Queue>, ProvisionError> {
         let Some(url) = self.find_url(queue).await? else { return Ok(None) };
         let request = self.sqs.client.get_queue_attributes().queue_url(&url);
         let response = self.call(request.attribute_names(QueueAttributeName::All).send()).await;
@@ -50,7 +50,7 @@ impl<'a> Admin<'a> {
 
     /// Finds or creates a sink's queue or a redrive target. A new one keeps messages for as long as
     /// SQS allows.
-    pub(super) async fn ensure_destination(
+    pub(crate) async fn ensure_destination(
         &self,
         name: &str,
     ) -> Result<Option<Queue>, ProvisionError> {
@@ -122,7 +122,7 @@ impl<'a> Admin<'a> {
         move |error| error.into_provision_error(self.resource, call)
     }
 
-    pub(super) fn missing_error(&self) -> ProvisionError {
+    pub(crate) fn missing_error(&self) -> ProvisionError {
         ProvisionError::missing("queue", self.resource)
     }
 }
@@ -154,8 +154,8 @@ impl RedrivePolicy {
 }
 
 /// An existing queue.
-pub(super) struct Queue {
-    pub(super) url: String,
+pub(crate) struct Queue {
+    pub(crate) url: String,
     attributes: HashMap<QueueAttributeName, String>,
 }
 
@@ -172,7 +172,7 @@ impl Queue {
         self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default()
     }
 
-    pub(super) fn properties(&self) -> QueueProperties {
+    pub(crate) fn properties(&self) -> QueueProperties {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
         QueueProperties {
             arn: self.attribute(&QueueAttributeName::QueueArn).map(str::to_owned),

@@ -1,7 +1,7 @@
 //! Creates and checks topics and their subscriptions.
 
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::{describe_missing, none_if_missing};
+use pumphouse_broker_common::{Difference, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue};
@@ -19,7 +19,7 @@ impl Admin<'_> {
         topic: &str,
         queue: &Queue,
         envelope: Envelope,
-    ) -> Result<Vec<String>, ProvisionError> {
+    ) -> Result<Vec<Difference>, ProvisionError> {
         let arn = match Arn::parse(topic) {
             Some(_) => topic.to_owned(),
             None if self.may_create => self.create_topic(topic).await?,
@@ -28,11 +28,11 @@ impl Admin<'_> {
         let response =
             self.call(self.sns(&arn).get_topic_attributes().topic_arn(&arn).send()).await;
         if none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?.is_none() {
-            return Ok(vec![describe_missing("topic", &arn)]);
+            return Ok(vec![Difference::missing("topic", &arn)]);
         }
         let access = self.ensure_access_policy(&arn, queue).await?;
         let subscription = self.ensure_subscription(&arn, queue.arn(), envelope).await?;
-        Ok(access.into_iter().chain(subscription).collect())
+        Ok(access.into_iter().chain(subscription).map(Difference::Other).collect())
     }
 
     /// A topic can be in another region than its queue.

@@ -63,7 +63,7 @@ pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, TextError> {
         attributes.retain(|other| other.name != name);
         attributes.push(parse_attribute(name, attribute)?);
     }
-    let published_at = envelope.timestamp.as_deref().and_then(parse_timestamp);
+    let published_at = envelope.timestamp.as_deref().and_then(Timestamp::parse);
 
     for (name, value) in [(MESSAGE_ID, envelope.message_id), (TIMESTAMP, envelope.timestamp)] {
         // A sender's attribute must not pass for SNS's own value.
@@ -79,11 +79,6 @@ fn parse_attribute(name: String, attribute: SnsAttribute) -> Result<Attribute, T
         .ok_or_else(|| text_error!("attribute {name:?} in the SNS envelope is not valid base64"))?;
     let data_type = if base_type(&r#type) == data_type(&value) { r#type } else { "String".into() };
     Ok(Attribute { name, data_type, value })
-}
-
-fn parse_timestamp(text: &str) -> Option<Timestamp> {
-    let time: jiff::Timestamp = text.parse().ok()?;
-    u64::try_from(time.as_millisecond()).ok().map(Timestamp)
 }
 
 #[cfg(test)]

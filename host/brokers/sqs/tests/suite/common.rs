@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
-use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials};
+use pumphouse_sqs::{Credentials, Provision, SinkSpec, SourceSpec, Sqs, SqsSettings};
 pub(crate) use pumphouse_test_brokers::unique;
 use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
 pub(crate) use pumphouse_test_support::{ack, count, outgoing, reject, request, settle};
@@ -49,11 +49,7 @@ pub(crate) fn settings(endpoint: &str) -> SqsSettings {
     SqsSettings {
         region: Some("us-east-1".into()),
         endpoint: Some(endpoint.to_owned()),
-        credentials: Some(StaticCredentials {
-            access_key_id: "test".into(),
-            secret_access_key: "test".into(),
-            session_token: None,
-        }),
+        credentials: Some(Credentials::new("test", "test", None, None, "test")),
         ..SqsSettings::default()
     }
 }

@@ -9,9 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_pump::SystemClock;
-use pumphouse_sqs::{
-    Provision, SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings, StaticCredentials,
-};
+use pumphouse_sqs::{Credentials, Provision, SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings};
 use pumphouse_test_brokers::Certificate;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -368,11 +366,8 @@ async fn only_the_certificates_in_the_ca_bundle_are_trusted() {
 
 #[test]
 fn a_secret_is_never_shown() {
-    let credentials = StaticCredentials {
-        access_key_id: "AKID".into(),
-        secret_access_key: "very secret".into(),
-        session_token: Some("also secret".into()),
-    };
+    let credentials =
+        Credentials::new("AKID", "very secret", Some("also secret".into()), None, "test");
     let settings = SqsSettings { credentials: Some(credentials), ..settings("http://unused") };
     let shown = format!("{settings:?}");
     assert!(

@@ -1,18 +1,14 @@
 //! Creating and checking queues, against both servers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{
-    NativeRedrive, Provision, ProvisionError, QueueProperties, SinkSpec, SourceSpec, Sqs, SqsError,
+    NativeRedrive, Provision, ProvisionError, QueueProperties, SinkSpec, SourceSpec,
 };
 use pumphouse_test_support::assert_each;
 use serde_json::{Value, json};
 
-use crate::common::{
-    self, LEASE, call_raw, connect, outgoing, receive_one, settings, sink, unique, url,
-};
+use crate::common::{self, LEASE, call_raw, connect, outgoing, receive_one, sink, unique, url};
 
 against_both!(
     a_queue_can_be_configured_by_name_url_or_arn,
@@ -106,11 +102,13 @@ async fn a_missing_queue_or_redrive_policy_is_reported() {
         SourceSpec { native: native(3, &dead), ..SourceSpec::new(&queue, Provision::Validate) };
     let error = sqs.source(configured.clone()).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = &error else { panic!("{error}") };
-    assert_each(differences, &[&dead]);
+    let differences: Vec<_> = differences.iter().map(ToString::to_string).collect();
+    assert_each(&differences, &[&dead]);
     common::sink(&sqs, &dead).await;
     let error = sqs.source(configured).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = &error else { panic!("{error}") };
-    assert_each(differences, &["RedrivePolicy"]);
+    let differences: Vec<_> = differences.iter().map(ToString::to_string).collect();
+    assert_each(&differences, &["RedrivePolicy"]);
     let absent = SourceSpec::new(unique("absent"), Provision::Validate);
     let error = sqs.source(absent).await.err().expect("it does not exist");
     assert!(error.to_string().contains("does not exist"), "{error}");
@@ -143,7 +141,7 @@ async fn a_new_destination_keeps_messages_for_fourteen_days() {
 }
 
 #[tokio::test]
-async fn an_unavailable_broker_is_retryable_and_an_invalid_configuration_is_not() {
+async fn an_unavailable_broker_is_retryable() {
     let unreachable = "http://127.0.0.1:9";
     let sqs = connect(unreachable).await;
     for provision in [Provision::Create, Provision::Validate, Provision::Assume] {
@@ -155,12 +153,6 @@ async fn an_unavailable_broker_is_retryable_and_an_invalid_configuration_is_not(
         assert!(error.is_retryable(), "{error}");
         assert!(!error.to_string().contains("no answer within"), "it timed out: {error}");
     }
-    let mut settings = settings(unreachable);
-    settings.endpoint = Some("localhost:9324".into());
-    assert_eq!(
-        Sqs::connect(settings, Arc::new(SystemClock::new())).await.err(),
-        Some(SqsError::Endpoint("localhost:9324".into()))
-    );
 }
 
 #[tokio::test]

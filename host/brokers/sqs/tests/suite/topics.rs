@@ -105,7 +105,9 @@ async fn creating_a_subscribed_queue_is_idempotent() {
 
 async fn differences(sqs: &Sqs, spec: SourceSpec) -> Vec<String> {
     match sqs.source(spec).await.err().expect("it differs") {
-        ProvisionError::Differs { differences, .. } => differences,
+        ProvisionError::Differs { differences, .. } => {
+            differences.iter().map(ToString::to_string).collect()
+        }
         other => panic!("{other}"),
     }
 }

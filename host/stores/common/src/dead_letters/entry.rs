@@ -8,7 +8,7 @@ use pumphouse_contract::decide::{COMMITTED_MARKER, RejectionCause, UNDECODABLE_M
 use pumphouse_contract::names::hash;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::{FaultKind, HeaderValue, Message, Reason, Timestamp};
+use pumphouse_contract::{FaultKind, Message, Reason, Timestamp};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
@@ -190,11 +190,7 @@ impl DeadLetter {
             parts.push(text.as_deref().unwrap_or_default().as_bytes());
         }
         for (name, value) in headers {
-            let value: &[u8] = match value {
-                HeaderValue::Text(text) | HeaderValue::Number(text) => text.as_bytes(),
-                HeaderValue::Binary(bytes) => bytes,
-            };
-            parts.extend([name.as_bytes(), value]);
+            parts.extend([name.as_bytes(), value.as_bytes()]);
         }
         hash(&parts, 16)
     }

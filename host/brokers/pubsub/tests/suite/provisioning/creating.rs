@@ -180,8 +180,8 @@ async fn a_subscription_cannot_dead_letter_to_its_own_topic() {
     let spec =
         SourceSpec { native: native(5, &topic("orders")), ..spec("orders", Provision::Validate) };
     let error = connect(UNREACHABLE).await.source(spec).await.err().expect("an error");
-    let ProvisionError::Invalid { problems, .. } = error else { panic!("{error}") };
-    assert_each(&problems, &["its own topic"]);
+    let ProvisionError::Invalid { problem, .. } = error else { panic!("{error}") };
+    assert_each(&[problem], &["its own topic"]);
 }
 
 /// They may belong to another project.

@@ -37,7 +37,7 @@ pub(crate) fn native(attempts: u32, dead_letter: &str) -> Option<NativeDeadLette
 pub(crate) async fn differences(pubsub: &Pubsub, spec: SourceSpec) -> Vec<String> {
     let error = pubsub.source(spec).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
-    differences
+    differences.iter().map(ToString::to_string).collect()
 }
 
 /// Calls Pub/Sub without this crate, as another program would.

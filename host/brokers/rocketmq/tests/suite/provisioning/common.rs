@@ -34,7 +34,7 @@ pub(crate) async fn failure(rocketmq: &Rocketmq, spec: SourceSpec) -> ProvisionE
 pub(crate) async fn differences(rocketmq: &Rocketmq, spec: SourceSpec) -> Vec<String> {
     let error = failure(rocketmq, spec).await;
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
-    differences
+    differences.iter().map(ToString::to_string).collect()
 }
 
 async fn call_ok(broker: &str, code: i32, fields: &[(&str, &str)], body: &[u8]) -> Answer {

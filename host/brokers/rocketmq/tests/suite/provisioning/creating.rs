@@ -30,9 +30,8 @@ async fn create_makes_topic_and_group_on_every_broker() {
             rocketmq.source(spec(&name, kind, provision)).await.expect("it fits");
             rocketmq.sink(destination(&name, kind, provision)).await.expect("it fits");
         }
-        let properties =
-            rocketmq.properties(&spec(&name, kind, Provision::Assume)).await.expect("facts");
-        assert_eq!((properties.retry_limit, properties.kind), (Some(17), Some(kind)));
+        let limit = rocketmq.validate(&spec(&name, kind, Provision::Assume)).await.expect("facts");
+        assert_eq!(limit, Some(17));
     }
     rocketmq.close().await;
 }
@@ -52,8 +51,8 @@ async fn create_changes_no_existing_settings() {
     rocketmq.sink(destination(&name, Kind::Normal, Provision::Create)).await.expect("it fits");
     assert_eq!((topic(first, &name).await, group(first, &name).await), before);
     assert_eq!((topic(second, &name).await, group(second, &name).await), (None, None));
-    let properties = rocketmq.properties(&config).await.expect("facts");
-    assert_eq!((properties.retry_limit, properties.kind), (Some(4), None));
+    let limit = rocketmq.validate(&config).await.expect("facts");
+    assert_eq!(limit, Some(4));
     // `create` doesn't change a topic that differs either, and doesn't create the group for it.
     let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..config };
     let found = differences(&rocketmq, other.clone()).await;

@@ -13,7 +13,7 @@ async fn validate_reports_missing_resources_and_creates_nothing() {
     let error = rocketmq.sink(destination(&name, Kind::Normal, Provision::Validate)).await;
     let error = error.err().expect("an error");
     assert!(matches!(&error, ProvisionError::Differs { .. }), "{error}");
-    let error = rocketmq.properties(&config).await.expect_err("no topic");
+    let error = rocketmq.validate(&config).await.expect_err("no topic");
     assert!(!error.is_retryable(), "{error}");
     for broker in server.brokers() {
         assert_eq!((topic(&broker, &name).await, group(&broker, &name).await), (None, None));
@@ -66,6 +66,7 @@ async fn validate_names_every_difference_of_every_broker() {
     let error = rocketmq.sink(sink).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
     // The first broker's topic can't be read, but a sink only writes.
+    let differences: Vec<_> = differences.iter().map(ToString::to_string).collect();
     assert_each(&differences, &["broker broker-1: its message.type is NORMAL"]);
     create_topic(first, &name, &[("perm", "4")]).await;
     wait_for_route(server, &name, 2).await;
@@ -86,9 +87,9 @@ async fn a_topic_without_a_type_is_a_normal_one() {
     wait_for_route(server, &name, 2).await;
     let config = spec(&name, Kind::Normal, Provision::Validate);
     rocketmq.source(config.clone()).await.expect("it fits");
-    let properties = rocketmq.properties(&config).await.expect("facts");
-    assert_eq!((properties.kind, properties.retry_limit), (None, Some(1)));
+    let limit = rocketmq.validate(&config).await.expect("facts");
+    assert_eq!(limit, Some(1));
     let strange = SourceSpec { group: unique("unknown"), ..config };
-    assert_eq!(rocketmq.properties(&strange).await.expect("facts").retry_limit, None);
+    rocketmq.validate(&strange).await.expect_err("no group");
     rocketmq.close().await;
 }
