@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 use pumphouse_contract::Mono;
 use pumphouse_contract::outcome::Counts;
 
-use crate::activity::ActivityRecorder;
-use crate::hold::Hold;
-use crate::shared_limit::SharedLimit;
-use crate::stall::StallDetector;
+use crate::limits::hold::Hold;
+use crate::limits::shared::SharedLimit;
+use crate::record::activity::ActivityRecorder;
+use crate::record::stall::StallDetector;
 
 #[derive(Default)]
 pub(crate) struct Carryover {

@@ -5,48 +5,43 @@ use std::sync::atomic::AtomicBool;
 
 use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::activity::ActivityRecorder;
 use crate::binding::Binding;
 use crate::carryover::Carryover;
 use crate::health::Health;
-use crate::hold::Hold;
-use crate::lanes::Lanes;
+use crate::lanes::{Lanes, Place};
+use crate::leases::{LeaseSettings, LeaseTable};
 use crate::limits::Limits;
-use crate::pause::Pause;
+use crate::limits::hold::Hold;
 use crate::progress::Progress;
-use crate::receives::Receives;
+use crate::receive::open::Receives;
+use crate::record::Recorder;
+use crate::record::stall::StallDetector;
+use crate::record::subscription::SubscriptionRecorder;
 use crate::settings::Subscription;
-use crate::stall::StallDetector;
+use crate::signals::Signals;
 
 /// What receiving, processing, redrives and the status share. State that only one of them needs
 /// belongs to that part.
 pub(crate) struct Context {
     pub(crate) subscription: Arc<Subscription>,
     pub(crate) bindings: Vec<Binding>,
-    /// `TENANT/*`, the name for messages that no handler gets.
-    pub(crate) all_handlers: Arc<str>,
-    /// Counts those messages.
-    pub(crate) unmatched: Arc<ActivityRecorder>,
+    pub(crate) recorder: Arc<SubscriptionRecorder>,
+    /// Records the messages that no handler gets.
+    pub(crate) unmatched: Recorder,
+    pub(crate) leases: Arc<LeaseTable>,
     pub(crate) limits: Arc<Limits>,
-    pub(crate) lanes: Lanes,
+    lanes: Lanes,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
     pub(crate) carryover: Arc<Carryover>,
-    pub(crate) pause: Pause,
-    /// Whether the last delivery had no count, although the source should report one (C-8).
-    pub(crate) is_count_missing: AtomicBool,
+    pub(crate) signals: Signals,
+    /// Whether a settlement failed during the shutdown.
+    pub(crate) has_left_unsettled: AtomicBool,
     /// Everything that a shutdown waits for.
     pub(crate) tasks: TaskTracker,
-    /// Cancelled to start no more receives. `drain` includes it.
-    pub(crate) stop_receiving: CancellationToken,
-    /// Cancelled to release the messages whose calls haven't started. Calls in progress continue.
-    pub(crate) drain: CancellationToken,
-    /// Cancelled to abort calls in progress.
-    pub(crate) abort: CancellationToken,
 }
 
 impl Context {
@@ -54,45 +49,35 @@ impl Context {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));
         let health = Arc::new(Health::default());
-        let drain = CancellationToken::new();
+        let progress = Arc::new(Progress::default());
+        let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));
 
-        let bind = |settings| Binding::new(settings, &subscription, &limits, &health, &carryover);
-        let all_handlers = subscription.all_handlers();
+        let bind = |settings| {
+            let recorder = Arc::new(Recorder::new(&recorder, Some(settings)));
+            Binding::new(settings, &subscription, &limits, &health, &carryover, recorder)
+        };
         Self {
             bindings: subscription.bindings.iter().map(bind).collect(),
-            unmatched: carryover.activity_of(&all_handlers),
-            all_handlers,
+            unmatched: Recorder::new(&recorder, None),
+            leases: start_lease_table(&subscription, progress.clone()),
+            recorder,
             subscription,
             limits,
             lanes: Lanes::default(),
             receives: Receives::default(),
-            progress: Arc::default(),
+            progress,
             health,
             carryover,
-            pause: Pause::new(),
-            is_count_missing: AtomicBool::new(false),
+            signals: Signals::new(),
+            has_left_unsettled: AtomicBool::new(false),
             tasks: TaskTracker::new(),
-            stop_receiving: drain.child_token(),
-            drain,
-            abort: CancellationToken::new(),
         }
     }
 
-    /// Whether the pump is paused or stops, so that messages without a call must return to their
-    /// source.
-    pub(crate) fn is_releasing(&self) -> bool {
-        self.pause.is_paused() || self.drain.is_cancelled()
-    }
-
-    /// The message's ordering key, if the source keeps its order.
-    pub(crate) fn lane_of(&self, message: &Message) -> Option<String> {
+    /// Queues the message behind the others with its ordering key, if the source keeps that order.
+    pub(crate) fn enter_lane(&self, message: &Message) -> Option<Place> {
         let key = message.ordering_key.as_ref()?;
-        (self.capabilities().ordering == Ordering::Key).then(|| key.clone())
-    }
-
-    /// Adds a handler's name to a text about it, unless the subscription has only that one.
-    pub(crate) fn about(&self, handler: &str, text: &str) -> String {
-        if self.bindings.len() > 1 { format!("{handler}: {text}") } else { text.to_owned() }
+        (self.capabilities().ordering == Ordering::Key).then(|| self.lanes.enter(key))
     }
 
     pub(crate) fn hold(&self) -> &Hold {
@@ -114,4 +99,16 @@ impl Context {
     pub(crate) fn name(&self) -> &str {
         &self.subscription.name
     }
+}
+
+fn start_lease_table(subscription: &Subscription, progress: Arc<Progress>) -> Arc<LeaseTable> {
+    let Subscription { source, clock, settings, .. } = subscription;
+    let settings = LeaseSettings {
+        length: settings.lease.renewable_length(),
+        reserve: settings.lease.needed_to_settle(),
+        request_timeout: settings.lease.settle_timeout,
+        settle_tries: settings.lease.settle_tries,
+        max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
+    };
+    LeaseTable::start_with_progress(source.clone(), clock.clone(), settings, progress)
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, SubscriptionStatus};
 
-use crate::activity::ActivityRecorder;
 use crate::carryover::Carryover;
 use crate::context::Context;
 use crate::progress::Progress;
+use crate::record::activity::ActivityRecorder;
 use crate::status;
 
 /// What a retired pump passes to its replacement. It doesn't keep the old handlers or their
@@ -25,7 +25,7 @@ impl Handover {
         Self {
             carryover: context.carryover.clone(),
             progress: context.progress.clone(),
-            unmatched: context.unmatched.clone(),
+            unmatched: context.unmatched.activity.clone(),
             last_status: status::current(context),
         }
     }

@@ -10,7 +10,7 @@ use pumphouse_contract::ports::{Condition, ReceiveError};
 use pumphouse_contract::{Backoff, Jitter, Mono};
 use tracing::{error, info, warn};
 
-use crate::log::MAX_TEXT_BYTES;
+use crate::record::log::MAX_TEXT_BYTES;
 
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -26,7 +26,7 @@ pub(crate) const OUTAGE_RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Dependency {
     /// The store, for deduplication.
-    StateStore,
+    KeyStore,
     /// The store, for messages that have several bindings.
     BindingStates,
     /// A handler's database.
@@ -39,14 +39,14 @@ impl Dependency {
     /// The handler that needs it, unless all do.
     pub(crate) fn handler(&self) -> Option<&str> {
         match self {
-            Self::StateStore | Self::BindingStates => None,
+            Self::KeyStore | Self::BindingStates => None,
             Self::Database { handler } | Self::Destination { handler, .. } => Some(handler),
         }
     }
 }
 
 #[derive(Debug)]
-struct State {
+struct Readiness {
     condition: Condition,
     /// Why the last receive failed.
     receive_error: Option<ReceiveError>,
@@ -57,11 +57,11 @@ struct State {
 }
 
 #[derive(Debug)]
-pub(crate) struct Health(Mutex<State>);
+pub(crate) struct Health(Mutex<Readiness>);
 
 impl Default for Health {
     fn default() -> Self {
-        Self(Mutex::new(State {
+        Self(Mutex::new(Readiness {
             condition: Condition::Starting,
             receive_error: None,
             outages: BTreeMap::new(),
@@ -71,7 +71,7 @@ impl Default for Health {
 }
 
 impl Health {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, Readiness> {
         self.0.lock()
     }
 
@@ -156,7 +156,7 @@ impl Health {
 
         let handler = dependency.handler();
         match dependency {
-            Dependency::StateStore | Dependency::BindingStates => {
+            Dependency::KeyStore | Dependency::BindingStates => {
                 error!(subscription, problem, "store failed; receiving stops until it works");
             }
             Dependency::Database { .. } => {
@@ -181,7 +181,7 @@ impl Health {
 
         let handler = dependency.handler();
         match dependency {
-            Dependency::StateStore | Dependency::BindingStates => {
+            Dependency::KeyStore | Dependency::BindingStates => {
                 info!(subscription, "store works again")
             }
             Dependency::Database { .. } => info!(subscription, handler, "database works again"),

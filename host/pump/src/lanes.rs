@@ -1,52 +1,102 @@
-//! Messages that wait for an earlier one with the same ordering key.
+//! Lets messages with the same key take turns. A *lane* is the queue of one key.
+//!
+//! A pump has lanes for ordering keys. A binding with a database has lanes for deduplication keys.
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
+use pumphouse_contract::Message;
 use tokio::sync::oneshot;
 
-/// The id of a message that has returned to its source. Later messages with its key must not
-/// overtake it.
-pub(crate) type Requeued = Option<String>;
+/// Passed from each turn to the next: a message of this lane that has gone back to its source. If
+/// the key is an ordering key, the messages behind it must not overtake it.
+type Requeued = Option<Arc<Message>>;
 
-/// One queue for each ordering key that is being processed.
-#[derive(Debug, Default)]
-pub(crate) struct Lanes(Mutex<HashMap<String, VecDeque<oneshot::Sender<Requeued>>>>);
+/// A key is in the map while a message has its turn. The senders wake those that wait behind it.
+#[derive(Default, Clone)]
+pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<oneshot::Sender<Requeued>>>>>);
+
+/// A message's place in a lane. Dropping it ends its turn, or gives up waiting.
+pub(crate) struct Place {
+    lanes: Lanes,
+    key: String,
+    /// `None` once it is this message's turn.
+    turn: Option<oneshot::Receiver<Requeued>>,
+    /// What the previous turn has passed on, and what the next one will get.
+    pub(crate) requeued: Requeued,
+}
 
 impl Lanes {
-    fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<oneshot::Sender<Requeued>>>> {
-        self.0.lock()
-    }
-
-    /// Enters a key's lane. If other messages are ahead, the caller must wait for the returned
-    /// receiver. It must call [`Lanes::leave`] after its turn.
-    pub(crate) fn enter(&self, key: &str) -> Option<oneshot::Receiver<Requeued>> {
-        let mut lanes = self.lanes();
-        let Some(waiting) = lanes.get_mut(key) else {
+    /// Takes the last place in a key's lane.
+    pub(crate) fn enter(&self, key: &str) -> Place {
+        let mut lanes = self.0.lock();
+        let turn = if let Some(waiting) = lanes.get_mut(key) {
+            let (sender, turn) = oneshot::channel();
+            // A redrive enters and gives up repeatedly, which must not make the lane longer.
+            waiting.pop_back_if(|last| last.is_closed());
+            waiting.push_back(sender);
+            Some(turn)
+        } else {
             lanes.insert(key.to_owned(), VecDeque::new());
-            return None;
+            None
         };
+        Place { lanes: self.clone(), key: key.to_owned(), turn, requeued: None }
+    }
+}
 
-        let (sender, receiver) = oneshot::channel();
-        waiting.push_back(sender);
-        Some(receiver)
+impl Place {
+    pub(crate) fn has_turn(&self) -> bool {
+        self.turn.is_none()
     }
 
-    /// Enters a key's lane if it's empty, and returns whether it did. The caller must then call
-    /// [`Lanes::leave`].
-    pub(crate) fn try_enter(&self, key: &str) -> bool {
-        let mut lanes = self.lanes();
-        !lanes.contains_key(key) && lanes.insert(key.to_owned(), VecDeque::new()).is_none()
+    /// Cancel-safe.
+    pub(crate) async fn wait_for_turn(&mut self) {
+        if let Some(turn) = &mut self.turn {
+            self.requeued = turn.await.unwrap_or_default();
+            self.turn = None;
+        }
     }
+}
 
-    /// Lets the key's next message start.
-    pub(crate) fn leave(&self, key: &str, requeued: &Requeued) {
-        let mut lanes = self.lanes();
-        while let Some(next) = lanes.get_mut(key).and_then(VecDeque::pop_front) {
-            if next.send(requeued.clone()).is_ok() {
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut lanes = self.lanes.0.lock();
+        if let Some(mut turn) = self.turn.take() {
+            // The turn may have come unnoticed. If it hasn't, there is nothing to pass on.
+            let Ok(requeued) = turn.try_recv() else { return };
+            self.requeued = requeued;
+        }
+
+        while let Some(next) = lanes.get_mut(&self.key).and_then(VecDeque::pop_front) {
+            if next.send(self.requeued.clone()).is_ok() {
                 return;
             }
         }
-        lanes.remove(key);
+        lanes.remove(&self.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn a_message_that_gives_up_neither_blocks_its_lane_nor_lets_others_overtake() {
+        let lanes = Lanes::default();
+        let [mut first, second, third, mut last] = ["key"; 4].map(|key| lanes.enter(key));
+        first.requeued = Some(Arc::default());
+
+        for place in [second, first, third] {
+            assert!(last.wait_for_turn().now_or_never().is_none());
+            drop(place);
+        }
+        assert!(last.wait_for_turn().now_or_never().is_some());
+        assert!(last.requeued.is_some());
+
+        drop(last);
+        assert!(lanes.0.lock().is_empty());
     }
 }

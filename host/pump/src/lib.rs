@@ -15,65 +15,78 @@
 //! }
 //! ```
 //!
-//! The pump owns the message: it receives it, keeps its order and its lease, and settles it. Start
-//! at `run` in `pump.rs`, the loop. `process` in `process.rs` handles a single message.
+//! # The path of a message
 //!
-//! A binding owns the call: the handler, its limits and its policy. Start at `handle` in
-//! `binding/mod.rs`. The pure functions [`admit`](pumphouse_contract::admit()) and
-//! [`decide`](pumphouse_contract::decide()) make its decisions. A subscription has one binding for
-//! each of its handlers, and `router.rs` chooses those that get a message.
+//! 1. `run` in `pump.rs` reserves capacity and receives.
+//! 2. `process/mod.rs` owns the delivery. It puts the lease into the [`LeaseTable`], keeps the order
+//!    of keys, asks the bindings, and settles.
+//! 3. `handle` in `binding/mod.rs` skips duplicates, calls the handler and decides.
+//!
+//! On the way, the handler's *outcome* (ack, defer, reject) or fault becomes the binding's
+//! *decision*, which applies the retry policy. That becomes the *action* for the broker: remove the
+//! message, or *release* it so that it is delivered again.
+//!
+//! # Words
+//!
+//! These add to `docs/reference/glossary.md`. Numbers such as C-18 are the rules in
+//! `docs/how-it-works/rules.md`.
+//!
+//! - A **binding** is one handler of a subscription, with its limits and grants.
+//! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
+//! - A **slot** is a message's share of the concurrency limits. A waiting message **lends** it.
+//! - A **lane** is the queue of the messages with one key.
+//! - A **hold** is a time without calls that a handler has asked for.
+//! - The pump **recalls** a message from its binding if it is paused, stops or loses the lease.
+//!
+//! # Layers
+//!
+//! From the top down. No files import each other.
+//!
+//! - `pump`, `handover`, `status`: starting, stopping and watching a pump.
+//! - `receive`, `process`, `redrive`: the three activities, which share `router` and `context`.
+//! - `binding`: calls and decisions.
+//! - `record`, `waiter`, `incoming`: how a message is reported, how it waits, and what is known of it.
+//! - `leases`, `lanes`, `limits`, `effects` and the rest: mechanisms that call none of the above,
+//!   except for the log and the counters in `record`.
 
-mod activity;
 mod binding;
-mod capacity;
 mod carryover;
 mod clock;
 mod context;
 mod effects;
 mod handover;
 mod health;
-mod hold;
+mod incoming;
 mod lanes;
 mod leases;
 mod limits;
-mod log;
 mod outbox;
-mod outcomes;
-mod pause;
 mod process;
 mod progress;
 mod pump;
-mod rate_limiter;
-mod received;
-mod receiver;
-mod receives;
+mod receive;
+mod record;
 mod redrive;
-mod reject;
 mod router;
-mod schedule;
 mod settings;
-mod settle;
-mod shared_limit;
-mod spans;
-mod stall;
+mod signals;
 mod status;
-mod tail;
+mod waiter;
 mod window;
 
-pub use binding::commit_within;
 pub use clock::SystemClock;
 pub use effects::CallEffects;
 pub use effects::pending::PendingMessages;
 pub use effects::transaction::{OpenTransaction, TransactionEnd};
 pub use handover::Handover;
 pub use leases::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
+pub use limits::rate::{CallPermit, RateLimiter};
+pub use limits::shared::SharedLimit;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks, is_host_metadata};
 pub use pump::{Pump, Stopped};
-pub use rate_limiter::{CallPermit, RateLimiter};
+pub use record::tail::Tail;
 pub use redrive::{Recipients, RedriveError};
 pub use settings::{
     BindingSettings, CrashGuard, Deduplicate, DeduplicationKey, EffectGrants, Routing, Settings,
     Sinks, Subscription,
 };
-pub use shared_limit::SharedLimit;
-pub use tail::Tail;

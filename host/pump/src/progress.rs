@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -36,10 +36,10 @@ impl Progress {
         InProgress { progress: self, id }
     }
 
-    /// Counts a message as undecided until the guard is dropped.
+    /// Counts a message as undecided until the guard is ended or dropped.
     pub(crate) fn add_undecided(self: &Arc<Self>) -> Undecided {
         self.undecided.fetch_add(1, Ordering::AcqRel);
-        Undecided(self.clone())
+        Undecided { progress: self.clone(), has_ended: AtomicBool::new(false) }
     }
 
     pub(crate) fn undecided(&self) -> usize {
@@ -71,13 +71,25 @@ impl Drop for InProgress<'_> {
     }
 }
 
-/// A message without a decision.
+/// A message that will probably be settled soon, so that it is worth waiting for.
 #[derive(Debug)]
-pub(crate) struct Undecided(Arc<Progress>);
+pub(crate) struct Undecided {
+    progress: Arc<Progress>,
+    has_ended: AtomicBool,
+}
+
+impl Undecided {
+    /// Other settlements no longer wait for this message.
+    pub(crate) fn end(&self) {
+        if !self.has_ended.swap(true, Ordering::Relaxed) {
+            self.progress.undecided.fetch_sub(1, Ordering::AcqRel);
+        }
+    }
+}
 
 impl Drop for Undecided {
     fn drop(&mut self) {
-        self.0.undecided.fetch_sub(1, Ordering::AcqRel);
+        self.end();
     }
 }
 

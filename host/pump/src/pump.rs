@@ -1,26 +1,26 @@
 //! Receives the messages of one subscription and passes them to its handlers.
 //!
-//! Start at [`run`]. What happens to a single message is in `process.rs`.
+//! Start at [`run`]. What happens to a single message is in `process/mod.rs`.
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::Message;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
-use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use crate::carryover::Carryover;
 use crate::context::Context;
 use crate::handover::Handover;
-use crate::process::Processor;
-use crate::receiver::Receiver;
+use crate::process::dispatch;
+use crate::receive::Receiver;
+use crate::record::log;
 use crate::redrive::{Recipients, RedriveError, has_mark, redrive};
 use crate::settings::Subscription;
-use crate::settle::Settler;
-use crate::{log, status};
+use crate::status;
 
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
@@ -38,7 +38,7 @@ const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// none has to be released unhandled (C-18).
 ///
 /// A pump runs this loop a few times concurrently, to hide the broker's latency.
-async fn run(receiver: Arc<Receiver>, processor: Arc<Processor>) {
+async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
     let mut failures = 0;
 
     while let Some(mut batch) = receiver.acquire_batch().await {
@@ -50,7 +50,7 @@ async fn run(receiver: Arc<Receiver>, processor: Arc<Processor>) {
             }
             Ok(deliveries) => {
                 failures = 0;
-                processor.dispatch(deliveries, batch.take_slots());
+                dispatch(&context, deliveries, batch.take_slots());
                 receiver.finish(batch);
             }
             Err(error) => {
@@ -63,11 +63,11 @@ async fn run(receiver: Arc<Receiver>, processor: Arc<Processor>) {
 
 /// Starts as many loops as the limits need. Adds more if a reload raises the tenant's limit, which
 /// doesn't restart the pump.
-async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>, processor: Arc<Processor>) {
+async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>) {
     let mut loops = 0;
     loop {
         while loops < receiver.concurrency() {
-            context.tasks.spawn(run(receiver.clone(), processor.clone()));
+            context.tasks.spawn(run(context.clone(), receiver.clone()));
             loops += 1;
         }
         if loops >= receiver.max_concurrency() {
@@ -75,7 +75,7 @@ async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>, processor: 
         }
 
         let interval = sleep(LIMIT_CHECK_INTERVAL);
-        if context.stop_receiving.run_until_cancelled(interval).await.is_none() {
+        if context.signals.stop_receiving.run_until_cancelled(interval).await.is_none() {
             return;
         }
     }
@@ -91,8 +91,6 @@ async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>, processor: 
 pub struct Pump {
     context: Arc<Context>,
     receiver: Arc<Receiver>,
-    processor: Arc<Processor>,
-    settler: JoinHandle<()>,
 }
 
 /// The result of [`Pump::stop`].
@@ -147,35 +145,33 @@ impl Pump {
         });
 
         if !is_paused {
-            new.context.pause.resume();
+            new.context.signals.pause.resume();
         }
         new
     }
 
     fn start_with(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let context = Arc::new(Context::new(subscription, carryover));
-        let (settle_queue, settler) = Settler::new(&context.subscription, context.progress.clone());
         let receiver = Arc::new(Receiver::new(context.clone()));
-        let processor = Arc::new(Processor::new(context.clone(), settle_queue));
 
-        context.tasks.spawn(start_loops(context.clone(), receiver.clone(), processor.clone()));
-        Self { context, receiver, processor, settler: tokio::spawn(settler.run()) }
+        context.tasks.spawn(start_loops(context.clone(), receiver.clone()));
+        Self { context, receiver }
     }
 
     /// Stops receiving until [`Pump::resume`]. Calls in progress continue, other messages are
     /// released, and dead letters can still be redriven.
     pub fn pause(&self) {
-        self.context.pause.pause();
+        self.context.signals.pause.pause();
         self.subscription().source.set_paused(true);
     }
 
     /// Ends a pause or a hold.
     pub fn resume(&self) {
-        let Context { health, pause, .. } = &*self.context;
+        let Context { health, signals, .. } = &*self.context;
 
         health.pause_ended(self.context.now());
         self.subscription().source.set_paused(false);
-        pause.resume();
+        signals.pause.resume();
         self.context.hold().end();
     }
 
@@ -236,20 +232,20 @@ impl Pump {
     /// returns, because releasing them would cost each a delivery.
     pub fn retire(&self) {
         self.context.health.set_condition(Condition::Draining);
-        self.context.stop_receiving.cancel();
+        self.context.signals.stop_receiving.cancel();
         self.subscription().source.interrupt();
     }
 
     /// Stops receiving, and releases the messages that wait for a call. Calls in progress continue.
     pub fn drain(&self) {
-        self.context.drain.cancel();
+        self.context.signals.drain.cancel();
         self.retire();
     }
 
     /// Stops receiving, aborts calls in progress and releases their messages.
     pub fn abort(&self) {
         self.drain();
-        self.context.abort.cancel();
+        self.context.signals.abort.cancel();
     }
 
     /// Waits until a retired or draining pump has settled all its messages. Aborts no call, but
@@ -269,7 +265,7 @@ impl Pump {
     /// of `shutdown_timeout`, aborts the calls that are still running. Call [`Pump::abort`] to
     /// abort them earlier.
     pub async fn stop(&self, shutdown_timeout: Duration) -> Stopped {
-        let Context { tasks, abort, health, progress, .. } = &*self.context;
+        let Context { tasks, signals, health, progress, .. } = &*self.context;
         let abort_time = MAX_ABORT_TIME.min(shutdown_timeout / 4);
 
         self.drain();
@@ -278,7 +274,7 @@ impl Pump {
         let has_drained = tokio::select! {
             () = &mut idle => true,
             () = sleep(shutdown_timeout.saturating_sub(abort_time)) => false,
-            () = abort.cancelled() => false,
+            () = signals.abort.cancelled() => false,
         };
 
         self.abort();
@@ -287,9 +283,9 @@ impl Pump {
             log::shutdown_timed_out(self.context.name(), &progress.messages(), shutdown_timeout);
         }
 
-        self.settler.abort();
+        self.context.leases.stop_settling();
         let _ = timeout(CLOSE_TIMEOUT, self.subscription().source.close()).await;
         health.set_condition(Condition::Stopped);
-        Stopped { clean: has_ended && !self.processor.has_left_unsettled() }
+        Stopped { clean: has_ended && !self.context.has_left_unsettled.load(Ordering::SeqCst) }
     }
 }

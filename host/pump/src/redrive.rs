@@ -1,28 +1,26 @@
 //! Calls handlers with a redriven message, which doesn't come from the source (D-1).
+//!
+//! The message is a dead letter. Its job keeps its lease, and removes it if the redrive succeeds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::decide::COMMITTED_MARKER;
-use pumphouse_contract::ports::Event;
 use pumphouse_contract::routing::{BindingState, MessageKey};
-use pumphouse_contract::{
-    Count, Decision, DeliveryInfo, FaultKind, LeaseBudget, Message, Mono, Outcome, RejectionCause,
-};
+use pumphouse_contract::{Decision, FaultKind, LeaseBudget, Message, RejectionCause};
 use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
-use tracing::Span;
 
-use crate::binding::{Attempt, Binding, Input, MustRelease};
+use crate::binding::{Attempt, Binding};
 use crate::context::Context;
+use crate::incoming::Incoming;
+use crate::lanes::Place;
 use crate::limits::Slot;
-use crate::log;
+use crate::record::attempt::AttemptRecord;
+use crate::record::log;
 use crate::router::{Route, route};
-use crate::spans::DeliverySpan;
-use crate::tail::rejection;
+use crate::waiter::{Recall, Recalled, Waiter};
 
 /// The time limit of one message, unless the handler's lease is longer (D-6).
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
@@ -92,18 +90,19 @@ pub(crate) async fn redrive(
 ) -> Result<(), RedriveError> {
     let _delays_shutdown = context.tasks.token();
     let message = Arc::new(message);
+    let incoming = Incoming::redriven(&context.subscription, &message);
 
     let route = match to {
         Recipients::Handler(name) => {
             Route::One(context.bindings.iter().find(|it| it.name() == name).ok_or(REMOVED)?)
         }
-        Recipients::Unfinished => route(context, &message, false),
-        Recipients::Named { handlers, .. } => route(context, &message, false).only(handlers),
+        Recipients::Unfinished => route(context, &incoming),
+        Recipients::Named { handlers, .. } => route(context, &incoming).only(handlers),
     };
     let finished = match route {
         Route::Unmatched { .. } => return Err(UNMATCHED),
         Route::One(binding) => redrive_to(context, binding, &message).await?,
-        Route::Shared(bindings) => {
+        Route::Several(bindings) => {
             let key = key_of(context, &message, to);
             redrive_to_unfinished(context, &bindings, &message, key).await?
         }
@@ -147,7 +146,9 @@ async fn redrive_to_unfinished(
             states.save(&key, name, BindingState::Done).await.or(Err(STORE_FAILED))?;
         }
         results.push(result.map_err(|error| match error {
-            RedriveError::Handler(text) => RedriveError::Handler(context.about(name, &text)),
+            RedriveError::Handler(text) => {
+                RedriveError::Handler(context.subscription.about(name, &text))
+            }
             RedriveError::Host(_) | RedriveError::Unknown(_) | RedriveError::Duplicate => error,
         }));
     }
@@ -173,18 +174,18 @@ async fn redrive_to(
     let lease = LeaseBudget { deadline, ..context.subscription.settings.lease };
     let time_limit = lease.length().max(MIN_TIME_LIMIT) + context.limits.max_rate_wait();
 
-    let key = context.lane_of(message);
-    let slot = timeout(time_limit, wait_for_turn(context, binding, key.as_deref()));
-    let slot = context.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
+    let turn = timeout(time_limit, wait_for_turn(context, binding, message));
+    let turn = context.signals.drain.run_until_cancelled(turn).await.ok_or(STOPPING)?;
+    let (_place, mut slot) = turn.or(Err(BUSY))?;
 
-    let mut attempt = Attempt::new(slot);
-    let result = timeout(time_limit, handle(context, binding, message.clone(), &mut attempt)).await;
-    let has_committed = attempt.has_committed;
-    drop(attempt);
-    if let Some(key) = key {
-        context.lanes.leave(&key, &None);
-    }
+    let incoming = Incoming::redriven(&context.subscription, message);
+    let recall = Recall::new(context.name(), &context.signals, None);
+    let mut waiter = Waiter { recall, slot: &mut slot };
+    let mut attempt = binding.new_attempt(&incoming, &mut waiter);
+    let result = timeout(time_limit, handle(context, binding, &mut attempt)).await;
 
+    // After a commit, the error must say so. Otherwise, the next redrive might repeat it (T-7).
+    let has_committed = attempt.record.has_committed;
     match result {
         Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {
             let detail = format!("{COMMITTED_MARKER}a destination didn't confirm them in time");
@@ -201,8 +202,8 @@ pub(crate) async fn has_mark(
     message: &Message,
     to: Recipients<'_>,
 ) -> Option<bool> {
-    let (message, span) = (Arc::new(message.clone()), DeliverySpan::default());
-    let redriven = Redriven { context, message, started: context.now(), span };
+    let message = Arc::new(message.clone());
+    let redriven = Incoming::redriven(&context.subscription, &message);
 
     let mut found = Vec::new();
     for binding in &context.bindings {
@@ -219,19 +220,24 @@ pub(crate) async fn has_mark(
 }
 
 /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
-async fn wait_for_turn(context: &Context, binding: &Binding, key: Option<&str>) -> Slot {
+///
+/// It doesn't wait inside the lane, because the source's messages would then queue behind it.
+async fn wait_for_turn(
+    context: &Context,
+    binding: &Binding,
+    message: &Message,
+) -> (Option<Place>, Slot) {
+    let mut slot = Slot::default();
     context.limits.wait_for_rate().await;
-    context.limits.add_received(1);
+    binding.limits().expect_call(&mut slot);
 
     loop {
         context.hold().wait_until_over().await;
-        let mut slot = Slot::default();
-        binding.prepare_call(&mut slot).await;
-        if key.is_none_or(|key| context.lanes.try_enter(key)) {
-            return slot;
+        binding.limits().acquire(&mut slot).await;
+        match context.enter_lane(message) {
+            Some(place) if !place.has_turn() => slot.lend(), // the message ahead may need it
+            place => return (place, slot),
         }
-
-        drop(slot); // the message in progress may need it
         sleep(LANE_INTERVAL).await;
     }
 }
@@ -239,139 +245,45 @@ async fn wait_for_turn(context: &Context, binding: &Binding, key: Option<&str>) 
 async fn handle(
     context: &Context,
     binding: &Binding,
-    message: Arc<Message>,
-    attempt: &mut Attempt,
+    attempt: &mut Attempt<'_>,
 ) -> Result<Finished, RedriveError> {
-    let span = DeliverySpan::default();
-    let mut redriven = Redriven { context, message, started: context.now(), span };
-    let _in_progress = context.progress.begin(&redriven.message, redriven.started);
+    let message = attempt.record.incoming.message;
+    let _in_progress = context.progress.begin(message, context.now());
 
-    let Ok(decision) = binding.handle(&mut redriven, attempt).await else {
-        return Err(if attempt.call().is_some() { ABORTED } else { STOPPING });
+    let decision = match binding.handle(attempt).await {
+        Ok(decision) => decision,
+        Err(Recalled) if attempt.record.is_call_unfinished => {
+            log::call_aborted(context.name(), message, context.signals.abort.is_cancelled());
+            context.recorder.released_without_call();
+            Decision::RELEASE_NOW
+        }
+        // The call has ended, but its mark isn't written.
+        Err(Recalled) if attempt.record.call.is_some() => return Err(ABORTED),
+        Err(Recalled) => return Err(STOPPING),
     };
-    binding.end_span(&decision, &mut redriven, attempt);
+    binding.recorder().attempt_ended(&mut attempt.record, &decision, None);
 
-    let result = match attempt.call() {
-        Some(call) => result_of_call(call, &decision),
-        None => result_without_call(attempt, &decision),
-    };
-    let is_handled = matches!(result, Ok(Finished::Handled));
-    if is_handled {
-        binding.activity().record_done(&decision);
+    match decision {
+        Decision::Ack if attempt.record.is_duplicate_of_other => Ok(Finished::Duplicate),
+        Decision::Ack => {
+            binding.recorder().confirmed(&decision);
+            Ok(Finished::Handled)
+        }
+        // Only an acknowledgement is a success (D-4).
+        _ => Err(describe_failure(&attempt.record, &decision)),
     }
-
-    let outcome = match &decision {
-        Decision::Ack if is_handled => Outcome::Ack,
-        Decision::Reject(reason, cause) => rejection(*reason, cause),
-        Decision::Ack | Decision::Release { .. } => Outcome::Defer(None),
-    };
-    binding.show_in_tail(&redriven, attempt, outcome);
-    result
 }
 
-/// Only an acknowledgement is a success (D-4).
-fn result_of_call(call: &CallRecord, decision: &Decision) -> Result<Finished, RedriveError> {
-    let error = match (decision, &call.fault) {
-        (Decision::Ack, _) => return Ok(Finished::Handled),
-        (_, Some((kind, detail))) => RejectionCause::Fault(*kind, detail.clone()).to_string(),
-        (Decision::Reject(reason, RejectionCause::Handler(text)), None) => {
+fn describe_failure(record: &AttemptRecord<'_>, decision: &Decision) -> RedriveError {
+    let Some(call) = &record.call else {
+        return if matches!(decision, Decision::Release { .. }) { ABORTED } else { STOPPING };
+    };
+
+    RedriveError::Handler(match (call.fault(), decision) {
+        (Some(fault), _) => RejectionCause::Fault(fault.kind, fault.detail.clone()).to_string(),
+        (None, Decision::Reject(reason, RejectionCause::Handler(text))) => {
             format!("handler rejected it ({reason}): {text}")
         }
-        _ => "handler deferred it".to_owned(),
-    };
-    Err(RedriveError::Handler(error))
-}
-
-fn result_without_call(attempt: &Attempt, decision: &Decision) -> Result<Finished, RedriveError> {
-    match decision {
-        Decision::Ack if attempt.is_duplicate() => Ok(Finished::Duplicate),
-        // An earlier call has handled this very message.
-        Decision::Ack => Ok(Finished::Handled),
-        Decision::Release { .. } => Err(ABORTED),
-        Decision::Reject(..) => Err(STOPPING),
-    }
-}
-
-/// A redriven message. It has no lease, and a pause doesn't affect it.
-struct Redriven<'a> {
-    context: &'a Context,
-    message: Arc<Message>,
-    started: Mono,
-    span: DeliverySpan,
-}
-
-impl Input for Redriven<'_> {
-    const IS_REDRIVEN: bool = true;
-
-    fn message(&self) -> &Arc<Message> {
-        &self.message
-    }
-
-    fn count(&self) -> Count {
-        Count(0)
-    }
-
-    fn is_first_delivery(&self) -> bool {
-        false
-    }
-
-    fn decode_error(&self) -> Option<&str> {
-        None
-    }
-
-    /// The policy treats the message like a first delivery from the source.
-    fn info(&self) -> DeliveryInfo {
-        let capabilities = self.context.capabilities();
-        let is_dead_letter = self.context.subscription.reads_as_dead_letter(&self.message);
-        DeliveryInfo {
-            count: self.count(),
-            count_advances: capabilities.count_advances && !is_dead_letter,
-            is_dead_letter,
-            age: Some(self.context.now().since(self.started)),
-            max_delay: capabilities.max_delay,
-        }
-    }
-
-    fn span(&self) -> Span {
-        log::span(self.context.name(), &self.message, self.count(), &self.span)
-    }
-
-    fn delivery_span(&self) -> &DeliverySpan {
-        &self.span
-    }
-
-    fn start_span(&mut self, handler: &str) {
-        let count = self.count();
-        self.span.start(&self.context.subscription, handler, &self.message, count);
-    }
-
-    async fn wait_before_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease> {
-        run_until(&self.context.drain, future).await
-    }
-
-    async fn wait_for_instance<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease> {
-        run_until(&self.context.drain, future).await
-    }
-
-    async fn wait_during_call<F: Future>(&mut self, future: F) -> Result<F::Output, MustRelease> {
-        run_until(&self.context.abort, future).await
-    }
-
-    fn call_aborted(&self) -> Decision {
-        log::call_aborted(self.context.name(), &self.message, self.context.abort.is_cancelled());
-        self.context.subscription.observer.record(Event::ReleasedWithoutCall);
-        Decision::RELEASE_NOW
-    }
-}
-
-/// Unlike `run_until_cancelled`, prefers a future that is ready.
-async fn run_until<F: Future>(
-    stop: &CancellationToken,
-    future: F,
-) -> Result<F::Output, MustRelease> {
-    tokio::select! {
-        biased;
-        output = future => Ok(output),
-        () = stop.cancelled() => Err(MustRelease),
-    }
+        (None, _) => "handler deferred it".to_owned(),
+    })
 }

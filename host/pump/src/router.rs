@@ -1,10 +1,10 @@
 //! Chooses the bindings that get a message (C-20).
 
-use pumphouse_contract::Message;
 use pumphouse_contract::routing::MessageFields;
 
 use crate::binding::Binding;
 use crate::context::Context;
+use crate::incoming::Incoming;
 
 /// Who gets a message.
 pub(crate) enum Route<'a> {
@@ -13,7 +13,7 @@ pub(crate) enum Route<'a> {
     /// The outcome of this binding settles the message. It needs no store.
     One(&'a Binding),
     /// The store remembers which of these bindings are done.
-    Shared(Vec<&'a Binding>),
+    Several(Vec<&'a Binding>),
 }
 
 impl Route<'_> {
@@ -22,28 +22,35 @@ impl Route<'_> {
         let is_named = |binding: &&Binding| handlers.iter().any(|name| name == binding.name());
         match self {
             Self::One(binding) if is_named(&binding) => self,
-            Self::Shared(bindings) if bindings.iter().any(is_named) => {
-                Self::Shared(bindings.into_iter().filter(is_named).collect())
+            Self::Several(bindings) if bindings.iter().any(is_named) => {
+                Self::Several(bindings.into_iter().filter(is_named).collect())
             }
-            Self::One(_) | Self::Shared(_) => Self::Unmatched { has_unreadable_body: false },
+            Self::One(_) | Self::Several(_) => Self::Unmatched { has_unreadable_body: false },
             Self::Unmatched { .. } => self,
         }
     }
 }
 
-/// The route of a message that can be decoded. `is_new` means that no binding has seen it yet.
-pub(crate) fn route<'a>(context: &'a Context, message: &Message, is_new: bool) -> Route<'a> {
-    let mut fields = MessageFields::new(message);
+pub(crate) fn route<'a>(context: &'a Context, incoming: &Incoming<'_>) -> Route<'a> {
+    // No condition can be tested on an undecodable message. If one handler gets all messages, its
+    // binding rejects this one, so that the dead letter has the handler's name.
+    if incoming.decode_error().is_some() && !context.subscription.has_single_handler() {
+        return Route::Unmatched { has_unreadable_body: true };
+    }
+
+    let mut fields = MessageFields::new(incoming.message);
     let mut matching =
         context.bindings.iter().filter(|it| it.settings().condition.matches(&mut fields));
-    let may_be_done = !is_new && context.subscription.routing.may_have_lost_binding;
+    // If a reload has removed its other bindings, only the store knows whether this one is done.
+    let may_be_done =
+        !incoming.is_first_delivery() && context.subscription.routing.may_have_lost_binding;
 
     match (matching.next(), matching.next()) {
         (None, _) => Route::Unmatched { has_unreadable_body: fields.has_unreadable_body() },
-        (Some(only), None) if may_be_done => Route::Shared(vec![only]),
+        (Some(only), None) if may_be_done => Route::Several(vec![only]),
         (Some(only), None) => Route::One(only),
         (Some(first), Some(second)) => {
-            Route::Shared([first, second].into_iter().chain(matching).collect())
+            Route::Several([first, second].into_iter().chain(matching).collect())
         }
     }
 }

@@ -12,9 +12,9 @@ pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
 use tokio::sync::Mutex;
 
-use crate::rate_limiter::RateLimiter;
-use crate::shared_limit::SharedLimit;
-use crate::tail::Tail;
+use crate::limits::rate::RateLimiter;
+use crate::limits::shared::SharedLimit;
+use crate::record::tail::Tail;
 
 /// The settings of a pump.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,8 +80,8 @@ pub struct EffectGrants {
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
-    /// Where keys are leased, and handled messages are marked. Unused with `grants.database`.
-    pub state: Arc<dyn KeyStore>,
+    /// Where keys are locked, and handled messages are marked. Unused with `grants.database`.
+    pub store: Arc<dyn KeyStore>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
     /// What identifies duplicates.
@@ -95,7 +95,7 @@ pub struct Deduplicate {
 #[derive(Clone)]
 pub struct CrashGuard {
     /// Where calls are recorded. Must survive a restart.
-    pub state: Arc<dyn KeyStore>,
+    pub store: Arc<dyn KeyStore>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
     /// Messages that were in progress when the host died are handled one at a time, so that no
@@ -152,7 +152,7 @@ impl BindingSettings {
         self.deduplicate.is_some() && self.grants.database.is_some()
     }
 
-    /// The settings for deduplication, if its marks are in the state store.
+    /// The settings for deduplication, if its marks are in the store.
     pub(crate) fn deduplication_in_store(&self) -> Option<&Deduplicate> {
         self.deduplicate.as_ref().filter(|_| self.grants.database.is_none())
     }
@@ -212,7 +212,12 @@ impl Subscription {
         matches!(&*self.bindings, [only] if only.condition.is_empty())
     }
 
-    /// `TENANT/*`.
+    /// Adds a handler's name to a text about it, unless the subscription has only that one.
+    pub(crate) fn about(&self, handler: &str, text: &str) -> String {
+        if self.bindings.len() > 1 { format!("{handler}: {text}") } else { text.to_owned() }
+    }
+
+    /// `TENANT/*`, which stands in for a handler's name if there is no single handler.
     pub(crate) fn all_handlers(&self) -> Arc<str> {
         let first = self.bindings.first().map(BindingSettings::handler_name).unwrap_or_default();
         all_handlers(tenant_of(&first)).into()

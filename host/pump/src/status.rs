@@ -1,6 +1,5 @@
 //! Says whether a pump works, and why not.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::outcome::Counts;
@@ -13,12 +12,10 @@ use crate::context::Context;
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
 pub(crate) fn current(context: &Context) -> SubscriptionStatus {
-    let (condition, problem) = match context
-        .health
-        .status(|handler, text| context.about(handler, text))
-    {
+    let about = |handler: &str, text: &str| context.subscription.about(handler, text);
+    let (condition, problem) = match context.health.status(about) {
         stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
-        _ if context.pause.is_paused() => (Condition::Paused, None),
+        _ if context.signals.pause.is_paused() => (Condition::Paused, None),
         (Condition::Running, _) => condition_while_running(context),
         // After a reload, a hold may delay the first receive.
         (Condition::Starting, _) if context.hold().is_active() => condition_while_running(context),
@@ -28,7 +25,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
     let bindings: Vec<_> = context.bindings.iter().map(binding_status).collect();
     let handler = match &*bindings {
         [only] if context.subscription.has_single_handler() => only.handler.clone(),
-        _ => context.all_handlers.to_string(),
+        _ => context.unmatched.name.to_string(),
     };
 
     let Counts { handled, deferred, failed, rejected } = context.carryover.totals();
@@ -44,20 +41,21 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         handler,
         activity: Activity { handled, deferred, failed, rejected, last_error },
         bindings,
-        unmatched: context.unmatched.counts().total(),
+        unmatched: context.unmatched.activity.counts().total(),
     }
 }
 
 fn binding_status(binding: &Binding) -> BindingStatus {
     let version = binding.settings().handler.version();
-    let activity = binding.activity().snapshot(version.digest());
+    let activity = binding.recorder().activity.snapshot(version.digest());
     BindingStatus { handler: binding.name().to_owned(), activity }
 }
 
 /// The condition and the problem of a pump whose broker answers.
 fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     let first_problem = |problem_of: fn(&Binding) -> Option<String>| {
-        context.bindings.iter().find_map(|it| Some(context.about(it.name(), &problem_of(it)?)))
+        let describe = |it: &Binding| Some(context.subscription.about(it.name(), &problem_of(it)?));
+        context.bindings.iter().find_map(describe)
     };
 
     if let Some(problem) = first_problem(Binding::transaction_problem) {
@@ -83,7 +81,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 
 fn missing_count(context: &Context) -> Option<String> {
     let problem = "the broker reports no delivery count, so max_deliveries has no effect; check that the source has the dead-letter policy in `native`";
-    context.is_count_missing.load(Ordering::Relaxed).then(|| problem.to_owned())
+    context.recorder.is_count_missing().then(|| problem.to_owned())
 }
 
 /// Why the pump settles or receives nothing at all, if it is blocked.

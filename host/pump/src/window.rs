@@ -8,7 +8,7 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_contract::{Message, Mono};
 use tokio::time::timeout;
 
-use crate::context::Context;
+use crate::settings::Subscription;
 
 /// How long a message waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,8 +27,11 @@ pub(crate) struct Window {
 impl Window {
     /// If the store fails, no time has passed as far as this delivery knows. That can only delay a
     /// rejection.
-    pub(crate) async fn load_or_start(context: &Context, message: &Message) -> Option<Self> {
-        let routing = &context.subscription.routing;
+    pub(crate) async fn load_or_start(
+        subscription: &Subscription,
+        message: &Message,
+    ) -> Option<Self> {
+        let routing = &subscription.routing;
         let states = routing.states.as_deref()?;
         // In a separate scope, so that it never looks like the state of a removed handler.
         let scope = format!("{}/{TIMER}", routing.scope);
@@ -36,10 +39,10 @@ impl Window {
 
         let elapsed = timeout(STORE_TIMEOUT, read_or_start_timer(states, &key)).await;
         let elapsed = elapsed.ok().and_then(Result::ok).unwrap_or_else(|| {
-            tracing::debug!(subscription = context.name(), "start of a retry window not read");
+            tracing::debug!(subscription = &*subscription.name, "start of a retry window not read");
             Duration::ZERO
         });
-        Some(Self { key, elapsed, loaded_at: context.now() })
+        Some(Self { key, elapsed, loaded_at: subscription.clock.mono() })
     }
 
     pub(crate) fn elapsed(&self, now: Mono) -> Duration {
@@ -47,8 +50,8 @@ impl Window {
     }
 
     /// Called when the source no longer has the message.
-    pub(crate) fn forget(&self, context: &Context) {
-        if let Some(states) = &context.subscription.routing.states {
+    pub(crate) fn forget(&self, subscription: &Subscription) {
+        if let Some(states) = &subscription.routing.states {
             states.forget(self.key.clone());
         }
     }

@@ -325,7 +325,7 @@ impl Starter {
             },
             deduplicate: self.deduplicate(&scope),
             crash_guard: Some(CrashGuard {
-                state: services.store.keys.clone(),
+                store: services.store.keys.clone(),
                 scope,
                 suspect_lock: services.suspect_lock.clone(),
             }),
@@ -367,7 +367,7 @@ impl Starter {
     fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
         let settings = self.subscription.deduplicate.as_ref()?;
         Some(Deduplicate {
-            state: self.services.store.keys.clone(),
+            store: self.services.store.keys.clone(),
             scope: scope.clone(),
             key: settings.key.clone(),
             ttl: settings.ttl,

@@ -59,7 +59,7 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         None => None,
     };
     let deduplicate = Deduplicate {
-        state: Arc::new(SqliteKeyStore::open(None)?),
+        store: Arc::new(SqliteKeyStore::open(None)?),
         scope: SCOPE.into(),
         key: DeduplicationKey::Header(KEY.to_owned()),
         ttl: WAIT_TIMEOUT,

@@ -94,7 +94,7 @@ async fn d_4_a_failed_dead_letter_stays_and_holds_back_its_key() {
 async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected() {
     let directory = tempfile::tempdir().unwrap();
     let deduplicate = Deduplicate {
-        state: pumphouse_sqlite::open(directory.path()).unwrap().keys,
+        store: pumphouse_sqlite::open(directory.path()).unwrap().keys,
         scope: "acme/work".into(),
         key: DeduplicationKey::Header("order".into()),
         ttl: Duration::from_hours(1),

@@ -1,74 +1,83 @@
 //! Stops messages that keep killing the host (C-17).
+//!
+//! A message is *suspect* if it is delivered more often than `max_deliveries`, because it would have
+//! been rejected if its last call had ended. Before each call of a suspect, the guard increases a
+//! counter in the store, and afterwards resets it. So the counter says how many calls never ended.
 
-use futures_util::FutureExt;
-use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
+use pumphouse_contract::{Admission, admit};
 
-use super::{Attempt, Binding, Detour, Input, MustRelease, TryResult, wait_for_others};
-use crate::settings::CrashGuard;
+use super::attempt::Attempt;
+use super::call::Caller;
+use super::call_end::{CallEnd, NoCall};
+use super::store::StoreClient;
+use crate::incoming::Incoming;
+use crate::settings::{CrashGuard, Subscription};
+use crate::waiter::{Recalled, Until};
 
-impl Binding {
-    /// The crash guard, if this message is suspect.
-    pub(super) fn crash_guard_for(&self, input: &impl Input) -> Option<&CrashGuard> {
-        let guard = self.settings.crash_guard.as_ref()?;
-        let is_suspect = self.subscription.settings.policy.budget.is_exceeded_by(input.count());
-        (is_suspect && !input.info().is_dead_letter).then_some(guard)
+pub(super) fn is_suspect(subscription: &Subscription, incoming: &Incoming<'_>) -> bool {
+    subscription.settings.policy.budget.is_exceeded_by(incoming.count) && !incoming.is_dead_letter
+}
+
+/// Calls the handler with a suspect message, unless it has killed the host too often.
+pub(super) async fn call_suspect(
+    guard: &CrashGuard,
+    client: &StoreClient,
+    caller: &Caller,
+    attempt: &mut Attempt<'_>,
+) -> Result<CallEnd, Recalled> {
+    let (store, incoming) = (&*guard.store, attempt.incoming);
+    let name = incoming.message.id.clone();
+    let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
+
+    let read = async {
+        let lock = client.lock_unless_marked(store, &key).await;
+        (lock, client.retry(|| store.unfinished_calls(&key)).await)
+    };
+    let (lock, unfinished) = client.before_call(&mut attempt.waiter, read).await?;
+    let lock = lock.ok_or(Recalled)?; // can't fail: nobody marks a key of this kind
+    let set_counter = |calls| store.commit(&lock, Change::UnfinishedCalls(calls));
+
+    if let Admission::Reject(reason, cause) = admit(incoming.decode_error(), unfinished) {
+        // The last of these calls may have committed. Beginning a transaction finds its mark.
+        if let Some(database) = &caller.committer.database
+            && database.has_marks()
+            && let Err(why) = attempt.waiter.idle(Until::Drain, database.begin(incoming)).await?
+        {
+            return Ok(CallEnd::NoCall(why));
+        }
+        return Ok(CallEnd::NoCall(NoCall::KillsHost(reason, cause)));
     }
 
-    /// Calls the handler with a suspect message, or rejects the message if it has killed the host
-    /// too often (C-17).
-    pub(super) async fn call_suspect(
-        &self,
-        guard: &CrashGuard,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> TryResult {
-        let (store, state) = (&self.store, &*guard.state);
-        let name = input.message().id.clone();
-        let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
-
-        let read = async {
-            let lease = store.lease_unless_handled(state, &key).await;
-            (lease, store.retry(|| state.unfinished_calls(&key)).await)
-        };
-        let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
-        let lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
-        if unfinished >= MAX_UNFINISHED_CALLS {
-            // The last of these calls may have committed.
-            self.look_for_mark(input, attempt).await?;
-        }
-        if let Some(rejection) = self.check_admission(input, unfinished) {
-            return Ok(rejection);
-        }
-
-        let lock = guard.suspect_lock.clone().lock_owned();
-        let lock = match unfinished {
-            0 => None,
-            _ => Some(wait_for_others(input, &mut attempt.slot, lock).await?),
-        };
-
-        let instance = self.wait_for_instance(input, attempt).await?;
-        let began = Change::UnfinishedCalls(unfinished + 1);
-        if state.commit(&lease, began).await != Ok(CommitResult::Stored) {
-            drop(instance);
-            // The store may have counted the call although it reported an error.
-            let undo = async {
-                let before = Change::UnfinishedCalls(unfinished);
-                let _ = store.retry(|| state.commit(&lease, before)).await;
-                store.wait_and_check(state).await;
-            };
-            store.before_call(input, &mut attempt.slot, undo).await?;
-            return Err(Detour::StartAgain);
-        }
-
-        attempt.suspect_lock = lock;
-        let tried = self.call(instance, input, attempt).await;
-        let _lock = attempt.suspect_lock.take();
-
-        // If this fails or the lease is lost, the call counts as unfinished. That alone doesn't
-        // reject the message.
-        let ended = store.retry(|| state.commit(&lease, Change::UnfinishedCalls(0))).map(drop);
-        let _ = store.after_call(input, &mut attempt.slot, ended).await;
-        tried
+    // The messages that were in progress during a crash take turns, so that the next crash counts
+    // only against the one that causes it.
+    let mut suspect_lock = None;
+    if unfinished > 0 {
+        let turn = guard.suspect_lock.clone().lock_owned();
+        suspect_lock = Some(attempt.waiter.idle(Until::Drain, turn).await?);
     }
+
+    let prepared = match caller.prepare(attempt).await? {
+        Ok(prepared) => prepared,
+        Err(why) => return Ok(CallEnd::NoCall(why)),
+    };
+    if set_counter(unfinished + 1).await != Ok(CommitResult::Stored) {
+        drop(prepared);
+        // The store may have counted the call although it reported an error.
+        let undo = async {
+            let _ = client.retry(|| set_counter(unfinished)).await;
+            client.wait_and_check(store).await;
+        };
+        client.before_call(&mut attempt.waiter, undo).await?;
+        return Ok(CallEnd::NoCall(NoCall::StoreFailed));
+    }
+
+    attempt.suspect_lock = suspect_lock; // so that a long wait for a destination can unlock it
+    let end = caller.call(prepared, attempt).await;
+
+    // Also after an aborted call, because the host has survived it. If the reset fails, the call
+    // counts as unfinished. That alone doesn't reject the message.
+    let _ = client.after_call(&mut attempt.waiter, client.retry(|| set_counter(0))).await;
+    attempt.suspect_lock = None;
+    end
 }

@@ -1,29 +1,23 @@
-//! Begins and ends the transactions of a subscription. While its database is unavailable, the
+//! Begins the transactions of a binding. While its database is unavailable, the
 //! subscription receives nothing (T-4).
 
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-use bytes::Bytes;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::{
-    Begun, ChildSpan, CommitError, Database, DatabaseUnavailable, Event, Interruption, LockWait,
-    Mark, Observer, OperationResult, Transaction,
-};
+use pumphouse_contract::ports::{Begun, Database, DatabaseUnavailable, Interruption};
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::busy_keys::{BusyKeys, KeyGuard};
-use super::effects::DatabaseDetour;
-use super::interruptions::FailureHistory;
+use super::blame::FailureHistory;
+use super::call_end::NoCall;
+use super::deduplicate;
+use crate::effects::transaction::OpenTransaction;
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
-use crate::log::MAX_TEXT_BYTES;
+use crate::incoming::Incoming;
+use crate::lanes::Lanes;
+use crate::record::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
-
-/// A call that answers just before its deadline must still be able to commit.
-const MIN_COMMIT_TIME: Duration = Duration::from_secs(2);
-const MAX_COMMIT_TIME: Duration = Duration::from_mins(1);
 
 /// The handler's database, as one binding uses it.
 pub(super) struct HandlerDatabase {
@@ -34,11 +28,13 @@ pub(super) struct HandlerDatabase {
     health: Arc<Health>,
     /// Whether a check has ever passed. Locked during a check, so only one runs at a time.
     has_passed_check: Mutex<bool>,
-    busy_keys: Arc<BusyKeys>,
+    /// Makes duplicates wait in the host. In the database, each of them would occupy a connection,
+    /// and leave none for other messages.
+    pub(super) lanes: Lanes,
     /// Why transactions fail although they can begin, for example on a full disk. The messages that
     /// wait own the text, so it disappears with the last of them.
     transaction_problem: parking_lot::Mutex<Weak<String>>,
-    pub(super) failures: parking_lot::Mutex<FailureHistory>,
+    failures: parking_lot::Mutex<FailureHistory>,
 }
 
 /// Which message has written the mark of a key.
@@ -63,38 +59,52 @@ impl HandlerDatabase {
             dependency: Dependency::Database { handler: binding.handler_name() },
             health: health.clone(),
             has_passed_check: Mutex::new(false),
-            busy_keys: Arc::default(),
+            lanes: Lanes::default(),
             transaction_problem: parking_lot::Mutex::default(),
             failures: parking_lot::Mutex::default(),
         })
     }
 
-    /// Waits until no other message of this binding has the key. Cancel-safe.
-    pub(super) async fn lock_key(&self, key: String) -> KeyGuard {
-        self.busy_keys.lock(key).await
+    pub(super) fn has_marks(&self) -> bool {
+        self.binding.has_marks_in_database()
     }
 
-    /// Waits for a connection, and for other transactions with the same mark. Cancel-safe.
-    pub(super) async fn begin(
-        &self,
-        mark: Option<Mark>,
-    ) -> Result<OpenTransaction, DatabaseDetour> {
-        let begun = self.database.begin(mark).await;
+    /// Begins a transaction, with the message's mark if the binding deduplicates. Waits for a
+    /// connection, and for other transactions with the same mark. Cancel-safe.
+    pub(super) async fn begin(&self, incoming: &Incoming<'_>) -> Result<OpenTransaction, NoCall> {
+        let begun = self.database.begin(deduplicate::mark(&self.binding, incoming)).await;
         self.report(begun.as_ref().err());
 
         match begun {
-            Ok(Begun::Open(transaction)) => Ok(OpenTransaction {
-                transaction,
-                observer: self.binding.observer.clone(),
-                result: "rolled-back",
-            }),
-            Ok(Begun::Handled(stored)) => Err(DatabaseDetour::Marked(stored)),
-            Err(_) => Err(DatabaseDetour::Unavailable),
+            Ok(Begun::Open(transaction)) => {
+                let observer = self.binding.observer.clone();
+                Ok(OpenTransaction::new(transaction, self.binding.deadline, Some(observer)))
+            }
+            Ok(Begun::Handled(mark)) => Err(NoCall::Marked(mark)),
+            Err(_) => Err(NoCall::DatabaseUnavailable),
         }
     }
 
-    /// Finds the mark that stops the message. `None` if the database is unavailable. Cancel-safe.
-    pub(super) async fn find_mark(&self, mark: Mark) -> Option<FoundMark> {
+    /// Counts an interrupted transaction, and returns whether its message is the likely cause.
+    pub(super) async fn is_to_blame(
+        &self,
+        incoming: &Incoming<'_>,
+        interruption: &Interruption,
+    ) -> bool {
+        let has_passed_check =
+            matches!(interruption, Interruption::Outage(_)) && self.find_outage().await.is_none();
+        let id = deduplicate::id_hash(incoming);
+        let keeps_failing = self.failures.lock().record_failure(id, has_passed_check);
+
+        // A commit whose answer was lost may have succeeded.
+        keeps_failing && self.find_mark(incoming).await == Some(FoundMark::Missing)
+    }
+
+    /// Looks for a mark with the message's key. `None` if the database is unavailable. Cancel-safe.
+    pub(super) async fn find_mark(&self, incoming: &Incoming<'_>) -> Option<FoundMark> {
+        let Some(mark) = deduplicate::mark(&self.binding, incoming) else {
+            return Some(FoundMark::Missing);
+        };
         let id = mark.id;
         Some(match self.database.begin(Some(mark)).await.ok()? {
             Begun::Handled(found) if found.id == id => FoundMark::Own,
@@ -117,7 +127,7 @@ impl HandlerDatabase {
                 sleep(OUTAGE_RETRY_DELAY).await;
             }
 
-            let checked = self.database.check(self.binding.has_marks_in_database()).await;
+            let checked = self.database.check(self.has_marks()).await;
             self.report(checked.as_ref().err());
             *has_passed_check |= checked.is_ok();
         }
@@ -173,88 +183,5 @@ impl HandlerDatabase {
             }
             None => self.health.end_outage(name, dependency),
         }
-    }
-}
-
-/// The transaction of a call. Dropping it rolls back, even if the sandbox still has its reference.
-pub(super) struct OpenTransaction {
-    transaction: Arc<dyn Transaction>,
-    observer: Arc<dyn Observer>,
-    /// The label that `drop` records in the metrics.
-    result: &'static str,
-}
-
-impl OpenTransaction {
-    pub(super) fn lend(&self) -> Arc<dyn Transaction> {
-        self.transaction.clone()
-    }
-
-    pub(super) fn lock_wait(&self) -> Option<LockWait> {
-        self.transaction.lock_wait()
-    }
-
-    /// Rolls back. Returns the conflict or outage that may have made the handler fail, if any.
-    pub(super) fn roll_back(mut self) -> Option<Interruption> {
-        let interruption = self.transaction.interruption();
-        self.result = interruption.as_ref().map_or("rolled-back", label);
-        interruption
-    }
-
-    /// Commits, with these messages in the mark.
-    pub(super) async fn commit(
-        mut self,
-        stored: Bytes,
-        time_left: Duration,
-        span: Option<Box<dyn ChildSpan>>,
-    ) -> Result<(), CommitError> {
-        self.result = "outage"; // until the answer arrives
-        let answer = commit_within(time_left, self.transaction.commit(stored)).await;
-
-        // If the handler ignored a conflict or an outage, retry instead of failing the call.
-        let answer = answer.map_err(|error| match (error, self.transaction.interruption()) {
-            (CommitError::Refused(_), Some(interruption)) => CommitError::Interrupted(interruption),
-            (error, _) => error,
-        });
-
-        self.result = match &answer {
-            Ok(()) => "committed",
-            Err(CommitError::Refused(_)) => "rolled-back",
-            Err(CommitError::Interrupted(interruption)) => label(interruption),
-        };
-        if let Some(span) = span {
-            let failed = OperationResult::Failed(self.result);
-            span.end(if answer.is_ok() { OperationResult::Done } else { failed });
-        }
-        answer
-    }
-}
-
-impl Drop for OpenTransaction {
-    fn drop(&mut self) {
-        self.transaction.roll_back();
-        self.observer.record(Event::TransactionEnded { result: self.result });
-    }
-}
-
-/// Gives a commit the time that is left of its call's deadline (T-1). A handler can move work into
-/// the commit, with a deferred trigger or a cursor `WITH HOLD`.
-///
-/// # Errors
-/// Those of the commit. A late commit may still succeed, so it counts as an outage.
-pub async fn commit_within(
-    time_left: Duration,
-    commit: impl Future<Output = Result<(), CommitError>>,
-) -> Result<(), CommitError> {
-    let limit = time_left.clamp(MIN_COMMIT_TIME, MAX_COMMIT_TIME);
-    timeout(limit, commit).await.unwrap_or_else(|_| {
-        let why = format!("the commit missed its deadline after {limit:.0?}");
-        Err(CommitError::Interrupted(Interruption::Outage(why)))
-    })
-}
-
-fn label(interruption: &Interruption) -> &'static str {
-    match interruption {
-        Interruption::Conflict(_) => "conflict",
-        Interruption::Outage(_) | Interruption::Disk(_) => "outage",
     }
 }

@@ -1,437 +1,300 @@
-//! One handler of a subscription, with its limits, deduplication, crash guard and effects.
-//! A binding decides what happens to a message, but knows nothing of the broker's
-//! receipts and leases. The leases here are those of keys in the state store.
+//! A *binding* connects one handler to a subscription. It decides what happens to a message, and
+//! leaves the lease and the settlement to the pump. Start at [`Binding::handle`].
 //!
-//! Start at [`Binding::handle`]. Rare paths are boxed so they don't enlarge every message's future.
+//! With `deduplicate`, a handled message leaves a *mark* under its key, and messages that find a
+//! mark get no call. If the handler has a database, the mark is written there, as a part of the
+//! call's transaction. Otherwise, it is written to the store after the call.
+//!
+//! To avoid deadlocks, a message acquires resources in this order: its key, its slot, the rate
+//! limits, a database connection, the row of its mark, an instance. It ends its transaction before
+//! it waits again for a resource earlier in that list.
+//!
+//! Rare paths are boxed so they don't enlarge every message's future.
 
 mod attempt;
-mod busy_keys;
+mod blame;
+mod call;
+mod call_end;
 mod canary;
+mod commit;
 mod crash_guard;
 mod database;
 mod deduplicate;
-mod effects;
-mod input;
 mod interruptions;
 mod publisher;
-mod state_store;
+mod store;
 
-use std::mem;
-use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::OptionFuture;
-use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
-use pumphouse_contract::copy::{for_handler, is_dead_letter};
+use pumphouse_contract::decide::COMMITTED_MARKER;
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Event, Invocation, Version};
+use pumphouse_contract::ports::{Event, Interruption};
 use pumphouse_contract::{
-    Admission, CallReport, Decision, Fault, JitterSample, Outcome, admit, decide,
+    Admission, CallReport, Decision, Fault, FaultKind, Reason, RejectionCause, TextError, admit,
+    decide,
 };
-use tokio::time::Instant;
-use tokio_util::task::TaskTracker;
+use tokio::time::{Instant, sleep};
 
 pub(crate) use self::attempt::Attempt;
-use self::database::HandlerDatabase;
-pub use self::database::commit_within;
-use self::effects::{CallEffects, DatabaseDetour};
-pub(crate) use self::input::{Input, MustRelease};
-use self::publisher::Publisher;
-use self::state_store::StateStore;
-use crate::activity::ActivityRecorder;
+use self::call::Caller;
+use self::call_end::{CallEnd, NoCall};
+use self::commit::Committer;
+use self::database::{FoundMark, HandlerDatabase};
+use self::interruptions::{AfterInterruption, count_interruption};
+use self::store::StoreClient;
 use crate::carryover::Carryover;
-use crate::health::Health;
-use crate::limits::{BindingLimits, Limits, Slot};
-use crate::log::{self, short_id};
-use crate::rate_limiter::CallPermit;
-use crate::settings::{BindingSettings, Deduplicate, Subscription};
+use crate::health::{Health, OUTAGE_RETRY_DELAY};
+use crate::incoming::{Incoming, random_jitter};
+use crate::limits::{BindingLimits, Limits};
+use crate::record::Recorder;
+use crate::record::attempt::TimedReport;
+use crate::record::log::{self, FirstTime};
+use crate::settings::{BindingSettings, Subscription};
+use crate::waiter::{Recalled, Until, Waiter};
 
-/// Everything that a call needs.
-struct PreparedCall {
-    /// A call that can start, or why the handler can't be called.
-    call: Result<Box<dyn Call>, Box<Fault>>,
-    /// `None` if the handler is granted neither destinations nor a database.
-    effects: Option<Box<CallEffects>>,
-}
-
-/// The report of a call, and its duration.
-type TimedReport = (CallReport, Duration);
-
-type TryResult = Result<Decision, Detour>;
-
-/// Why one pass through [`Binding::handle`]'s loop ended without a decision.
-enum Detour {
-    /// See [`MustRelease`].
-    Release,
-    /// The handler wasn't called, because the store failed or a key's lease was lost.
-    StartAgain,
-    Database(Box<DatabaseDetour>),
-}
-
-impl From<MustRelease> for Detour {
-    fn from(MustRelease: MustRelease) -> Self {
-        Self::Release
-    }
-}
-
-impl From<DatabaseDetour> for Detour {
-    fn from(detour: DatabaseDetour) -> Self {
-        Self::Database(Box::new(detour))
-    }
-}
-
-/// If a message waits longer than this for its call, it checks that it still holds its key's lease.
+/// If a message waits longer than this for its call, it checks that it still has its key's lock.
 /// Another host may have handled a duplicate while this one couldn't reach the store.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
-/// Calls one handler of a subscription and decides.
+/// One handler of a subscription, with its limits, deduplication, crash guard and effects.
 pub(crate) struct Binding {
-    /// The handler's full name.
-    name: Arc<str>,
     settings: BindingSettings,
     subscription: Arc<Subscription>,
-    limits: Arc<Limits>,
-    own_limits: BindingLimits,
-    store: StateStore,
-    database: Option<HandlerDatabase>,
-    publisher: Publisher,
-    /// Counts a canary's calls whose messages wait for a new destination.
-    waiting_canary_calls: TaskTracker,
-    activity: Arc<ActivityRecorder>,
-    carryover: Arc<Carryover>,
-    warned_dead_letter: AtomicBool,
-    warned_missing_key: AtomicBool,
+    store: Arc<StoreClient>,
+    caller: Caller,
+    recorder: Arc<Recorder>,
+    missing_key: FirstTime,
 }
 
 impl Binding {
-    /// Checks a message, calls the handler and decides. A duplicate is acknowledged without a call.
-    ///
-    /// Keep the attempt until the message is settled: it makes duplicates wait.
-    pub(crate) async fn handle<I: Input>(
-        &self,
-        input: &mut I,
-        attempt: &mut Attempt,
-    ) -> Result<Decision, MustRelease> {
-        self.report_missing_key(input);
-        if self.settings.has_marks_in_database() {
-            Box::pin(self.wait_for_duplicates(input, attempt)).await?;
-        }
+    /// Decides what happens to a message. Fails if the pump recalls the message first.
+    pub(crate) async fn handle(&self, attempt: &mut Attempt<'_>) -> Result<Decision, Recalled> {
+        self.report_missing_key(attempt.incoming);
 
-        let decision = loop {
-            let tried = match self.settings.deduplication_in_store() {
-                Some(settings) if input.is_decodable() => {
-                    Box::pin(self.call_unless_duplicate(settings, input, attempt)).await
-                }
-                Some(_) | None => self.admit_and_call(input, attempt).await,
-            };
-            let detour = match tried {
-                Ok(decision) => break decision,
-                Err(Detour::Release) => return Err(MustRelease),
-                Err(Detour::StartAgain) => {
-                    attempt.key_lease = None;
-                    continue;
-                }
-                Err(Detour::Database(detour)) => detour,
-            };
-            if let Some(decision) = Box::pin(self.follow_detour(*detour, input, attempt)).await? {
-                break decision;
+        let result = loop {
+            match self.try_once(attempt).await {
+                Ok(Some(decision)) => break Ok(decision),
+                Ok(None) => attempt.key_lock = None, // the next try locks the key again
+                Err(Recalled) => break Err(Recalled),
             }
         };
-        attempt.forget_transaction();
-        Ok(decision)
+        attempt.leave_database();
+        result
     }
 
-    /// Handles a message unless it's a duplicate, and marks it as handled (S-5).
-    async fn call_unless_duplicate(
-        &self,
-        settings: &Deduplicate,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> TryResult {
-        let name = &self.subscription.name;
-        let (store, state) = (&self.store, &*settings.state);
-        let key = deduplicate::key(settings, input.message());
-
-        let lease = store.lease_unless_handled(state, &key);
-        let Some(lease) = store.before_call(input, &mut attempt.slot, lease).await? else {
-            attempt.is_duplicate = key.name != input.message().id;
-            self.settings.observer.record(Event::Duplicate);
-            return Ok(Decision::Ack);
-        };
-        attempt.key_lease = Some(lease);
-
-        let decision = self.admit_and_call(input, attempt).await?;
-        if let (Decision::Ack, Some(lease)) = (&decision, &mut attempt.key_lease) {
-            let mark = store.mark(state, lease, settings.ttl);
-            let marked = store.after_call(input, &mut attempt.slot, mark).await;
-            marked.inspect_err(|MustRelease| log::unmarked(name, input.message()))?;
-        }
-        Ok(decision)
-    }
-
-    async fn admit_and_call(&self, input: &mut impl Input, attempt: &mut Attempt) -> TryResult {
-        let unfinished_calls = 0; // only looked up for suspect messages
-        if let Some(rejection) = self.check_admission(input, unfinished_calls) {
-            return Ok(rejection);
-        }
-        if let Some(guard) = self.crash_guard_for(input) {
-            return Box::pin(self.call_suspect(guard, input, attempt)).await;
-        }
-
-        let waiting_since = attempt.key_lease.as_ref().map(|_| Instant::now());
-        let instance = self.wait_for_instance(input, attempt).await?;
-        if let Some((since, lease)) = waiting_since.zip(attempt.key_lease.as_ref())
-            && since.elapsed() > MAX_UNCONFIRMED_WAIT
-            && !Box::pin(self.store.confirm(lease)).await
+    /// Goes through all steps. Here and below, `None` means that the message needs another try,
+    /// which doesn't count as a delivery.
+    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Option<Decision>, Recalled> {
+        // 1. Reject a message that couldn't be decoded.
+        let unfinished_calls = 0; // only the crash guard looks them up
+        if let Admission::Reject(reason, cause) =
+            admit(attempt.incoming.decode_error(), unfinished_calls)
         {
-            return Err(Detour::StartAgain);
+            return Ok(Some(Decision::Reject(reason, cause)));
         }
-        self.call(instance, input, attempt).await
-    }
 
-    /// Returns a rejection if the message must not reach the handler.
-    fn check_admission(&self, input: &impl Input, unfinished_calls: u32) -> Option<Decision> {
-        match admit(input.decode_error(), unfinished_calls) {
-            Admission::Call => None,
-            Admission::Reject(reason, cause) => {
-                self.settings.observer.record(Event::RejectedWithoutCall { reason });
-                Some(Decision::Reject(reason, cause))
-            }
+        // 2. Wait for duplicates in progress, and skip the message if the store has its mark.
+        if self.settings.deduplicate.is_some() && !Box::pin(self.lock_key(attempt)).await? {
+            return Ok(Some(Decision::Ack));
         }
-    }
 
-    /// Waits until the handler can be called.
-    async fn wait_for_instance<I: Input>(
-        &self,
-        input: &mut I,
-        attempt: &mut Attempt,
-    ) -> Result<PreparedCall, Detour> {
-        // A canary gets one try. Later ones would only repeat its failure and its effects.
-        let is_first_try = attempt.version.is_none() && input.is_first_delivery();
-        let candidate = is_first_try.then(|| input.message().clone());
-        let effects = self.begin_effects(input);
-
-        let ready = pin!(async {
-            let permits = self.wait_for_limits::<I>(&mut attempt.slot).await;
-            let effects = OptionFuture::from(effects).await.transpose()?;
-
-            // Not earlier: the handler or its secrets may be replaced during the wait.
-            let call = self.choose_version(candidate.as_deref(), attempt).ready().await;
-            permits.into_iter().for_each(CallPermit::start_call);
-            Ok(PreparedCall { call: call.map_err(Box::new), effects })
-        });
-        input.wait_for_instance(ready).await?
-    }
-
-    /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.
-    async fn wait_for_limits<I: Input>(&self, slot: &mut Slot) -> Vec<CallPermit<'_>> {
-        // A redrive has just waited for the hold. Waiting again would use up the time limit of its
-        // call.
-        let is_held = || !I::IS_REDRIVEN && self.carryover.hold.is_active();
-        loop {
-            if is_held() {
-                slot.lend();
-                Box::pin(self.carryover.hold.wait_until_over()).await;
+        // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
+        let end = match &self.settings.crash_guard {
+            Some(guard) if crash_guard::is_suspect(&self.subscription, attempt.incoming) => {
+                Box::pin(crash_guard::call_suspect(guard, &self.store, &self.caller, attempt))
+                    .await?
             }
-
-            self.limits.prepare_call(&self.own_limits, slot).await;
-            let permits = self.limits.wait_to_call().await;
-            if !is_held() {
-                return permits;
-            }
-        }
-    }
-
-    /// Calls the handler and decides.
-    async fn call(
-        &self,
-        instance: PreparedCall,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> TryResult {
-        self.settings.observer.record(Event::CallStarted);
-        let ended = match attempt.trial.take() {
-            None => self.run(instance, input, attempt).await,
-            Some(trial) => Box::pin(self.run_in_trial(trial, instance, input, attempt)).await,
-        };
-        let (report, took) = match ended {
-            Ok(ended) => ended,
-            Err(Detour::Release) => return Ok(input.call_aborted()),
-            Err(detour) => return Err(detour),
+            Some(_) | None => self.call(attempt).await?,
         };
 
-        let decision = self.decide(&report, input, attempt);
-        self.record_call(report, took, &decision, input, attempt);
+        // 4. Decide.
+        let decision = match end {
+            CallEnd::Finished(call) => self.decide_after_call(call, attempt)?,
+            CallEnd::Interrupted(call, cause) => {
+                Box::pin(self.decide_interrupted(call, cause, attempt)).await?
+            }
+            CallEnd::Unpublished(why) => Some(self.decide_unpublished(&why, attempt)),
+            CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
+        };
+
+        // 5. Write the mark, if it belongs in the store.
+        if decision == Some(Decision::Ack) && attempt.key_lock.is_some() {
+            Box::pin(self.mark_in_store(attempt)).await?;
+        }
         Ok(decision)
     }
 
-    /// Runs one call. If the report says `ack`, the transaction is committed and the messages are
-    /// published.
-    async fn run(
-        &self,
-        instance: PreparedCall,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> Result<TimedReport, Detour> {
-        let clock = &self.subscription.clock;
-        input.start_span(&self.name);
-        let invocation = self.invocation(input, instance.effects.as_deref());
+    /// Waits until no duplicate is in progress (S-5). Returns false if the store has a mark for the
+    /// key. A mark in the handler's database is found later, when the transaction begins.
+    async fn lock_key(&self, attempt: &mut Attempt<'_>) -> Result<bool, Recalled> {
+        let incoming = attempt.incoming;
 
-        let started = clock.mono();
-        let report = match instance.call {
-            Ok(call) => input.wait_during_call(call.run(invocation)).await?,
-            Err(fault) => CallReport::fault(*fault),
-        };
-        let took = clock.mono().since(started);
+        if let Some(settings) = self.settings.deduplication_in_store() {
+            let key = deduplicate::key(settings, incoming.message);
+            let lock = self.store.lock_unless_marked(&*settings.store, &key);
+            attempt.key_lock = self.store.before_call(&mut attempt.waiter, lock).await?;
 
-        let Some(effects) = instance.effects else { return Ok((report, took)) };
-        Ok((Box::pin(self.end_effects(*effects, (report, took), input, attempt)).await?, took))
+            if attempt.key_lock.is_none() {
+                attempt.record.is_duplicate_of_other = key.name != incoming.message.id;
+                return Ok(false);
+            }
+        } else if let Some(database) = self.database() {
+            let enter = || database.lanes.enter(&deduplicate::identity(&self.settings, incoming));
+            let place = attempt.key_turn.get_or_insert_with(enter);
+            attempt.waiter.idle(Until::Drain, place.wait_for_turn()).await?;
+        }
+        Ok(true)
     }
 
-    fn invocation(&self, input: &impl Input, effects: Option<&CallEffects>) -> Invocation {
-        let Subscription { name, source_name, settings, .. } = &*self.subscription;
-        let origin = self.subscription.origin();
-        let message = for_handler(input.message(), origin, settings.reads_dead_letters);
+    /// Waits for the limits, a transaction and an instance, and calls the handler.
+    async fn call(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
+        let locked_at = attempt.key_lock.as_ref().map(|_| Instant::now());
+        let prepared = match self.caller.prepare(attempt).await? {
+            Ok(prepared) => prepared,
+            Err(why) => return Ok(CallEnd::NoCall(why)),
+        };
 
-        // The handler gets a dead letter as an ordinary message (C-7).
-        if !settings.reads_dead_letters
-            && is_dead_letter(&message.headers)
-            && !self.warned_dead_letter.swap(true, Ordering::Relaxed)
+        if let (Some(lock), Some(locked_at)) = (&attempt.key_lock, locked_at)
+            && locked_at.elapsed() > MAX_UNCONFIRMED_WAIT
+            && !Box::pin(self.store.confirm(lock)).await
         {
-            log::unexpected_dead_letter(name);
+            return Ok(CallEnd::NoCall(NoCall::StoreFailed));
         }
-
-        let span = input.delivery_span().get().cloned();
-        let (source, subscription) = (source_name.clone(), name.clone());
-        Invocation {
-            message,
-            source,
-            subscription,
-            count: input.count(),
-            queue_arn: self.subscription.source.queue_arn(),
-            effects: CallEffects::lend(effects, span),
-        }
+        self.caller.call(prepared, attempt).await
     }
 
-    /// Applies the policy to the result of a call, and starts the hold that the handler asks for.
-    fn decide(&self, report: &CallReport, input: &impl Input, attempt: &mut Attempt) -> Decision {
-        if report.hold.is_none() && matches!(report.result, Ok(Outcome::Ack)) {
-            return Decision::Ack; // `info()` would read the clocks, which an ack doesn't need
-        }
-
-        let Subscription { settings, on_hold, clock, .. } = &*self.subscription;
-        // Read after the call, because its duration changes the message's age and maximum delay.
-        let info = input.info();
-
-        if let Some(hold) = report.hold {
-            self.carryover.hold_for(hold, clock.mono());
-            if let Some(on_hold) = on_hold {
-                on_hold(hold);
-            }
-            if retries_after_hold(&report.result, hold, &info, &settings.policy) {
-                attempt.retries_after_hold = true;
-                return Decision::Release { delay: hold, is_shortened: false };
-            }
-        }
-
-        attempt.uses_backoff = match &report.result {
-            Ok(outcome) => matches!(outcome, Outcome::Defer(None)),
-            Err(fault) => !fault.kind.is_host_fault(),
-        };
-        decide(&report.result, &info, &settings.policy, random_jitter())
-    }
-
-    fn record_call(
+    /// Decides after a handler has answered or failed. If it has deferred the message and asked for
+    /// a hold, the message isn't to blame. It stays in the host, and is tried again after the hold.
+    fn decide_after_call(
         &self,
-        report: CallReport,
-        took: Duration,
-        decision: &Decision,
-        input: &impl Input,
-        attempt: &mut Attempt,
-    ) {
-        let (observer, clock) = (&self.settings.observer, &self.subscription.clock);
-        let CallReport { result, usage, output, .. } = report;
+        call: TimedReport,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Option<Decision>, Recalled> {
+        let (incoming, policy) = (attempt.incoming, &self.subscription.settings.policy);
+        let allows_retry = |hold: &Duration| {
+            retries_after_hold(&call.report.result, *hold, &incoming.info(), policy)
+        };
+        let Some(hold) = call.report.hold.filter(allows_retry) else {
+            return Ok(Some(self.apply_policy(call, attempt)));
+        };
 
-        match &result {
-            Ok(Outcome::Ack | Outcome::Reject(_)) => {}
-            Ok(Outcome::Defer(_)) => self.activity().deferred.increment(),
-            Err(fault) => {
-                let version = self.version_of(attempt);
-                let times = self.activity().record_fault(fault, version.digest(), clock.wall());
-                log::fault(fault, times, &*version, || input.span());
+        let deferral = Decision::Release { delay: hold, is_shortened: false };
+        self.recorder.call_ended(&mut attempt.record, call, &deferral);
+        if incoming.is_redriven() {
+            return Ok(Some(deferral)); // the dead letter waits in its destination instead
+        }
+
+        self.recorder.retry_after_hold(&mut attempt.record, &deferral);
+        // The message keeps no lock during the hold.
+        attempt.key_lock = None;
+        attempt.leave_database();
+        attempt.waiter.recall.check()?;
+        Ok(None)
+    }
+
+    /// Applies the subscription's retry policy to the result of a call.
+    fn apply_policy(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> Decision {
+        let decision = if call.is_ack() {
+            Decision::Ack // a shortcut, because `info` reads the clocks
+        } else {
+            let policy = &self.subscription.settings.policy;
+            decide(&call.report.result, &attempt.incoming.info(), policy, random_jitter())
+        };
+        self.recorder.call_ended(&mut attempt.record, call, &decision);
+        decision
+    }
+
+    /// Repeats a call whose transaction was interrupted, unless that happens too often (T-3, T-4).
+    async fn decide_interrupted(
+        &self,
+        mut call: TimedReport,
+        cause: Interruption,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Option<Decision>, Recalled> {
+        match count_interruption(&cause, self.database(), attempt).await? {
+            AfterInterruption::RetryIn(delay) => {
+                self.recorder.retry_after_interruption(&mut attempt.record, call, cause, delay);
+                attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
+                Ok(None)
+            }
+            AfterInterruption::Fail(fault) => {
+                call.report.result = Err(fault);
+                Ok(Some(self.apply_policy(call, attempt)))
             }
         }
-
-        let fault = result.as_ref().err().map(|fault| fault.kind);
-        observer.record(Event::CallEnded { decision, fault, count: input.count(), took, usage });
-
-        let fault = result.err().map(|fault| (fault.kind, fault.detail));
-        attempt.call = Some(CallRecord { took, fault, output });
     }
 
-    /// Forgets a call that the handler ended with a hold, so that the message can be handled again.
-    pub(crate) fn prepare_retry(&self, input: &impl Input, attempt: &mut Attempt) {
-        attempt.key_lease = None;
-        self.show_in_tail(input, attempt, Outcome::Defer(None));
-        self.limits.add_received(1);
-
-        attempt.call = None;
-        attempt.retries_after_hold = false;
-    }
-
-    pub(crate) fn show_in_tail(&self, input: &impl Input, attempt: &mut Attempt, outcome: Outcome) {
-        let Subscription { name, tail, clock, .. } = &*self.subscription;
-        if tail.is_watching(name) {
-            tail.push(DeliveryRecord {
-                at: clock.wall(),
-                subscription: name.clone(),
-                handler: self.name.clone(),
-                message_id: short_id(input.message()),
-                version: self.version_of(attempt).digest().to_owned(),
-                count: input.count(),
-                outcome,
-                call: attempt.call.take(),
-                published: mem::take(&mut attempt.published).into(),
-            });
+    async fn decide_without_call(
+        &self,
+        why: NoCall,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Option<Decision>, Recalled> {
+        match why {
+            // The earlier call may have ended between its commit and its last publish (T-2).
+            NoCall::Marked(mark) => {
+                match self.caller.committer.publish_stored(mark, attempt).await? {
+                    Ok(()) => Ok(Some(Decision::Ack)),
+                    Err(why) => Ok(Some(self.decide_unpublished(&why, attempt))),
+                }
+            }
+            NoCall::DatabaseUnavailable => {
+                attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
+                Ok(None)
+            }
+            NoCall::StoreFailed => Ok(None),
+            NoCall::KillsHost(reason, cause) => Ok(Some(Decision::Reject(reason, cause))),
         }
     }
 
-    /// The version that got the message. The current one if the message didn't get that far.
-    pub(crate) fn version_of(&self, attempt: &Attempt) -> Arc<dyn Version> {
-        attempt.version.clone().unwrap_or_else(|| self.settings.handler.version())
+    /// Decides about a message whose transaction is committed, but whose handler's messages can't
+    /// be published (T-6).
+    fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
+        let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
+        let detail = if attempt.record.is_duplicate_of_other {
+            format!("it is a duplicate, and the messages of its original can't be published: {why}")
+        } else {
+            format!("{COMMITTED_MARKER}{why}")
+        };
+
+        // Keep the message at its source if a rejection would discard it. That is safe only with a
+        // mark: without one, each further delivery would repeat the transaction.
+        let would_discard = self.subscription.sinks.for_reason(reason).is_none();
+        let decision = if would_discard && self.settings.has_marks_in_database() {
+            Decision::Release { delay: attempt.incoming.full_backoff(), is_shortened: false }
+        } else {
+            Decision::Reject(reason, RejectionCause::Fault(kind, detail.clone()))
+        };
+
+        let report = CallReport::fault(Fault::new(kind, detail));
+        let call = TimedReport { report, took: Duration::ZERO };
+        self.recorder.call_ended(&mut attempt.record, call, &decision);
+        decision
     }
 
-    /// Acquires the permits that a slot still needs for a call. Cancel-safe.
-    pub(crate) async fn prepare_call(&self, slot: &mut Slot) {
-        self.limits.prepare_call(&self.own_limits, slot).await;
+    async fn mark_in_store(&self, attempt: &mut Attempt<'_>) -> Result<(), Recalled> {
+        let Attempt { incoming, waiter, key_lock, .. } = attempt;
+        let (Some(settings), Some(lock)) = (&self.settings.deduplicate, key_lock) else {
+            return Ok(());
+        };
+
+        let mark = self.store.mark(&*settings.store, lock, settings.ttl);
+        let marked = self.store.after_call(waiter, mark).await;
+        marked.inspect_err(|Recalled| log::unmarked(&self.subscription.name, incoming.message))
     }
 
-    /// Why suspect messages wait for the state store, if they do.
-    pub(crate) fn suspect_problem(&self) -> Option<String> {
-        self.store.suspect_problem()
-    }
+    /// Reports a message that lacks the header with its key, because its duplicates go unnoticed.
+    fn report_missing_key(&self, incoming: &Incoming<'_>) {
+        let Some(header) = deduplicate::missing_header(&self.settings, incoming.message) else {
+            return;
+        };
 
-    /// Why messages wait to begin or repeat their transactions, if they do.
-    pub(crate) fn transaction_problem(&self) -> Option<String> {
-        self.database.as_ref()?.transaction_problem()
-    }
-
-    /// Says that calls wait for a lock in the handler's database, if they do.
-    pub(crate) fn lock_problem(&self) -> Option<String> {
-        Some(format!("a call {}", self.settings.grants.database.as_ref()?.lock_wait()?))
-    }
-
-    /// Waits until the store, the database and the destinations work, as far as messages need them.
-    /// Cancel-safe.
-    pub(crate) async fn wait_for_dependencies(&self) {
-        self.store.wait_until_working().await;
-        if let Some(database) = &self.database {
-            database.wait_until_working().await;
+        if incoming.may_be_first_delivery() {
+            self.settings.observer.record(Event::KeyMissing);
         }
-        self.publisher.wait_until_working().await;
+        if self.missing_key.is_first() {
+            log::missing_key(&self.subscription.name, header, incoming.message);
+        }
     }
 
     pub(crate) fn new(
@@ -440,55 +303,81 @@ impl Binding {
         limits: &Arc<Limits>,
         health: &Arc<Health>,
         carryover: &Arc<Carryover>,
+        recorder: Arc<Recorder>,
     ) -> Self {
-        let name = settings.handler_name();
-        let call_limit = |max| carryover.call_limit_of(&name, max);
-
-        Self {
-            settings: settings.clone(),
+        let store = Arc::new(StoreClient::new(subscription, settings, health.clone()));
+        let caller = Caller {
+            handler: settings.handler.clone(),
             subscription: subscription.clone(),
-            limits: limits.clone(),
-            own_limits: BindingLimits::new(subscription, settings, call_limit),
-            store: StateStore::new(subscription, settings, health.clone()),
-            database: HandlerDatabase::new(subscription, settings, health),
-            publisher: Publisher::new(subscription, settings, health),
-            waiting_canary_calls: TaskTracker::new(),
-            activity: carryover.activity_of(&name),
+            limits: BindingLimits::new(subscription, settings, limits.clone(), carryover),
+            committer: Committer::new(subscription, settings, health, &store, &recorder),
             carryover: carryover.clone(),
-            warned_dead_letter: AtomicBool::new(false),
-            warned_missing_key: AtomicBool::new(false),
-            name,
-        }
+            recorder: recorder.clone(),
+            unexpected_dead_letter: FirstTime::default(),
+        };
+
+        let (settings, subscription) = (settings.clone(), subscription.clone());
+        Self { settings, subscription, store, caller, recorder, missing_key: FirstTime::default() }
     }
 
+    pub(crate) fn new_attempt<'a>(
+        &self,
+        incoming: &'a Incoming<'a>,
+        waiter: &'a mut Waiter<'_>,
+    ) -> Attempt<'a> {
+        Attempt::new(incoming, waiter.with_deadline(self.settings.deadline))
+    }
+
+    /// Whether the handler's database has this very message's mark. `None` if the database is
+    /// unavailable.
+    pub(crate) async fn has_mark(&self, incoming: &Incoming<'_>) -> Option<bool> {
+        let Some(database) = self.database() else { return Some(false) };
+        Some(database.find_mark(incoming).await? == FoundMark::Own)
+    }
+
+    /// Waits until the store, the database and the destinations work, as far as messages need them.
+    /// Cancel-safe.
+    pub(crate) async fn wait_for_dependencies(&self) {
+        self.store.wait_until_working().await;
+        if let Some(database) = self.database() {
+            database.wait_until_working().await;
+        }
+        self.caller.committer.publisher.wait_until_working().await;
+    }
+
+    /// Why the crash guard makes messages wait for the store, if it does.
+    pub(crate) fn suspect_problem(&self) -> Option<String> {
+        self.store.suspect_problem()
+    }
+
+    /// Why messages wait to begin or repeat their transactions, if they do.
+    pub(crate) fn transaction_problem(&self) -> Option<String> {
+        self.database()?.transaction_problem()
+    }
+
+    /// Says that calls wait for a lock in the handler's database, if they do.
+    pub(crate) fn lock_problem(&self) -> Option<String> {
+        Some(format!("a call {}", self.settings.grants.database.as_ref()?.lock_wait()?))
+    }
+
+    /// The handler's full name.
     pub(crate) fn name(&self) -> &str {
-        &self.name
+        &self.recorder.name
     }
 
     pub(crate) fn settings(&self) -> &BindingSettings {
         &self.settings
     }
 
-    pub(crate) fn activity(&self) -> &ActivityRecorder {
-        &self.activity
-    }
-}
-
-/// Waits for other messages. Lends the slot, because they may need it.
-async fn wait_for_others<F: Future>(
-    input: &mut impl Input,
-    slot: &mut Slot,
-    others: F,
-) -> Result<F::Output, MustRelease> {
-    let mut others = pin!(others);
-    if let Some(output) = (&mut others).now_or_never() {
-        return Ok(output);
+    pub(crate) fn limits(&self) -> &BindingLimits {
+        &self.caller.limits
     }
 
-    slot.lend();
-    input.wait_before_call(others).await
-}
+    pub(crate) fn recorder(&self) -> &Recorder {
+        &self.recorder
+    }
 
-pub(crate) fn random_jitter() -> JitterSample {
-    JitterSample::new(rand::random())
+    fn database(&self) -> Option<&HandlerDatabase> {
+        self.caller.committer.database.as_ref()
+    }
 }

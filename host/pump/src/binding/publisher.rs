@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::Message;
 use pumphouse_contract::ports::{Event, Observer, ProcessSpan, PublishError};
+use pumphouse_contract::{Message, TextError, text_error};
 use tokio::time::sleep;
 
 use crate::effects::pending::{PendingMessages, send};
@@ -19,9 +19,9 @@ pub(super) enum PublishFailure {
     /// A destination is unavailable, missing or full.
     Outage,
     /// The same for a canary's message, if the destination is new. It may never work.
-    NewDestination(String),
+    NewDestination(TextError),
     /// A destination refuses a message, although the message has passed its check.
-    Refused(String),
+    Refused(TextError),
 }
 
 /// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
@@ -126,7 +126,7 @@ impl Publisher {
             self.end_outage(&addressed.destination);
             return Ok(());
         };
-        let problem = format!("can't publish to `{destination}`: {error}");
+        let problem = text_error!("can't publish to `{destination}`: {error}");
         match error {
             PublishError::Refused(..) | PublishError::CopyRefused(..) => {
                 self.end_outage(&addressed.destination);
@@ -136,7 +136,7 @@ impl Publisher {
                 if self.new_destinations.lock().contains(destination) {
                     return Err(PublishFailure::NewDestination(problem));
                 }
-                self.record_outage(addressed, &problem);
+                self.record_outage(addressed, &problem.to_string());
                 Err(PublishFailure::Outage)
             }
         }

@@ -1,6 +1,7 @@
 //! Collects the messages that a handler publishes during one call.
 
 mod headers;
+mod message;
 mod stored;
 
 use std::collections::BTreeMap;
@@ -9,17 +10,17 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pumphouse_contract::activity::PublishedMessage;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::ports::{Outbox, Sink};
-use pumphouse_contract::{Message, Outgoing, TraceContext};
+use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
 pub use self::headers::is_host_metadata;
+pub use self::message::AddressedMessage;
+use self::message::MAX_BYTES;
 pub(crate) use self::stored::encode;
 
 const MAX_MESSAGES: usize = 1_000;
-const MAX_BYTES: usize = 10 << 20;
 /// Counted for each header, because empty ones need memory too.
 const HEADER_OVERHEAD: usize = 32;
 /// Errors shorten an unknown destination's name to this length.
@@ -27,25 +28,6 @@ const MAX_NAME_BYTES: usize = 100;
 
 /// The destinations of `grants.publish`, by name.
 pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
-
-/// A handler's message, exactly as it will be published.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AddressedMessage {
-    /// The destination's name in `grants.publish`.
-    pub destination: Arc<str>,
-    /// The message, with its identity.
-    pub message: Outgoing,
-}
-
-impl From<&AddressedMessage> for PublishedMessage {
-    fn from(AddressedMessage { destination, message }: &AddressedMessage) -> Self {
-        Self {
-            destination: destination.clone(),
-            idempotency_key: message.deduplication_id.clone().unwrap_or_default(),
-            body_bytes: message.body.len(),
-        }
-    }
-}
 
 /// The outbox of one call. It checks and completes each message, but publishes nothing.
 pub struct CallOutbox {
@@ -127,8 +109,10 @@ impl CallOutbox {
 
     /// Adds the messages of a mark. The handler can write to the table of marks, so they get the
     /// same checks as during a call (T-5).
-    pub(crate) fn restore(&self, stored: Bytes) -> Result<(), String> {
-        stored::decode(stored, |destination, message| self.insert(destination, message))
+    pub(crate) fn restore(&self, stored: Bytes) -> Result<(), TextError> {
+        stored::decode(stored, |destination, message| {
+            self.insert(destination, message).map_err(TextError::new)
+        })
     }
 
     /// Gives the messages of another outbox the identities that they would have had in this one.

@@ -14,9 +14,9 @@
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use pumphouse_contract::{HeaderValue, Outgoing};
+use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 
-use super::{AddressedMessage, MAX_BYTES};
+use super::message::{AddressedMessage, MAX_BYTES};
 
 const VERSION: u8 = 1;
 
@@ -27,7 +27,9 @@ const BINARY: u8 = 2;
 /// More than a full outbox needs.
 const MAX_STORED_BYTES: usize = MAX_BYTES + (1 << 20);
 
-const DAMAGED: &str = "the messages in its mark are damaged";
+fn damaged() -> TextError {
+    text_error!("the messages in its mark are damaged")
+}
 
 pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
     if messages.is_empty() {
@@ -45,19 +47,19 @@ pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
 /// Passes each message to `add`, with the name of its destination.
 pub(super) fn decode(
     mut stored: Bytes,
-    mut add: impl FnMut(&str, Outgoing) -> Result<(), String>,
-) -> Result<(), String> {
+    mut add: impl FnMut(&str, Outgoing) -> Result<(), TextError>,
+) -> Result<(), TextError> {
     let Ok(version) = stored.try_get_u8() else { return Ok(()) };
     if version != VERSION {
-        return Err(format!("the messages in its mark have the unknown format {version}"));
+        return Err(text_error!("the messages in its mark have the unknown format {version}"));
     }
     if stored.len() > MAX_STORED_BYTES {
-        return Err(DAMAGED.to_owned());
+        return Err(damaged());
     }
 
     while !stored.is_empty() {
-        let destination = take_text(&mut stored).ok_or(DAMAGED)?;
-        add(&destination, take_message(&mut stored).ok_or(DAMAGED)?)?;
+        let destination = take_text(&mut stored).ok_or_else(damaged)?;
+        add(&destination, take_message(&mut stored).ok_or_else(damaged)?)?;
     }
     Ok(())
 }

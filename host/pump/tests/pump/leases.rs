@@ -75,6 +75,35 @@ async fn c_18_a_message_keeps_its_lease_behind_a_long_call_with_its_key() {
     assert_eq!(setup.source.left(), 0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_call_is_aborted_as_soon_as_its_source_loses_the_message() {
+    for extends_lease in [true, false] {
+        let setup = long_call(Capabilities { extends_lease, ..CAPABILITIES });
+        let _pump = setup.start();
+        sleep(Duration::from_secs(1)).await;
+        setup.source.lost.send_replace("m#1".into());
+
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!(setup.handler.calls(), [("m".to_owned(), 0), ("m".to_owned(), 1)]);
+    }
+}
+
+/// On SQS, the extension would replace the delay of the release.
+#[tokio::test(start_paused = true)]
+async fn no_extension_overlaps_or_follows_a_release() {
+    let setup = long_call(CAPABILITIES);
+    *setup.source.extend_delay.lock().unwrap() = Duration::from_secs(1);
+    let pump = setup.start();
+    sleep(Duration::from_millis(30_300)).await;
+    pump.abort();
+
+    for (wait, settled) in [(Duration::from_millis(300), 0), (Duration::from_mins(5), 1)] {
+        sleep(wait).await;
+        assert_eq!(setup.source.extended.lock().unwrap().len(), 1);
+        assert_eq!(setup.source.settled.lock().unwrap().len(), settled);
+    }
+}
+
 /// The retries come after 1, 3, 7 and 15 s. Without a count, the message's age decides.
 #[tokio::test(start_paused = true)]
 async fn s_3_time_in_a_backlog_does_not_count() {

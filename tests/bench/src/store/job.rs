@@ -92,7 +92,7 @@ impl Job {
 pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) -> Subscription {
     for binding in &mut subscription.bindings {
         let (state, scope) = (store.keys.clone(), subscription.name.clone());
-        binding.crash_guard = Some(CrashGuard { state, scope, suspect_lock: Arc::default() });
+        binding.crash_guard = Some(CrashGuard { store: state, scope, suspect_lock: Arc::default() });
     }
     subscription
 }
@@ -100,7 +100,7 @@ pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) ->
 fn with_deduplication(mut subscription: Subscription, store: &Store) -> Subscription {
     for binding in &mut subscription.bindings {
         binding.deduplicate = Some(Deduplicate {
-            state: store.keys.clone(),
+            store: store.keys.clone(),
             scope: subscription.name.clone(),
             key: DeduplicationKey::Header(KEY_HEADER.to_owned()),
             ttl: MARK_TTL,

@@ -242,7 +242,7 @@ impl Setup {
 
     pub fn with_crash_guard(mut self) -> Self {
         self.binding().crash_guard = Some(CrashGuard {
-            state: self.state.clone(),
+            store: self.state.clone(),
             scope: "tenant/sub/handler".into(),
             suspect_lock: Arc::default(),
         });
@@ -251,7 +251,7 @@ impl Setup {
 
     pub fn with_deduplication(mut self) -> Self {
         self.binding().deduplicate = Some(Deduplicate {
-            state: self.state.clone(),
+            store: self.state.clone(),
             scope: "tenant/sub/leg".into(),
             key: DeduplicationKey::Id,
             ttl: Duration::from_secs(3600),

@@ -12,7 +12,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{
     BrokerCount, Clock, Count, Delivery, HeaderValue, Headers, Lease, Message, Receipt, Timestamp,
 };
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 
 pub const CAPABILITIES: Capabilities = Capabilities {
@@ -62,6 +62,10 @@ pub struct FakeSource {
     pub receives: Mutex<Vec<(Instant, ReceiveRequest)>>,
     /// The message id of each extension.
     pub extended: Mutex<Vec<String>>,
+    /// The time between an extension and its confirmation.
+    pub extend_delay: Mutex<Duration>,
+    /// The receipt of a delivery that the source has lost.
+    pub lost: watch::Sender<String>,
     /// Extensions fail until this time.
     pub unavailable_until: Mutex<Option<Instant>>,
     /// How long before its delivery a message was published.
@@ -83,6 +87,8 @@ impl FakeSource {
             receive_errors: Mutex::default(),
             receives: Mutex::default(),
             extended: Mutex::default(),
+            extend_delay: Mutex::default(),
+            lost: watch::Sender::default(),
             unavailable_until: Mutex::default(),
             backlog_time: Mutex::default(),
             clock,
@@ -292,7 +298,17 @@ impl Source for FakeSource {
             return Box::pin(std::future::ready(Err(error)));
         }
         let gone = SettleError { settlement, failure: SettleFailure::Gone, text: "unknown".into() };
-        Box::pin(std::future::ready(if held { Ok(()) } else { Err(gone) }))
+        let delay = *self.extend_delay.lock().unwrap();
+        Box::pin(async move {
+            sleep(delay).await;
+            if held { Ok(()) } else { Err(gone) }
+        })
+    }
+
+    fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.lost.subscribe().wait_for(|lost| *lost == receipt.as_text()).await.unwrap();
+        })
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {

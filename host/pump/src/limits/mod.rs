@@ -1,4 +1,13 @@
 //! The limits on the calls of a subscription: how many run concurrently, and how often one starts.
+//!
+//! A receive reserves a [`Slot`] for each message that it asks for, so that the message can start
+//! as soon as it arrives. Some of a slot's permits belong to limits that other subscriptions share.
+//! A message that has to wait *lends* its slot: it returns those permits, and acquires them again
+//! before its call. It still counts towards its own subscription's `concurrency`.
+
+pub(crate) mod hold;
+pub(crate) mod rate;
+pub(crate) mod shared;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,14 +15,15 @@ use std::time::Duration;
 use futures_util::future::select_all;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::rate_limiter::{CallPermit, RateLimiter};
+use self::rate::{CallPermit, RateLimiter};
+use self::shared::SharedLimit;
+use crate::carryover::Carryover;
 use crate::settings::{BindingSettings, Subscription};
-use crate::shared_limit::SharedLimit;
 
 /// The right to process one message. Dropping it lets the next message start.
 #[derive(Debug, Default)]
 pub(crate) struct Slot {
-    /// `None` for a redriven message.
+    /// A permit of the subscription's `concurrency`. `None` for a redriven message.
     own: Option<OwnedSemaphorePermit>,
     /// A permit of [`BindingLimits::calls`], from just before the call.
     call: Option<OwnedSemaphorePermit>,
@@ -21,6 +31,9 @@ pub(crate) struct Slot {
     handler: Option<OwnedSemaphorePermit>,
     /// One permit of each shared limit. `None` while they are lent.
     shared: Option<Vec<OwnedSemaphorePermit>>,
+    /// Whether the rate limits already expect the message's next call. A receive announces one call
+    /// for each of its messages, and [`BindingLimits::expect_call`] announces all others.
+    is_call_expected: bool,
 }
 
 impl Slot {
@@ -28,14 +41,25 @@ impl Slot {
         own: OwnedSemaphorePermit,
         shared: Option<Vec<OwnedSemaphorePermit>>,
     ) -> Self {
-        Self { own: Some(own), call: None, handler: None, shared }
+        Self { own: Some(own), call: None, handler: None, shared, is_call_expected: true }
     }
 
-    /// Lets other subscriptions use the shared permits until [`Limits::prepare_call`]. A message
+    /// Lets other subscriptions use the shared permits until [`BindingLimits::acquire`]. A message
     /// that waits for another one must lend its slot, because the other one may need it.
     pub(crate) fn lend(&mut self) {
         self.end_call();
         self.shared = None;
+    }
+
+    /// Returns all permits.
+    pub(crate) fn free(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Tells the rate limits that the expected call starts now.
+    pub(crate) fn start_call(&mut self, permits: Vec<CallPermit<'_>>) {
+        permits.into_iter().for_each(CallPermit::start_call);
+        self.is_call_expected = false;
     }
 
     /// Lets another message start its call. This binding makes no further call for this one.
@@ -61,6 +85,7 @@ pub(crate) struct Limits {
 
 /// The limits of one binding. A message acquires them just before its call.
 pub(crate) struct BindingLimits {
+    subscription: Arc<Limits>,
     /// Applies `concurrency` and `max_connections` to the calls of received and redriven messages
     /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
     /// them all.
@@ -71,16 +96,60 @@ pub(crate) struct BindingLimits {
 }
 
 impl BindingLimits {
-    /// `call_limit` returns the limit that the binding shares with its predecessor.
     pub(crate) fn new(
         subscription: &Subscription,
         binding: &BindingSettings,
-        call_limit: impl FnOnce(usize) -> Arc<SharedLimit>,
+        of_subscription: Arc<Limits>,
+        carryover: &Carryover,
     ) -> Self {
         let limits = [binding.handler.max_calls(), binding.grants.max_connections];
         let max = limits.into_iter().flatten().fold(subscription.settings.concurrency, usize::min);
         let handler = if subscription.bindings.len() > 1 { binding.limit.clone() } else { None };
-        Self { calls: call_limit(max), handler }
+        let calls = carryover.call_limit_of(&binding.handler_name(), max);
+        Self { subscription: of_subscription, calls, handler }
+    }
+
+    /// Acquires the permits that a slot still needs for a call. Cancel-safe.
+    pub(crate) async fn acquire(&self, slot: &mut Slot) {
+        // The waits are boxed, because they are large and few messages need them.
+        if slot.call.is_none() {
+            slot.call = self.calls.try_acquire();
+        }
+        if slot.call.is_none() {
+            slot.lend(); // other subscriptions must not wait for this one's connections
+            slot.call = Some(Box::pin(self.calls.acquire()).await);
+        }
+
+        if let (Some(limit), None) = (&self.handler, &slot.handler) {
+            slot.handler = limit.try_acquire();
+            if slot.handler.is_none() {
+                slot.shared = None; // the handler's limit comes before the tenant's
+                slot.handler = Some(Box::pin(limit.acquire()).await);
+            }
+        }
+
+        if slot.shared.is_none() {
+            slot.shared = Some(Box::pin(self.subscription.acquire_shared()).await);
+        }
+    }
+
+    /// Announces the message's next call to the rate limits, unless they already expect it.
+    pub(crate) fn expect_call(&self, slot: &mut Slot) {
+        if !slot.is_call_expected {
+            self.subscription.expect_calls(1);
+            slot.is_call_expected = true;
+        }
+    }
+
+    /// Waits until the rate limits allow a call. Cancel-safe.
+    pub(crate) async fn wait_to_call(&self, slot: &mut Slot) -> Vec<CallPermit<'_>> {
+        self.expect_call(slot);
+
+        let mut permits = Vec::new();
+        for limiter in &self.subscription.rate_limiters {
+            permits.push(Box::pin(limiter.wait_to_call()).await);
+        }
+        permits
     }
 }
 
@@ -137,23 +206,14 @@ impl Limits {
         self.rate_limiters.iter().map(|limiter| limiter.max_wait()).sum()
     }
 
-    /// Counts messages that will need a call towards the rate limits.
-    pub(crate) fn add_received(&self, messages: usize) {
+    /// Announces a call for each of these messages, so that the rate limits delay further receives.
+    pub(crate) fn expect_calls(&self, messages: usize) {
         self.rate_limiters.iter().for_each(|limiter| limiter.add_received(messages));
     }
 
-    /// Takes back one of those messages.
-    pub(crate) fn remove_received(&self) {
+    /// Takes back one of those calls, because its message has no handler.
+    pub(crate) fn cancel_expected_call(&self) {
         self.rate_limiters.iter().for_each(|limiter| limiter.remove_received());
-    }
-
-    /// Waits until the rate limits allow a call. Cancel-safe.
-    pub(crate) async fn wait_to_call(&self) -> Vec<CallPermit<'_>> {
-        let mut permits = Vec::new();
-        for limiter in &self.rate_limiters {
-            permits.push(Box::pin(limiter.wait_to_call()).await);
-        }
-        permits
     }
 
     pub(crate) fn try_acquire_shared(&self) -> Option<Vec<OwnedSemaphorePermit>> {
@@ -166,30 +226,6 @@ impl Limits {
             permits.push(limit.acquire().await);
         }
         permits
-    }
-
-    /// Acquires the permits that a slot still needs for a call. Cancel-safe.
-    pub(crate) async fn prepare_call(&self, binding: &BindingLimits, slot: &mut Slot) {
-        // The waits are boxed, because they are large and few messages need them.
-        if slot.call.is_none() {
-            slot.call = binding.calls.try_acquire();
-        }
-        if slot.call.is_none() {
-            slot.lend(); // other subscriptions must not wait for this one's connections
-            slot.call = Some(Box::pin(binding.calls.acquire()).await);
-        }
-
-        if let (Some(limit), None) = (&binding.handler, &slot.handler) {
-            slot.handler = limit.try_acquire();
-            if slot.handler.is_none() {
-                slot.shared = None; // the handler's limit comes before the tenant's
-                slot.handler = Some(Box::pin(limit.acquire()).await);
-            }
-        }
-
-        if slot.shared.is_none() {
-            slot.shared = Some(Box::pin(self.acquire_shared()).await);
-        }
     }
 
     /// Whether other subscriptions share some of the limits.

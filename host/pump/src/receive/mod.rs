@@ -1,4 +1,10 @@
 //! Decides when a pump receives and how much, and receives.
+//!
+//! If the broker keeps failing to remove messages, handling more of them would only cause repeats.
+//! The pump then slows down to *probes*: single messages that show whether removals work again.
+
+mod capacity;
+pub(crate) mod open;
 
 use std::mem;
 use std::sync::Arc;
@@ -9,11 +15,11 @@ use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
-use crate::capacity::{Capacity, Reservation};
+use self::capacity::{Capacity, Reservation};
 use crate::context::Context;
 use crate::health::receive_backoff;
 use crate::limits::Slot;
-use crate::schedule;
+use crate::process::schedule;
 use crate::settings::Subscription;
 
 /// This many concurrent receives usually keep the handlers busy while other receives wait for
@@ -84,14 +90,14 @@ impl Receiver {
     pub(crate) async fn acquire_batch(&self) -> Option<Batch<'_>> {
         tokio::select! {
             biased;
-            () = self.context.stop_receiving.cancelled() => None,
+            () = self.context.signals.stop_receiving.cancelled() => None,
             batch = self.wait_for_batch() => Some(batch),
         }
     }
 
     async fn wait_for_batch(&self) -> Batch<'_> {
-        let Context { pause, health, .. } = &*self.context;
-        let hold = self.context.hold();
+        let Context { signals, health, .. } = &*self.context;
+        let (pause, hold) = (&signals.pause, self.context.hold());
         loop {
             pause.wait_until_resumed().await;
             hold.wait_until_over().await;
@@ -147,7 +153,7 @@ impl Receiver {
         let deliveries = result.inspect_err(|error| {
             observer.record(Event::ReceiveFailed { kind: error.label(), took });
         })?;
-        limits.add_received(deliveries.len());
+        limits.expect_calls(deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(name, clock.mono());
         Ok(deliveries)
@@ -165,7 +171,7 @@ impl Receiver {
         self.capacity.yield_to_others().await;
 
         let needed = self.context.receives.wait_until_needed();
-        self.context.stop_receiving.run_until_cancelled(needed).await;
+        self.context.signals.stop_receiving.run_until_cancelled(needed).await;
     }
 
     /// Reports a failed receive, and waits before the next one. Frees the slots first, but lets no
@@ -174,7 +180,11 @@ impl Receiver {
         drop(batch.reservation);
         self.context.health.receive_failed(self.context.name(), error);
 
-        self.context.stop_receiving.run_until_cancelled(sleep(receive_backoff(failures))).await;
+        self.context
+            .signals
+            .stop_receiving
+            .run_until_cancelled(sleep(receive_backoff(failures)))
+            .await;
         drop(batch.probe);
     }
 

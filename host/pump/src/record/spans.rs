@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{
-    ChildSpan, DeliveryResult, Operation, ProcessSpan, RetryCause, TracedDelivery,
+    ChildSpan, DeliveryResult, Operation, ProcessSpan, TracedDelivery,
 };
 use pumphouse_contract::{Count, Decision, Message, TraceContext};
 
-use crate::binding::{Attempt, Binding, Input};
 use crate::settings::Subscription;
 
 /// Empty until the handler gets the message, or until the host decides without a call.
@@ -55,32 +54,5 @@ impl DeliverySpan {
 
     pub(crate) fn start_child(&self, operation: Operation<'_>) -> Option<Box<dyn ChildSpan>> {
         self.get()?.start_child(operation)
-    }
-}
-
-impl Binding {
-    /// Notes in the delivery's span that the handler will be called again.
-    pub(crate) fn record_retry(&self, cause: RetryCause, input: &impl Input, attempt: &Attempt) {
-        if let Some(span) = input.delivery_span().get() {
-            span.record_retry(cause, self.version_of(attempt).digest());
-        }
-    }
-
-    /// A message that only waited in the host and returns to its source gets no span.
-    pub(crate) fn end_span(&self, decision: &Decision, input: &mut impl Input, attempt: &Attempt) {
-        if !matches!(decision, Decision::Release { .. }) {
-            input.start_span(self.name());
-        }
-        let Some(span) = input.delivery_span().get() else { return };
-
-        let version = self.version_of(attempt);
-        span.end(match attempt.call() {
-            Some(call) => DeliveryResult::Called {
-                decision,
-                fault: call.fault.as_ref().map(|(kind, _)| *kind),
-                version: version.digest(),
-            },
-            None => DeliveryResult::NotCalled(decision),
-        });
     }
 }

@@ -6,7 +6,7 @@ use pumphouse_contract::Mono;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::stall::Streak;
+use crate::record::stall::Streak;
 
 /// Whether a subscription is held.
 #[derive(Default)]

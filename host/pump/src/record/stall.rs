@@ -89,7 +89,7 @@ struct Stuck {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Setbacks {
     /// The setbacks since the last removal.
     streak: Option<Streak>,
     last_cause: String,
@@ -100,7 +100,7 @@ struct State {
 
 #[derive(Debug, Default)]
 pub(crate) struct StallDetector {
-    state: Mutex<State>,
+    state: Mutex<Setbacks>,
     /// If false, a removal has nothing to change and needs no lock.
     has_setbacks: AtomicBool,
     /// In seconds of the monotonic clock.
@@ -108,7 +108,7 @@ pub(crate) struct StallDetector {
 }
 
 impl StallDetector {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, Setbacks> {
         self.state.lock()
     }
 
@@ -130,7 +130,7 @@ impl StallDetector {
             stuck.message_id == message_id || stuck.setback.streak().has_expired(now)
         });
         self.has_setbacks.store(stuck.is_some(), Ordering::Relaxed);
-        *state = State { stuck, ..State::default() };
+        *state = Setbacks { stuck, ..Setbacks::default() };
     }
 
     pub(crate) fn record_setback(&self, setback: Setback) {

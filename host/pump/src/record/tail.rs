@@ -8,11 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
-use pumphouse_contract::copy::shorten;
-use pumphouse_contract::{Outcome, Reason, Rejection, RejectionCause};
 use tokio::time::Instant;
-
-use crate::log::MAX_TEXT_BYTES;
 
 /// A record has up to 7 KiB, and about 100 bytes for each message that its handler has published.
 const MAX_RECORDS: usize = 512;
@@ -24,11 +20,11 @@ const WATCH_TIME: Duration = Duration::from_secs(30);
 pub struct Tail {
     /// Lets pumps skip locking `state` while nobody watches.
     is_watched: AtomicBool,
-    state: Mutex<State>,
+    state: Mutex<Buffer>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Buffer {
     /// Until when each subscription is watched. `None` stands for all.
     watched: HashMap<Option<Arc<str>>, Instant>,
     records: VecDeque<Arc<DeliveryRecord>>,
@@ -37,7 +33,7 @@ struct State {
 }
 
 impl Tail {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, Buffer> {
         self.state.lock()
     }
 
@@ -82,9 +78,4 @@ impl Deliveries for Tail {
             next: state.total,
         }
     }
-}
-
-/// How a record shows a rejection.
-pub(crate) fn rejection(reason: Reason, cause: &RejectionCause) -> Outcome {
-    Outcome::Reject(Rejection { reason, description: shorten(&cause.to_string(), MAX_TEXT_BYTES) })
 }

@@ -1,6 +1,7 @@
 //! The log lines about messages. They never contain a body.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::canary::CanaryFailure;
@@ -10,8 +11,6 @@ use pumphouse_contract::ports::{Action, SettleFailure, Version};
 use pumphouse_contract::trace::TraceContext;
 use pumphouse_contract::{Count, Fault, FaultKind, Message};
 use tracing::Span;
-
-use crate::spans::DeliverySpan;
 
 // Container runtimes split lines at 16 KB. These limits keep a line shorter, even if escaping
 // doubles its texts.
@@ -24,6 +23,17 @@ const MAX_LIST_BYTES: usize = 2048;
 /// After this many identical faults, the cause is probably permanent.
 const REPEATED_FAULTS: u64 = 5;
 
+/// Lets a line be logged only once.
+#[derive(Default)]
+pub(crate) struct FirstTime(AtomicBool);
+
+impl FirstTime {
+    /// Returns true only when it is first called.
+    pub(crate) fn is_first(&self) -> bool {
+        !self.0.swap(true, Ordering::Relaxed)
+    }
+}
+
 /// The message id, shortened for logs: on some brokers, the sender can make it very long.
 pub(crate) fn short_id(message: &Message) -> String {
     shorten(&message.id, MAX_ID_BYTES)
@@ -35,9 +45,9 @@ pub(crate) fn span(
     subscription: &str,
     message: &Message,
     count: Count,
-    delivery_span: &DeliverySpan,
+    trace: Option<TraceContext>,
 ) -> Span {
-    let trace = delivery_span.context().or_else(|| TraceContext::of(&message.headers));
+    let trace = trace.or_else(|| TraceContext::of(&message.headers));
     // An error span, so that the fields appear at every log level.
     tracing::error_span!(
         "process",

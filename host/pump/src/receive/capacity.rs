@@ -12,9 +12,9 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::context::Context;
+use crate::limits::shared::acquire;
 use crate::limits::{Limits, Slot};
 use crate::settings::BindingSettings;
-use crate::shared_limit::acquire;
 
 /// After this time without messages, a receive lends its slots to other subscriptions.
 const LEND_AFTER: Duration = Duration::from_millis(50);

@@ -1,5 +1,5 @@
-//! Waits for the state store. While it fails, a subscription that deduplicates receives nothing.
-//! In other subscriptions, only suspect messages wait.
+//! Retries a binding's requests to the store. While the store fails, a subscription that keeps its
+//! marks there receives nothing. In others, only the suspect messages of `crash_guard.rs` wait.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -12,27 +12,24 @@ use pumphouse_contract::store::{
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use super::input::{Input, MustRelease};
 use crate::health::{Dependency, Health};
-use crate::limits::Slot;
 use crate::settings::{BindingSettings, Subscription};
+use crate::waiter::{GRACE, Recalled, Until, Waiter};
 
-/// Delay between attempts after an error.
+/// Delay between tries after an error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The first delay between attempts to lease a busy key. It doubles up to [`RETRY_DELAY`].
+/// The first delay between tries to lock a busy key. It doubles up to [`RETRY_DELAY`].
 const MIN_BUSY_DELAY: Duration = Duration::from_millis(5);
-/// How long a duplicate waits after an outage, so that the lease's holder can mark the key first.
+/// How long a duplicate waits after an outage, so that the lock's holder can mark the key first.
 /// The holder may have to wait for a request to time out, and then reconnect.
 const HOLDER_HEAD_START: Duration = Duration::from_secs(10);
-/// How long a message keeps its tenant's slots while it waits for the store.
-const LEND_AFTER: Duration = Duration::from_millis(50);
 /// How long a suspect message keeps its subscription's slot while it waits for the store.
 const SET_ASIDE_AFTER: Duration = Duration::from_secs(1);
 /// How many suspect messages can wait without a slot. Further ones keep theirs.
 const MAX_SET_ASIDE: usize = 256;
 
 /// Runs the requests of deduplication and of the crash guard.
-pub(super) struct StateStore {
+pub(super) struct StoreClient {
     subscription: Arc<str>,
     /// The store, if every message needs it.
     required: Option<Arc<dyn KeyStore>>,
@@ -42,7 +39,7 @@ pub(super) struct StateStore {
     suspect_problem: Mutex<Weak<String>>,
 }
 
-impl StateStore {
+impl StoreClient {
     pub(super) fn new(
         subscription: &Subscription,
         binding: &BindingSettings,
@@ -50,7 +47,7 @@ impl StateStore {
     ) -> Self {
         Self {
             subscription: subscription.name.clone(),
-            required: binding.deduplication_in_store().map(|settings| settings.state.clone()),
+            required: binding.deduplication_in_store().map(|settings| settings.store.clone()),
             health,
             set_aside: Arc::new(Semaphore::new(MAX_SET_ASIDE)),
             suspect_problem: Mutex::default(),
@@ -59,56 +56,57 @@ impl StateStore {
 
     /// Waits until no other message has the key, on any host. Returns `None` if the key is marked
     /// as handled.
-    pub(super) async fn lease_unless_handled(
+    pub(super) async fn lock_unless_marked(
         &self,
-        state: &dyn KeyStore,
+        store: &dyn KeyStore,
         key: &Key,
     ) -> Option<KeyLock> {
-        let mut result = self.retry(|| state.lock(key)).await;
+        let mut result = self.retry(|| store.lock(key)).await;
         let mut delay = MIN_BUSY_DELAY;
         loop {
             match result {
-                LockResult::Granted(lease) => return Some(lease),
+                LockResult::Granted(lock) => return Some(lock),
                 LockResult::Handled => return None,
                 LockResult::Busy => sleep(delay).await,
             }
             delay = RETRY_DELAY.min(delay * 2);
-            result = Box::pin(self.lease_busy_key(state, key)).await;
+            result = Box::pin(self.lock_busy_key(store, key)).await;
         }
     }
 
-    /// Retries a busy key. After an outage, lets the previous holder go first: its lease may have
+    /// Retries a busy key. After an outage, lets the previous holder go first: its lock may have
     /// expired, although its call has succeeded.
-    async fn lease_busy_key(&self, state: &dyn KeyStore, key: &Key) -> LockResult {
-        if let Ok(result) = state.lock(key).await {
+    async fn lock_busy_key(&self, store: &dyn KeyStore, key: &Key) -> LockResult {
+        if let Ok(result) = store.lock(key).await {
             return result;
         }
 
-        self.wait_and_check(state).await;
+        self.wait_and_check(store).await;
         sleep(HOLDER_HEAD_START).await;
-        self.retry(|| state.lock(key)).await
+        self.retry(|| store.lock(key)).await
     }
 
-    /// Marks a message as handled. If the lease is lost, waits for a new one, so that an outage
+    /// Marks a message as handled. If the lock is lost, waits for a new one, so that an outage
     /// doesn't cause another call. Stores nothing if another host has handled the message meanwhile.
-    pub(super) async fn mark(&self, state: &dyn KeyStore, lease: &mut KeyLock, ttl: Duration) {
+    pub(super) async fn mark(&self, store: &dyn KeyStore, lock: &mut KeyLock, ttl: Duration) {
         loop {
-            let held = &*lease;
-            if self.retry(|| state.commit(held, Change::Mark(ttl))).await == CommitResult::Stored {
+            let current = &*lock;
+            if self.retry(|| store.commit(current, Change::Mark(ttl))).await == CommitResult::Stored
+            {
                 return;
             }
 
-            match Box::pin(self.lease_unless_handled(state, held.key())).await {
-                Some(new) => *lease = new,
+            match Box::pin(self.lock_unless_marked(store, current.key())).await {
+                Some(new) => *lock = new,
                 None => return,
             }
         }
     }
 
-    /// Whether the lease of a deduplication key is still valid. False if the store fails.
-    pub(super) async fn confirm(&self, lease: &KeyLock) -> bool {
-        let Some(state) = &self.required else { return false };
-        state.commit(lease, Change::Renew).await == Ok(CommitResult::Stored)
+    /// Whether the lock of a deduplication key is still valid. False if the store fails.
+    pub(super) async fn confirm(&self, lock: &KeyLock) -> bool {
+        let Some(store) = &self.required else { return false };
+        store.commit(lock, Change::Renew).await == Ok(CommitResult::Stored)
     }
 
     /// Repeats a request until it succeeds. The status shows its error meanwhile.
@@ -124,7 +122,7 @@ impl StateStore {
             sleep(RETRY_DELAY).await;
             match request().await {
                 Ok(value) => {
-                    self.health.end_outage(&self.subscription, &Dependency::StateStore);
+                    self.health.end_outage(&self.subscription, &Dependency::KeyStore);
                     return value;
                 }
                 Err(next) => error = next,
@@ -132,54 +130,57 @@ impl StateStore {
         }
     }
 
-    /// Runs requests before the handler's call. If they take long, others can use the slot.
+    /// Waits for requests before the handler's call.
     pub(super) async fn before_call<T>(
         &self,
-        input: &mut impl Input,
-        slot: &mut Slot,
+        waiter: &mut Waiter<'_>,
         requests: impl Future<Output = T>,
-    ) -> Result<T, MustRelease> {
+    ) -> Result<T, Recalled> {
         let mut requests = pin!(requests);
-        if let Ok(value) = timeout(LEND_AFTER, &mut requests).await {
-            return Ok(value);
+        if let Ok(result) = timeout(SET_ASIDE_AFTER, waiter.idle_if_slow(&mut requests)).await {
+            return result;
         }
 
-        slot.lend();
-        Box::pin(input.wait_before_call(self.set_aside_if_slow(slot, requests))).await
+        self.set_aside(waiter);
+        waiter.idle(Until::Drain, requests).await
     }
 
-    /// Runs requests after the handler's call. They get a moment even if the message must be
-    /// released.
+    /// Waits for requests after the handler's call. They get [`GRACE`] even if the message is
+    /// already recalled.
     pub(super) async fn after_call<T>(
         &self,
-        input: &mut impl Input,
-        slot: &mut Slot,
+        waiter: &mut Waiter<'_>,
         requests: impl Future<Output = T>,
-    ) -> Result<T, MustRelease> {
-        slot.lend(); // the call has ended, so others can use the slot
+    ) -> Result<T, Recalled> {
+        waiter.slot.lend(); // the call has ended, so others can use the slot
         let mut requests = pin!(requests);
-        if let Ok(value) = timeout(RETRY_DELAY, &mut requests).await {
+        if let Ok(value) = timeout(GRACE, &mut requests).await {
             return Ok(value);
         }
+        if let Ok(result) = timeout(SET_ASIDE_AFTER, waiter.idle(Until::Abort, &mut requests)).await
+        {
+            return result;
+        }
 
-        Box::pin(input.wait_during_call(self.set_aside_if_slow(slot, requests))).await
+        self.set_aside(waiter);
+        waiter.idle(Until::Abort, requests).await
     }
 
     /// Waits until the store works, if it has failed and every message needs it. Cancel-safe.
     pub(super) async fn wait_until_working(&self) {
-        if let Some(state) = &self.required
-            && (state.has_failed() || self.health.is_unavailable(&Dependency::StateStore))
+        if let Some(store) = &self.required
+            && (store.has_failed() || self.health.is_unavailable(&Dependency::KeyStore))
         {
-            self.wait_and_check(&**state).await;
-            self.health.end_outage(&self.subscription, &Dependency::StateStore);
+            self.wait_and_check(&**store).await;
+            self.health.end_outage(&self.subscription, &Dependency::KeyStore);
         }
     }
 
     /// Waits until the store passes its check. Sleeps first, because the check may pass although
     /// other requests fail.
-    pub(super) async fn wait_and_check(&self, state: &dyn KeyStore) {
+    pub(super) async fn wait_and_check(&self, store: &dyn KeyStore) {
         sleep(RETRY_DELAY).await;
-        self.retry(|| state.check()).await;
+        self.retry(|| store.check()).await;
     }
 
     /// Why suspect messages wait, if they do.
@@ -188,18 +189,13 @@ impl StateStore {
     }
 
     /// Lets the subscription receive another message instead of this one, unless that would have to
-    /// wait too.
-    async fn set_aside_if_slow<T>(&self, slot: &mut Slot, requests: impl Future<Output = T>) -> T {
-        let mut requests = pin!(requests);
-        if self.required.is_none() {
-            if let Ok(value) = timeout(SET_ASIDE_AFTER, &mut requests).await {
-                return value;
-            }
-            if let Ok(permit) = self.set_aside.clone().try_acquire_owned() {
-                slot.exchange_for(permit);
-            }
+    /// wait for the store too.
+    fn set_aside(&self, waiter: &mut Waiter<'_>) {
+        if self.required.is_none()
+            && let Ok(permit) = self.set_aside.clone().try_acquire_owned()
+        {
+            waiter.slot.exchange_for(permit);
         }
-        requests.await
     }
 
     /// Shows an error in the status. For a suspect message, it is shown until the returned text is
@@ -208,7 +204,7 @@ impl StateStore {
         if self.required.is_some() {
             self.health.record_outage(
                 &self.subscription,
-                &Dependency::StateStore,
+                &Dependency::KeyStore,
                 &error.to_string(),
             );
             return None;

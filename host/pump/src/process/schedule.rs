@@ -1,5 +1,5 @@
-//! When each binding of a shared message is due, and the requests that remember it between
-//! deliveries (C-20).
+//! The schedule of a message with several bindings: which of them are done, and when the others are
+//! due. The store remembers it between deliveries (C-20).
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -10,16 +10,11 @@ use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, combi
 use pumphouse_contract::store::StoreResult;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::binding::{Binding, Input, MustRelease};
+use crate::binding::Binding;
 use crate::context::Context;
 use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
-use crate::limits::Slot;
-use crate::received::Received;
-
-/// How long a message keeps its tenant's slots while it waits for the store.
-const LEND_AFTER: Duration = Duration::from_millis(50);
-/// How long a request may take even if the message must be released. Giving up would repeat a call.
-const GRACE: Duration = Duration::from_secs(1);
+use crate::incoming::Incoming;
+use crate::waiter::{GRACE, Recalled, Waiter};
 
 /// The states of one message's bindings during one delivery.
 pub(crate) struct Schedule<'a> {
@@ -48,16 +43,16 @@ impl<'a> Schedule<'a> {
     pub(crate) async fn load(
         context: &'a Context,
         bindings: &[&'a Binding],
-        message: &mut Received<'_>,
-        slot: &mut Slot,
-    ) -> Result<Self, MustRelease> {
+        incoming: &Incoming<'_>,
+        waiter: &mut Waiter<'_>,
+    ) -> Result<Self, Recalled> {
         let routing = &context.subscription.routing;
-        let key = MessageKey::new(routing.scope.clone(), message.id(), message.message());
+        let key = MessageKey::new(routing.scope.clone(), &incoming.message.id, incoming.message);
 
         let mut saved = BTreeMap::new();
-        if let Some(states) = routing.states.as_deref().filter(|_| !message.is_new()) {
+        if let Some(states) = routing.states.as_deref().filter(|_| !incoming.is_first_delivery()) {
             let request = retry(context, || states.load(&key));
-            saved = wait_for_store(message, slot, request).await?;
+            saved = wait_for_store(waiter, request).await?;
         }
 
         let is_stored = !saved.is_empty();
@@ -98,18 +93,18 @@ impl<'a> Schedule<'a> {
         }))
     }
 
-    /// Saves a binding's state. Retries until the message must be released.
+    /// Saves a binding's state. Retries until the message is recalled.
     pub(crate) async fn save(
         &mut self,
         binding: &Binding,
-        message: &mut Received<'_>,
-        slot: &mut Slot,
-    ) -> Result<(), MustRelease> {
+
+        waiter: &mut Waiter<'_>,
+    ) -> Result<(), Recalled> {
         let Some(states) = self.states() else { return Ok(()) };
         self.is_stored = true;
 
         let save = || states.save(&self.key, binding.name(), self.state(binding));
-        wait_for_store(message, slot, retry(self.context, save)).await
+        wait_for_store(waiter, retry(self.context, save)).await
     }
 
     /// Removes the states of a message that its source no longer has.
@@ -159,20 +154,14 @@ async fn retry<'a, T>(context: &Context, request: impl Fn() -> StoreResult<'a, T
     }
 }
 
-/// Keeps the message's lease during a request. If it takes long, others can use the slot.
+/// The request gets [`GRACE`] after a recall, because giving up would repeat a call.
 async fn wait_for_store<T>(
-    message: &mut Received<'_>,
-    slot: &mut Slot,
+    waiter: &mut Waiter<'_>,
     request: impl Future<Output = T>,
-) -> Result<T, MustRelease> {
+) -> Result<T, Recalled> {
     let mut request = pin!(request);
-    if let Ok(value) = timeout(LEND_AFTER, &mut request).await {
-        return Ok(value);
-    }
-
-    slot.lend();
-    match message.wait_before_call(&mut request).await {
+    match waiter.idle_if_slow(&mut request).await {
         Ok(value) => Ok(value),
-        Err(MustRelease) => timeout(GRACE, request).await.or(Err(MustRelease)),
+        Err(Recalled) => timeout(GRACE, request).await.or(Err(Recalled)),
     }
 }

@@ -1,0 +1,65 @@
+//! Finds messages that make their own transactions fail.
+//!
+//! One message can cause what looks like an outage, for example if it needs longer than the role's
+//! `transaction_timeout`. So a failure counts if it repeats while the database otherwise works.
+
+use std::collections::VecDeque;
+
+use pumphouse_contract::store::IdHash;
+
+/// How often one delivery is tried again after an outage interrupted its transaction.
+pub(super) const MAX_OUTAGES: u8 = 6;
+/// How many failures of one message don't count, although the database works right afterwards. A
+/// failover can cause two: the old server turns read-only, and then closes its connections.
+const MAX_EXCUSED: u8 = 2;
+/// How many messages a [`FailureHistory`] remembers.
+const MAX_REMEMBERED: usize = 4_096;
+
+/// The last messages whose transactions were interrupted. It outlasts their deliveries, because a
+/// lease that can't be extended may have room for only one call.
+#[derive(Default)]
+pub(super) struct FailureHistory {
+    commits: u64,
+    messages: VecDeque<Failures>,
+}
+
+/// The interrupted transactions of one message.
+struct Failures {
+    id: IdHash,
+    /// How many of them were followed by a successful check.
+    before_check: u8,
+    /// How many of them came after another message had committed.
+    after_commit: u8,
+    /// The binding's number of commits at the last of them.
+    commits: u64,
+}
+
+impl FailureHistory {
+    pub(super) fn record_commit(&mut self) {
+        self.commits += 1;
+    }
+
+    /// Returns whether the message is to blame. `has_passed_check` says whether the database
+    /// worked right after this failure.
+    pub(super) fn record_failure(&mut self, id: IdHash, has_passed_check: bool) -> bool {
+        let position = self.messages.iter().position(|it| it.id == id);
+        let none = Failures { id, before_check: 0, after_commit: 0, commits: self.commits };
+        let old = position.and_then(|at| self.messages.remove(at)).unwrap_or(none);
+
+        // Commits expose a message that crashes the server or fills its disk. They prove less than
+        // a check, because a server that keeps restarting also commits in between.
+        let has_committed = self.commits > old.commits;
+        let before_check = old.before_check.saturating_add(has_passed_check.into());
+        let after_commit = old.after_commit.saturating_add(has_committed.into());
+        self.messages.push_front(Failures {
+            id,
+            before_check,
+            after_commit,
+            commits: self.commits,
+        });
+        self.messages.truncate(MAX_REMEMBERED);
+
+        (has_passed_check && before_check > MAX_EXCUSED)
+            || (has_committed && after_commit >= MAX_OUTAGES)
+    }
+}

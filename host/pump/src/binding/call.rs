@@ -1,0 +1,258 @@
+//! Calls a handler, in two steps: [`Caller::prepare`] waits for everything that the call needs, and
+//! [`Caller::call`] runs it. Between them, the binding can make a last request to the store.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use pumphouse_contract::copy::{for_handler, is_dead_letter};
+use pumphouse_contract::ports::{Call, Event, Handler, Invocation, ParentSpan, RunningCanary};
+use pumphouse_contract::{CallReport, Fault};
+
+use super::attempt::Attempt;
+use super::call_end::{CallEnd, NoCall};
+use super::canary::{Role, describe_failure, describe_unpublished};
+use super::commit::Committer;
+use crate::carryover::Carryover;
+use crate::effects::CallEffects;
+use crate::limits::rate::CallPermit;
+use crate::limits::{BindingLimits, Slot};
+use crate::record::Recorder;
+use crate::record::attempt::{AttemptRecord, TimedReport};
+use crate::record::log::{self, FirstTime};
+use crate::settings::Subscription;
+use crate::waiter::{Recalled, Until, Waiter};
+
+/// A call that can start immediately.
+pub(super) struct PreparedCall {
+    /// A free instance, or why the handler can't be called.
+    instance: Result<Box<dyn Call>, Box<Fault>>,
+    /// `None` if the handler is granted neither destinations nor a database.
+    effects: Option<Box<CallEffects>>,
+    role: Role,
+}
+
+pub(super) struct Caller {
+    pub(super) handler: Arc<dyn Handler>,
+    pub(super) subscription: Arc<Subscription>,
+    pub(super) limits: BindingLimits,
+    pub(super) committer: Committer,
+    pub(super) carryover: Arc<Carryover>,
+    pub(super) recorder: Arc<Recorder>,
+    pub(super) unexpected_dead_letter: FirstTime,
+}
+
+impl Caller {
+    /// Waits for the limits, a transaction and an instance.
+    pub(super) async fn prepare(
+        &self,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<PreparedCall, NoCall>, Recalled> {
+        let Attempt { incoming, record, waiter: Waiter { recall, slot }, .. } = attempt;
+        let prepared = pin!(async {
+            let permits = self.wait_for_limits(slot, incoming.is_redriven()).await;
+            self.acquire_instance(permits, slot, record).await
+        });
+        recall.run(Until::PauseOrDrain, prepared).await
+    }
+
+    /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.
+    async fn wait_for_limits(&self, slot: &mut Slot, is_redriven: bool) -> Vec<CallPermit<'_>> {
+        // A redrive has just waited for the hold. Waiting again would use up the time limit of its
+        // call.
+        let is_held = || !is_redriven && self.carryover.hold.is_active();
+
+        self.limits.expect_call(slot);
+        loop {
+            if is_held() {
+                slot.lend();
+                Box::pin(self.carryover.hold.wait_until_over()).await;
+            }
+
+            self.limits.acquire(slot).await;
+            let permits = self.limits.wait_to_call(slot).await;
+            if !is_held() {
+                return permits;
+            }
+        }
+    }
+
+    /// Begins the transaction, chooses the version, and waits for its instance. Spends the permits
+    /// of the rate limits only then, so that calls are evenly spaced. Cancel-safe.
+    async fn acquire_instance(
+        &self,
+        permits: Vec<CallPermit<'_>>,
+        slot: &mut Slot,
+        record: &mut AttemptRecord<'_>,
+    ) -> Result<PreparedCall, NoCall> {
+        let mut effects = None;
+        if self.committer.has_grants() {
+            effects = Some(Box::new(Box::pin(self.committer.begin(record.incoming)).await?));
+        }
+
+        // Not earlier: the handler or its secrets may be replaced while the message waits.
+        let role = self.choose_role(record);
+        let version = record.version.insert(match &role {
+            Role::Canary(canary) => canary.version.clone(),
+            Role::Baseline(_) | Role::Ordinary => self.handler.version(),
+        });
+
+        let instance = version.ready().await.map_err(Box::new);
+        slot.start_call(permits);
+        Ok(PreparedCall { instance, effects, role })
+    }
+
+    fn choose_role(&self, record: &AttemptRecord<'_>) -> Role {
+        // A canary gets one try. Later ones would only repeat its failure and its effects.
+        let is_first_try = record.version.is_none() && record.incoming.may_be_first_delivery();
+        if !is_first_try {
+            return Role::Ordinary;
+        }
+        let Some(canary) = self.handler.canary() else { return Role::Ordinary };
+
+        // While a canary can't publish, each further commit may end as a dead letter.
+        if canary.accepts(record.incoming.message) && !self.committer.is_canary_waiting() {
+            Role::Canary(canary)
+        } else {
+            Role::Baseline(canary)
+        }
+    }
+
+    /// Calls the handler, commits and publishes, and starts the hold that the handler asks for.
+    pub(super) async fn call(
+        &self,
+        prepared: PreparedCall,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<CallEnd, Recalled> {
+        self.recorder.observer.record(Event::CallStarted);
+        let role = prepared.role.clone();
+
+        attempt.record.is_call_unfinished = true;
+        let end = match &role {
+            Role::Canary(canary) => Box::pin(self.run_canary(canary, prepared, attempt)).await?,
+            Role::Baseline(_) | Role::Ordinary => self.run(prepared, attempt).await?,
+        };
+        attempt.record.is_call_unfinished = false;
+
+        let CallEnd::Finished(call) = &end else { return Ok(end) };
+        if let Role::Baseline(canary) = role {
+            canary.recorder.record_current(call.is_ack());
+        }
+        if let Some(hold) = call.report.hold {
+            self.carryover.hold_for(hold, self.subscription.clock.mono());
+            if let Some(tell_other_hosts) = &self.subscription.on_hold {
+                tell_other_hosts(hold);
+            }
+        }
+        Ok(end)
+    }
+
+    /// Runs one call of one version, with its commit and its publishing.
+    async fn run(
+        &self,
+        prepared: PreparedCall,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<CallEnd, Recalled> {
+        let clock = &self.subscription.clock;
+        self.recorder.start_span(&mut attempt.record);
+        let invocation = self.invocation(&attempt.record, prepared.effects.as_deref());
+
+        let started = clock.mono();
+        let report = match prepared.instance {
+            Ok(instance) => attempt.waiter.work(instance.run(invocation)).await?,
+            Err(fault) => CallReport::fault(*fault),
+        };
+        let call = TimedReport { report, took: clock.mono().since(started) };
+
+        let Some(effects) = prepared.effects else { return Ok(CallEnd::Finished(call)) };
+        let is_canary = matches!(prepared.role, Role::Canary(_));
+        Box::pin(self.committer.commit_and_publish(*effects, call, is_canary, attempt)).await
+    }
+
+    fn invocation(&self, record: &AttemptRecord<'_>, effects: Option<&CallEffects>) -> Invocation {
+        let Subscription { name, source, source_name, settings, .. } = &*self.subscription;
+        let origin = self.subscription.origin();
+        let message = for_handler(record.incoming.message, origin, settings.reads_dead_letters);
+
+        // The handler gets such a dead letter as an ordinary message (C-7).
+        if !settings.reads_dead_letters
+            && is_dead_letter(&message.headers)
+            && self.unexpected_dead_letter.is_first()
+        {
+            log::unexpected_dead_letter(name);
+        }
+
+        let span = record.span.get().map(|span| span.clone() as Arc<dyn ParentSpan>);
+        Invocation {
+            message,
+            source: source_name.clone(),
+            subscription: name.clone(),
+            count: record.incoming.count,
+            queue_arn: source.queue_arn(),
+            effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),
+        }
+    }
+
+    /// Calls a canary and scores it. Unless it acknowledges, the current version gets the message
+    /// too, and its answer counts.
+    async fn run_canary(
+        &self,
+        canary: &RunningCanary,
+        prepared: PreparedCall,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<CallEnd, Recalled> {
+        let (score, message) = (&canary.recorder, attempt.incoming.message);
+        let began_in_outage = score.is_current_failing();
+
+        let mut call = match self.run(prepared, attempt).await? {
+            CallEnd::Finished(call) => call,
+            // The current version can't take over, because it would repeat the transaction.
+            CallEnd::Unpublished(why) => {
+                score.record_failure(describe_unpublished(&why, message));
+                return Ok(CallEnd::Unpublished(why));
+            }
+            // That says nothing about the canary. The next try goes to the current version.
+            end @ (CallEnd::Interrupted(..) | CallEnd::NoCall(_)) => return Ok(end),
+        };
+
+        let Some(failure) = describe_failure(&call.report.result, message) else {
+            score.record_success();
+            call.report.hold = None; // it would also stop the messages of the current version
+            return Ok(CallEnd::Finished(call));
+        };
+        let fault = call.fault().map(|fault| fault.kind);
+        self.recorder.retry_after_canary(&attempt.record, &failure, fault);
+
+        // The canary is to blame only if the current version does better. At the end of an outage,
+        // that proves nothing: the second call may succeed just because it comes later.
+        let is_excused = began_in_outage
+            || score.is_current_failing()
+            || fault.is_some_and(|kind| kind.is_host_fault());
+
+        let second = self.run_after_canary(attempt).await;
+        let is_handled = second.as_ref().is_ok_and(CallEnd::is_ack);
+        score.record_current(is_handled);
+
+        if is_handled && !is_excused {
+            score.record_failure(failure);
+        } else {
+            score.record_inconclusive();
+        }
+        second
+    }
+
+    /// The current version's call continues the canary's. It keeps the slot, and no pause, hold or
+    /// drain stops it. But it counts towards the rate limits, which protect the services that both
+    /// versions call.
+    async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
+        let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
+        let prepared = async {
+            let permits = self.limits.wait_to_call(slot).await;
+            self.acquire_instance(permits, slot, record).await
+        };
+
+        match recall.run(Until::Abort, prepared).await? {
+            Ok(prepared) => self.run(prepared, attempt).await,
+            Err(why) => Ok(CallEnd::NoCall(why)),
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! The ways in which a call can end. The binding's decision and a canary's score both follow from it.
+
+use pumphouse_contract::ports::{Interruption, StoredMark};
+use pumphouse_contract::{Reason, RejectionCause, TextError};
+
+use crate::record::attempt::TimedReport;
+
+/// How a call has ended, including its commit and its publishing.
+pub(super) enum CallEnd {
+    /// The handler has answered or failed. If the report says `ack`, the transaction is committed
+    /// and the messages are published.
+    Finished(TimedReport),
+    /// A conflict or an outage has ended the transaction, so the handler's answer doesn't count.
+    Interrupted(TimedReport, Interruption),
+    /// The transaction is committed, but its messages can't be published, for this reason.
+    Unpublished(TextError),
+    NoCall(NoCall),
+}
+
+/// Why a call didn't start.
+pub(super) enum NoCall {
+    /// An earlier call has committed this mark to the handler's database.
+    Marked(StoredMark),
+    /// No transaction could begin.
+    DatabaseUnavailable,
+    /// The store didn't confirm that the message still has its lock.
+    StoreFailed,
+    /// The crash guard rejects the message.
+    KillsHost(Reason, RejectionCause),
+}
+
+impl CallEnd {
+    pub(super) fn is_ack(&self) -> bool {
+        matches!(self, Self::Finished(call) if call.is_ack())
+    }
+}

@@ -1,0 +1,248 @@
+//! Commits a call's transaction, and then publishes its messages. If the transaction has a mark,
+//! the messages are stored in it, so that the next delivery can publish them after a crash.
+//! `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{ParentSpan, StoredMark};
+use pumphouse_contract::store::IdHash;
+use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter, TextError};
+use tokio::time::sleep;
+use tokio_util::task::TaskTracker;
+
+use super::attempt::Attempt;
+use super::call_end::{CallEnd, NoCall};
+use super::canary::{MAX_NEW_DESTINATION_RETRIES, add_canary_prefix, strip_canary_prefix};
+use super::database::HandlerDatabase;
+use super::deduplicate;
+use super::publisher::{PublishFailure, Publisher};
+use super::store::StoreClient;
+use crate::effects::CallEffects;
+use crate::effects::pending::PendingMessages;
+use crate::effects::transaction::TransactionEnd;
+use crate::health::Health;
+use crate::incoming::{Incoming, random_jitter};
+use crate::outbox::{self, AddressedMessage, CallOutbox};
+use crate::record::Recorder;
+use crate::record::attempt::TimedReport;
+use crate::settings::{BindingSettings, Subscription};
+use crate::waiter::{Recalled, Until};
+
+const PUBLISH_BACKOFF: Backoff = Backoff {
+    base: Duration::from_millis(100),
+    max: Duration::from_secs(5),
+    jitter: Jitter::Equal,
+};
+
+/// Carries out the effects of one binding's calls.
+pub(super) struct Committer {
+    pub(super) database: Option<HandlerDatabase>,
+    pub(super) publisher: Publisher,
+    settings: BindingSettings,
+    store: Arc<StoreClient>,
+    recorder: Arc<Recorder>,
+    /// Counts a canary's calls whose messages wait for a destination that has never worked.
+    waiting_canary_calls: TaskTracker,
+}
+
+impl Committer {
+    pub(super) fn new(
+        subscription: &Subscription,
+        settings: &BindingSettings,
+        health: &Arc<Health>,
+        store: &Arc<StoreClient>,
+        recorder: &Arc<Recorder>,
+    ) -> Self {
+        Self {
+            database: HandlerDatabase::new(subscription, settings, health),
+            publisher: Publisher::new(subscription, settings, health),
+            settings: settings.clone(),
+            store: store.clone(),
+            recorder: recorder.clone(),
+            waiting_canary_calls: TaskTracker::new(),
+        }
+    }
+
+    /// Whether the handler has a database or destinations. If not, its calls have no effects.
+    pub(super) fn has_grants(&self) -> bool {
+        self.database.is_some() || self.publisher.has_destinations()
+    }
+
+    pub(super) fn is_canary_waiting(&self) -> bool {
+        !self.waiting_canary_calls.is_empty()
+    }
+
+    /// Begins the transaction of a call, and creates its outbox. Cancel-safe.
+    pub(super) async fn begin(&self, incoming: &Incoming<'_>) -> Result<CallEffects, NoCall> {
+        let transaction = match &self.database {
+            Some(database) => Some(database.begin(incoming).await?),
+            None => None,
+        };
+        let new_outbox = || Arc::new(self.new_outbox(incoming, deduplicate::id_hash(incoming)));
+        Ok(CallEffects { transaction, outbox: self.publisher.has_destinations().then(new_outbox) })
+    }
+
+    /// Commits and publishes if the handler has acknowledged, and rolls back if not (P-1, T-1).
+    pub(super) async fn commit_and_publish(
+        &self,
+        CallEffects { transaction, outbox }: CallEffects,
+        mut call: TimedReport,
+        is_canary: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<CallEnd, Recalled> {
+        let messages = match outbox {
+            Some(outbox) if call.is_ack() => self.take_messages(&outbox, attempt).await?,
+            Some(_) | None => Vec::new(),
+        };
+
+        if let (Some(database), Some(transaction)) = (&self.database, transaction) {
+            let stored = self.encode_for_mark(&messages, is_canary);
+            let span = attempt.record.span.get().map(|span| &**span as &dyn ParentSpan);
+            let end = transaction.end(&mut call.report, call.took, stored, span);
+
+            match attempt.waiter.finish(end).await? {
+                TransactionEnd::Committed => {
+                    attempt.record.has_committed = true;
+                    database.record_commit();
+                }
+                TransactionEnd::Interrupted(cause) => return Ok(CallEnd::Interrupted(call, cause)),
+                TransactionEnd::RolledBack => {}
+            }
+
+            // Noticing that a server is silent takes a while. So an outage may be the real cause of
+            // a missed deadline (T-4).
+            if call.fault().is_some_and(|fault| fault.kind == FaultKind::Deadline)
+                && let Some(outage) = attempt.waiter.finish(database.find_outage()).await?
+            {
+                return Ok(CallEnd::Interrupted(call, outage));
+            }
+        }
+
+        if call.is_ack()
+            && let Err(why) = self.publish(messages, is_canary, attempt).await?
+        {
+            if attempt.record.has_committed {
+                return Ok(CallEnd::Unpublished(why));
+            }
+            call.report.result = Err(Fault::new(FaultKind::Error, why.to_string()));
+        }
+        Ok(CallEnd::Finished(call))
+    }
+
+    /// Takes the handler's messages out of its outbox.
+    ///
+    /// If the marks are in the store, a duplicate may have published the same messages, and its
+    /// host may have died before it wrote the mark. The messages then get the identities that they
+    /// had the first time, so that their readers recognize them as repeats (P-3).
+    async fn take_messages(
+        &self,
+        outbox: &CallOutbox,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Vec<AddressedMessage>, Recalled> {
+        let (mut messages, incoming) = (outbox.take(), attempt.incoming);
+
+        if !messages.is_empty()
+            && let Some(settings) = self.settings.deduplication_in_store()
+            && deduplicate::key_in_header(settings, incoming.message).is_some()
+        {
+            let key = deduplicate::key(settings, incoming.message);
+            let id = deduplicate::id_hash(incoming);
+            let request = self.store.retry(|| settings.store.first_id(&key, id, settings.ttl));
+
+            let first = self.store.after_call(&mut attempt.waiter, request).await?;
+            if first != id {
+                self.new_outbox(incoming, first).replace_identities(&mut messages);
+            }
+        }
+        Ok(messages)
+    }
+
+    fn encode_for_mark(&self, messages: &[AddressedMessage], is_canary: bool) -> Bytes {
+        if !self.settings.has_marks_in_database() {
+            return Bytes::new();
+        }
+        let stored = outbox::encode(messages);
+        if is_canary { add_canary_prefix(stored) } else { stored }
+    }
+
+    /// Publishes the messages that an earlier call has stored in its mark (T-2). The inner error
+    /// says why that is impossible.
+    pub(super) async fn publish_stored(
+        &self,
+        mut mark: StoredMark,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<(), TextError>, Recalled> {
+        let is_canary = strip_canary_prefix(&mut mark.messages);
+        attempt.record.is_duplicate_of_other = mark.id != deduplicate::id_hash(attempt.incoming);
+
+        let outbox = self.new_outbox(attempt.incoming, mark.id);
+        match outbox.restore(mark.messages) {
+            Ok(()) => self.publish(outbox.take(), is_canary, attempt).await,
+            Err(why) => Ok(Err(why)),
+        }
+    }
+
+    /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
+    /// (P-7). The inner error says why a destination refuses a message, or why a canary's new
+    /// destination doesn't work.
+    async fn publish(
+        &self,
+        messages: Vec<AddressedMessage>,
+        is_canary: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<(), TextError>, Recalled> {
+        if self.database.is_some() {
+            // The transaction has ended, so the next message can have its key and its connection.
+            attempt.leave_database();
+            attempt.waiter.slot.end_call();
+        }
+
+        self.recorder.start_span(&mut attempt.record);
+        let span = attempt.record.span.get().cloned();
+
+        let pending = PendingMessages::new(messages);
+        if !is_canary {
+            self.publisher.require_destinations(&pending);
+        }
+
+        let mut waiting_canary = None;
+        let mut failures = Count(0);
+        loop {
+            let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
+            let result = attempt.waiter.finish(published).await;
+            attempt.record.published = pending.confirmed();
+
+            match result? {
+                Ok(()) => return Ok(Ok(())),
+                Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
+                Err(PublishFailure::Outage) => {}
+                Err(PublishFailure::NewDestination(why)) => {
+                    if failures.0 >= MAX_NEW_DESTINATION_RETRIES {
+                        return Ok(Err(why));
+                    }
+                    waiting_canary.get_or_insert_with(|| self.waiting_canary_calls.token());
+                }
+            }
+
+            // All subscriptions share this lock, and must not wait for this outage.
+            attempt.suspect_lock = None;
+
+            // A drain ends this wait, because a reload may have replaced the destination.
+            let delay = PUBLISH_BACKOFF.after(failures, random_jitter());
+            attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
+            failures = Count(failures.0.saturating_add(1));
+        }
+    }
+
+    /// `first` is the id of the message that began the work: this one, or an earlier duplicate.
+    fn new_outbox(&self, incoming: &Incoming<'_>, first: IdHash) -> CallOutbox {
+        // A key in a header stands for new work if it returns after its `ttl`. Adding the id gives
+        // the messages of that work new identities (P-3).
+        let key = deduplicate::identity(&self.settings, incoming);
+        let is_id = IdHash::of(&key) == first;
+        let identity = if is_id { key } else { format!("{key} {}", first.0).into() };
+        self.publisher.new_outbox(incoming.message.clone(), &identity)
+    }
+}

@@ -1,0 +1,176 @@
+//! A message on its way to the handlers, with the facts that decisions need: its count and its age.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::copy::count_in_copy;
+use pumphouse_contract::{
+    BrokerCount, Count, Delivery, DeliveryInfo, JitterSample, Message, Mono, TraceContext,
+    estimate_age, full_backoff, short_backoff,
+};
+use tracing::Span;
+
+use crate::leases::LeasedDelivery;
+use crate::record::log;
+use crate::settings::Subscription;
+use crate::window::Window;
+
+/// A message that the pump has received, or a redriven one.
+pub(crate) struct Incoming<'a> {
+    pub(crate) message: &'a Arc<Message>,
+    /// The number of earlier deliveries that the handler sees: the broker's count, or the one that
+    /// is stored in a dead letter (C-7).
+    pub(crate) count: Count,
+    /// Whether it is a dead letter, and the subscription is configured to read those.
+    pub(crate) is_dead_letter: bool,
+    subscription: &'a Subscription,
+    origin: Origin<'a>,
+    window: Option<Box<Window>>,
+}
+
+enum Origin<'a> {
+    Source(&'a LeasedDelivery),
+    Redrive { started: Mono },
+}
+
+impl<'a> Incoming<'a> {
+    pub(crate) fn received(subscription: &'a Subscription, leased: &'a LeasedDelivery) -> Self {
+        let Delivery { message, broker_count, .. } = leased.delivery();
+        let is_dead_letter = subscription.reads_as_dead_letter(message);
+        let count =
+            if is_dead_letter { count_in_copy(&message.headers) } else { broker_count.count() };
+
+        let origin = Origin::Source(leased);
+        Self { message, count, is_dead_letter, subscription, origin, window: None }
+    }
+
+    /// A redriven message starts again, with a count and an age of zero.
+    pub(crate) fn redriven(subscription: &'a Subscription, message: &'a Arc<Message>) -> Self {
+        let is_dead_letter = subscription.reads_as_dead_letter(message);
+        let origin = Origin::Redrive { started: subscription.clock.mono() };
+        Self { message, count: Count(0), is_dead_letter, subscription, origin, window: None }
+    }
+
+    fn delivery(&self) -> Option<&Delivery> {
+        match self.origin {
+            Origin::Source(leased) => Some(leased.delivery()),
+            Origin::Redrive { .. } => None,
+        }
+    }
+
+    pub(crate) fn is_redriven(&self) -> bool {
+        self.delivery().is_none()
+    }
+
+    /// Why the message couldn't be decoded from its broker's format, if it couldn't.
+    pub(crate) fn decode_error(&self) -> Option<&str> {
+        self.delivery()?.undecodable.as_deref()
+    }
+
+    /// The number of earlier deliveries from this source. Zero if the broker doesn't count.
+    pub(crate) fn broker_count(&self) -> Count {
+        self.delivery().map_or(Count(0), |delivery| delivery.broker_count.count())
+    }
+
+    /// Whether the broker counts this message's deliveries. The capabilities alone can't tell,
+    /// because they may only repeat what the configuration claims.
+    pub(crate) fn is_counted(&self) -> bool {
+        self.subscription.source.capabilities().count_advances
+            && self.delivery().is_none_or(|it| it.broker_count != BrokerCount::Unreported)
+    }
+
+    /// Whether the source reports no earlier delivery. Always true if it doesn't count.
+    pub(crate) fn may_be_first_delivery(&self) -> bool {
+        !self.is_redriven() && self.broker_count() == Count(0)
+    }
+
+    /// Whether this is certainly the first delivery, so that the store knows nothing about it.
+    pub(crate) fn is_first_delivery(&self) -> bool {
+        self.may_be_first_delivery() && self.is_counted()
+    }
+
+    /// What the retry policy needs to know, as of now.
+    pub(crate) fn info(&self) -> DeliveryInfo {
+        let Subscription { source, clock, .. } = self.subscription;
+        let count_advances = self.is_counted() && !self.is_dead_letter;
+
+        let (age, max_delay) = match self.origin {
+            Origin::Source(leased) => {
+                (self.age(leased.delivery(), count_advances), leased.max_delay())
+            }
+            Origin::Redrive { started } => {
+                (clock.mono().since(started), source.capabilities().max_delay)
+            }
+        };
+        DeliveryInfo {
+            count: self.count,
+            count_advances,
+            is_dead_letter: self.is_dead_letter,
+            age: Some(age),
+            max_delay,
+        }
+    }
+
+    /// The subscription's usual delay before the next delivery.
+    pub(crate) fn full_backoff(&self) -> Duration {
+        full_backoff(&self.info(), &self.subscription.settings.policy, random_jitter())
+    }
+
+    /// The delay of a message that returns because of a problem outside its handler: the usual
+    /// backoff for this count, but ten seconds at most.
+    pub(crate) fn short_backoff(&self, count: Count) -> Duration {
+        let policy = &self.subscription.settings.policy;
+        short_backoff(&DeliveryInfo { count, ..self.info() }, policy, random_jitter())
+    }
+
+    /// The fields of log lines about the message. `trace` is that of its attempt, if there is one.
+    pub(crate) fn log_span(&self, trace: Option<TraceContext>) -> Span {
+        log::span(&self.subscription.name, self.message, self.broker_count(), trace)
+    }
+
+    /// The time since the message's first delivery, as far as the broker reveals it (S-3).
+    fn age(&self, delivery: &Delivery, count_advances: bool) -> Duration {
+        let Subscription { clock, settings, .. } = self.subscription;
+        if let Some(first_received_at) = delivery.first_received_at {
+            return clock.wall().since(first_received_at);
+        }
+
+        let since_receive = clock.mono().since(delivery.lease.received);
+        let since_publication = self.message.published_at.map(|time| clock.wall().since(time));
+        if self.has_window_in_store() {
+            self.window.as_ref().map_or(since_receive, |window| window.elapsed(clock.mono()))
+        } else if count_advances {
+            estimate_age(self.count, &settings.policy.backoff, since_receive, since_publication)
+        } else {
+            since_publication.unwrap_or(since_receive)
+        }
+    }
+
+    /// Whether the store keeps the start of `retry.window`, because the broker doesn't. Only
+    /// redeliveries ask the store. If the broker doesn't count, any message might be one, so the
+    /// window starts at the publication instead (S-3).
+    fn has_window_in_store(&self) -> bool {
+        self.subscription.settings.policy.window.is_some()
+            && self.delivery().is_some_and(|delivery| delivery.first_received_at.is_none())
+            && self.subscription.source.capabilities().count_advances
+            && !self.is_dead_letter
+    }
+
+    /// Finds out how much of `retry.window` has passed.
+    pub(crate) async fn load_window(&mut self) {
+        if self.has_window_in_store() && !self.is_first_delivery() {
+            let window = Box::pin(Window::load_or_start(self.subscription, self.message)).await;
+            self.window = window.map(Box::new);
+        }
+    }
+
+    pub(crate) fn forget_window(&self) {
+        if let Some(window) = &self.window {
+            window.forget(self.subscription);
+        }
+    }
+}
+
+pub(crate) fn random_jitter() -> JitterSample {
+    JitterSample::new(rand::random())
+}

@@ -1,0 +1,387 @@
+//! Takes each received message to its settlement. Start at [`dispatch`], and read downwards.
+//!
+//! The host may die at any point here. The message belongs to the broker until the broker confirms
+//! the settlement, and is delivered again when its lease ends.
+//!
+//! Rare paths are boxed so they don't enlarge every message's future.
+
+mod reject;
+pub(crate) mod schedule;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Action;
+use pumphouse_contract::routing::{BindingState, Unmatched};
+use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause, TraceContext};
+use tokio::time::sleep;
+
+use self::reject::Rejected;
+use self::schedule::Schedule;
+use crate::binding::{Attempt, Binding};
+use crate::context::Context;
+use crate::incoming::Incoming;
+use crate::lanes::Place;
+use crate::leases::LeasedDelivery;
+use crate::limits::Slot;
+use crate::progress::Undecided;
+use crate::record::attempt::AttemptRecord;
+use crate::record::{Recorder, log};
+use crate::router::{Route, route};
+use crate::signals::Signals;
+use crate::waiter::{Recall, Recalled, Until, Waiter};
+
+/// The delay of a message whose delivery count can't be read (C-6).
+const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
+
+/// A message waits this long for a binding that is nearly due. Releasing it would cost a delivery,
+/// and a broker's clock never agrees exactly with the store's.
+const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
+
+/// Starts a task for each message of a receive.
+pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
+    // Count the whole batch first, so that the first settlement waits for the others.
+    let undecided: Vec<_> = deliveries.iter().map(|_| context.progress.add_undecided()).collect();
+
+    for ((delivery, slot), undecided) in deliveries.into_iter().zip(slots).zip(undecided) {
+        // Enter the lane before the task starts, because tasks start in any order.
+        let place = context.enter_lane(&delivery.message);
+        let leased = context.leases.insert(delivery);
+
+        // Boxed, because spawning would copy the large future several times.
+        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, undecided)));
+    }
+}
+
+/// The task of one message. It has a `place` in a lane if its source keeps the order of its key.
+async fn run_task(
+    context: Arc<Context>,
+    leased: LeasedDelivery,
+    place: Option<Place>,
+    mut slot: Slot,
+    undecided: Undecided,
+) {
+    let _in_progress = context.progress.begin(leased.message(), context.now());
+    let recall = Recall::new(context.name(), &context.signals, Some(&leased));
+    let mut waiter = Waiter { recall, slot: &mut slot };
+
+    let incoming = Incoming::received(&context.subscription, &leased);
+    let mut processor = Processor { context: &context, leased: &leased, incoming, undecided };
+    match place {
+        Some(place) => processor.process_in_order(place, &mut waiter).await,
+        None => _ = processor.process(&mut waiter).await,
+    }
+}
+
+/// Processes one delivery. Its `process` methods return whether the broker has removed the message.
+struct Processor<'a> {
+    context: &'a Context,
+    leased: &'a LeasedDelivery,
+    incoming: Incoming<'a>,
+    undecided: Undecided,
+}
+
+impl Processor<'_> {
+    /// Processes the message after the earlier ones with its ordering key.
+    async fn process_in_order(&mut self, mut place: Place, waiter: &mut Waiter<'_>) {
+        if !place.has_turn() {
+            // Avoids a deadlock: the message ahead may need this slot, and waits for as long as its
+            // lease can be extended.
+            if self.leased.is_extendable() {
+                waiter.slot.lend();
+            }
+            // No recall ends this wait, because messages must also be released in their order.
+            self.undecided.end();
+            place.wait_for_turn().await;
+            self.undecided = self.context.progress.add_undecided();
+        }
+
+        // If an earlier message has returned to the source, this one must follow it. The exception
+        // is that message's own next delivery, which overtakes nothing.
+        let message = self.leased.message();
+        if place.requeued.as_ref().is_some_and(|earlier| earlier.id != message.id) {
+            return Box::pin(self.release_without_call(Duration::ZERO, waiter)).await;
+        }
+
+        place.requeued = Some(message.clone()); // until its removal is confirmed
+        if self.process(waiter).await {
+            place.requeued = None;
+        }
+    }
+
+    /// Checks the message, lets its bindings decide, and settles it.
+    async fn process(&mut self, waiter: &mut Waiter<'_>) -> bool {
+        if let Some(delay) = self.check(waiter).await {
+            Box::pin(self.release_without_call(delay, waiter)).await;
+            return false;
+        }
+        self.context.recorder.received(&self.incoming);
+        self.incoming.load_window().await;
+
+        match route(self.context, &self.incoming) {
+            Route::One(binding) => self.process_with_one(binding, waiter).await,
+            Route::Several(bindings) => {
+                Box::pin(self.process_with_several(&bindings, waiter)).await
+            }
+            Route::Unmatched { has_unreadable_body } => {
+                Box::pin(self.process_unmatched(has_unreadable_body, waiter)).await
+            }
+        }
+    }
+
+    /// Returns a delay if the message must go back to its source before a binding sees it.
+    async fn check(&self, waiter: &mut Waiter<'_>) -> Option<Duration> {
+        // A receive that began before a pause or a shutdown can still return messages.
+        if self.must_release(waiter).await {
+            return Some(Duration::ZERO);
+        }
+
+        if let BrokerCount::Unreadable(counter) = &self.leased.delivery().broker_count {
+            self.context.recorder.unreadable_count(
+                self.leased.message(),
+                counter,
+                UNREADABLE_DELAY,
+            );
+            return Some(UNREADABLE_DELAY);
+        }
+        None
+    }
+
+    /// The usual case: the decision of one binding settles the message.
+    async fn process_with_one(&self, binding: &Binding, waiter: &mut Waiter<'_>) -> bool {
+        let mut attempt = binding.new_attempt(&self.incoming, waiter);
+        let decision = self.decide(binding, &mut attempt).await;
+
+        let Attempt { record, waiter, .. } = &mut attempt;
+        let action = self.end_attempt(binding.recorder(), record, &decision, waiter).await;
+
+        let is_removed = self.settle(action, record.span.context(), waiter).await;
+        if is_removed {
+            binding.recorder().confirmed(&decision);
+        }
+        is_removed
+    }
+
+    /// Lets the binding decide. If the message is recalled first, decides to release it.
+    async fn decide(&self, binding: &Binding, attempt: &mut Attempt<'_>) -> Decision {
+        if let Ok(decision) = binding.handle(attempt).await {
+            return decision;
+        }
+
+        let Context { signals, recorder, .. } = self.context;
+        if attempt.record.is_call_unfinished {
+            log::call_aborted(
+                self.context.name(),
+                self.leased.message(),
+                signals.abort.is_cancelled(),
+            );
+        } else if signals.is_releasing() {
+            Box::pin(self.wait_for_open_receives(&mut attempt.waiter)).await;
+        }
+
+        recorder.released_without_call();
+        if signals.is_releasing() {
+            return Decision::RELEASE_NOW; // another host can take it immediately
+        }
+        let delay = self.incoming.short_backoff(self.incoming.broker_count());
+        Decision::Release { delay, is_shortened: false }
+    }
+
+    /// Turns a decision into an action for the broker, and records it. For a rejection, that means
+    /// publishing the dead letter: the original may be removed only if that succeeds (C-9).
+    async fn end_attempt(
+        &self,
+        recorder: &Recorder,
+        record: &mut AttemptRecord<'_>,
+        decision: &Decision,
+        waiter: &Waiter<'_>,
+    ) -> Action {
+        let action = match decision {
+            Decision::Ack => Action::Ack,
+            Decision::Release { delay, .. } => Action::Release(*delay),
+            Decision::Reject(reason, cause) => {
+                let Self { context, leased, incoming, .. } = self;
+                let rejected =
+                    Rejected { context, leased, incoming, recorder, reason: *reason, cause };
+                Box::pin(rejected.publish(record, waiter)).await
+            }
+        };
+        recorder.attempt_ended(record, decision, Some(action));
+        action
+    }
+
+    /// Sends the action to the broker. Returns whether the broker has removed the message. `trace`
+    /// is for the log line about a failure.
+    async fn settle(
+        &self,
+        action: Action,
+        trace: Option<TraceContext>,
+        waiter: &mut Waiter<'_>,
+    ) -> bool {
+        let Context { recorder, signals, has_left_unsettled, .. } = self.context;
+        let (message, started) = (self.leased.message(), self.context.now());
+        self.undecided.end();
+
+        // The next message can start while this one waits for the broker's answer.
+        let error = self.leased.settle_and_notify(action, || waiter.slot.free()).await.err();
+
+        recorder.settled(message, action, started, error.as_ref().map(|error| error.failure));
+        if let Some(error) = error {
+            let _span = self.incoming.log_span(trace).entered();
+            recorder.explain_unsettled(message, action, &error, self.leased.time_left());
+            has_left_unsettled.fetch_or(signals.drain.is_cancelled(), Ordering::SeqCst);
+            return false;
+        }
+
+        if action == Action::Ack {
+            self.incoming.forget_window();
+        }
+        action == Action::Ack
+    }
+
+    /// Releases the message without calling a handler. The broker still counts the delivery (C-18).
+    async fn release_without_call(&self, delay: Duration, waiter: &mut Waiter<'_>) {
+        self.context.recorder.released_without_call();
+        waiter.slot.free();
+        self.settle(Action::Release(delay), None, waiter).await;
+    }
+
+    /// Whether no call may start, because the pump is paused or drains. Before it answers yes, it
+    /// waits until the message can be released. A pause may end meanwhile.
+    async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
+        if self.context.signals.is_releasing() {
+            Box::pin(self.wait_for_open_receives(waiter)).await;
+        }
+        self.context.signals.is_releasing()
+    }
+
+    /// Keeps a message that is about to be released until the broker has answered all receives of
+    /// this pump. Otherwise, each of them would take the message again, and the broker would count
+    /// each time. Also returns if the pump is resumed.
+    async fn wait_for_open_receives(&self, waiter: &mut Waiter<'_>) {
+        let Signals { pause, drain, .. } = &self.context.signals;
+        let ended = async {
+            tokio::select! {
+                () = self.context.receives.wait_until_all_end() => {}
+                () = pause.wait_until_resumed(), if !drain.is_cancelled() => {}
+            }
+        };
+        // A recall changes nothing, because the caller releases the message anyway.
+        let _ = waiter.idle(Until::Abort, ended).await;
+    }
+
+    /// Processes a message that no handler gets (S-4).
+    async fn process_unmatched(&self, has_unreadable_body: bool, waiter: &mut Waiter<'_>) -> bool {
+        let recorder = &self.context.unmatched;
+        self.context.limits.cancel_expected_call();
+
+        let decision = self.decide_unmatched(has_unreadable_body);
+        let mut record = AttemptRecord::new(&self.incoming);
+        let action = self.end_attempt(recorder, &mut record, &decision, waiter).await;
+
+        let is_removed = self.settle(action, record.span.context(), waiter).await;
+        if is_removed {
+            recorder.confirmed(&decision);
+        }
+        is_removed
+    }
+
+    /// A message that can't be read is always rejected, because a handler might have wanted it.
+    fn decide_unmatched(&self, has_unreadable_body: bool) -> Decision {
+        let configured = self.context.subscription.routing.unmatched;
+        let cause = match (self.incoming.decode_error(), configured) {
+            (Some(error), _) => RejectionCause::Undecodable(error.to_owned()),
+            (None, _) if has_unreadable_body => RejectionCause::UnreadableBody,
+            (None, Unmatched::Reject) => RejectionCause::Unmatched,
+            (None, Unmatched::Ack) => return Decision::Ack,
+        };
+        Decision::Reject(Reason::Unacceptable, cause)
+    }
+
+    /// Processes a message for several bindings (C-20). It stays at its source until all are done.
+    /// Between deliveries, the store keeps its schedule: who is done, and when the others are due.
+    async fn process_with_several(&self, bindings: &[&Binding], waiter: &mut Waiter<'_>) -> bool {
+        let schedule = Schedule::load(self.context, bindings, &self.incoming, waiter).await;
+        let Ok(mut schedule) = schedule else {
+            self.release_without_call(Duration::ZERO, waiter).await;
+            return false;
+        };
+
+        let last = self.call_due_bindings(bindings, &mut schedule, waiter).await;
+        let action = match schedule.action() {
+            Action::Release(delay) => Action::Release(delay.min(self.leased.max_delay())),
+            Action::Ack => Action::Ack,
+        };
+
+        let is_removed = self.settle(action, None, waiter).await;
+        if is_removed {
+            schedule.forget();
+            if let Some((binding, decision)) = last {
+                binding.recorder().confirmed(&decision);
+            }
+        }
+        is_removed
+    }
+
+    /// Calls the bindings that are due, one after another. Saves each one's result before it goes
+    /// on, so that a crash repeats only the call that it interrupts.
+    ///
+    /// The result of the last binding to finish isn't saved, because the message is then removed.
+    /// Returns that binding with its decision, which only the removal confirms.
+    async fn call_due_bindings<'a>(
+        &self,
+        bindings: &[&'a Binding],
+        schedule: &mut Schedule<'a>,
+        waiter: &mut Waiter<'_>,
+    ) -> Option<(&'a Binding, Decision)> {
+        for &binding in bindings {
+            let wait = match schedule.state(binding) {
+                BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
+                BindingState::DueIn(_) | BindingState::Done => continue,
+            };
+            if self.wait_until_due(wait, waiter).await.is_err() {
+                self.context.recorder.released_without_call();
+                break;
+            }
+
+            let mut attempt = binding.new_attempt(&self.incoming, waiter);
+            let decision = self.decide(binding, &mut attempt).await;
+            let record = &mut attempt.record;
+            let action =
+                self.end_attempt(binding.recorder(), record, &decision, &attempt.waiter).await;
+
+            match decision {
+                Decision::Release { delay, .. } if record.uses_backoff() => {
+                    schedule.back_off(binding, delay)
+                }
+                _ => schedule.set(binding, action.into()),
+            }
+            waiter.slot.end_call();
+
+            if schedule.action() == Action::Ack {
+                return Some((binding, decision));
+            }
+            if schedule.save(binding, waiter).await.is_err() {
+                log::state_not_saved(self.context.name(), binding.name(), self.leased.message());
+                break;
+            }
+            if action == Action::Ack {
+                binding.recorder().confirmed(&decision);
+            }
+        }
+        None
+    }
+
+    /// Waits before the call of one of several bindings. Fails if the pump is paused or drains.
+    async fn wait_until_due(
+        &self,
+        wait: Duration,
+        waiter: &mut Waiter<'_>,
+    ) -> Result<(), Recalled> {
+        if !wait.is_zero() {
+            waiter.idle(Until::Abort, sleep(wait)).await?;
+        }
+        if self.must_release(waiter).await { Err(Recalled) } else { Ok(()) }
+    }
+}

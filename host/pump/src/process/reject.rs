@@ -1,0 +1,199 @@
+//! Publishes a copy of a rejected message, its dead letter. The original is removed only after the
+//! copy is confirmed (C-9 to C-13). If the host dies in between, there may be a second copy.
+
+use std::time::Duration;
+
+use pumphouse_contract::copy::{rejected_at, shorten};
+use pumphouse_contract::names::short_digest;
+use pumphouse_contract::ports::{Action, Event, Operation, PublishError, Sink, publish_copy};
+use pumphouse_contract::{
+    Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
+};
+use tokio::time::{sleep, timeout};
+use tracing::Instrument;
+
+use crate::context::Context;
+use crate::incoming::Incoming;
+use crate::leases::LeasedDelivery;
+use crate::record::Recorder;
+use crate::record::attempt::AttemptRecord;
+use crate::record::log::{MAX_TEXT_BYTES, short_id};
+use crate::waiter::Waiter;
+
+/// The limits of a publish's timeout.
+const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
+const MAX_PUBLISH_TIME: Duration = Duration::from_secs(10);
+
+/// The minimum time between two rejections of one message.
+const MIN_REJECTION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A rejected message.
+pub(super) struct Rejected<'a> {
+    pub(super) context: &'a Context,
+    pub(super) leased: &'a LeasedDelivery,
+    pub(super) incoming: &'a Incoming<'a>,
+    /// That of the binding that has rejected the message, or that of unmatched messages.
+    pub(super) recorder: &'a Recorder,
+    pub(super) reason: Reason,
+    pub(super) cause: &'a RejectionCause,
+}
+
+impl Rejected<'_> {
+    /// Returns what to do with the original. It is removed if the copy is confirmed, or if no
+    /// destination is configured.
+    pub(super) async fn publish(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        waiter: &Waiter<'_>,
+    ) -> Action {
+        self.slow_down_loop(waiter).await;
+        self.recorder.start_span(record);
+
+        let published = self.publish_or_discard(record).instrument(record.log_span()).await;
+        let Err(error) = published else { return Action::Ack };
+
+        let (cause, delay) = (format!("it was rejected, but {error}"), self.retry_delay(&error));
+        self.context.recorder.stuck(self.incoming.message, &cause, delay);
+        Action::Release(delay)
+    }
+
+    /// Delays a message that was rejected a moment ago. Its destination may lead back to its source
+    /// in a way that the configuration doesn't show (F-5).
+    async fn slow_down_loop(&self, waiter: &Waiter<'_>) {
+        let Some(rejected_at) = rejected_at(&self.incoming.message.headers) else { return };
+        // Another host's clock may be ahead, so the difference counts in both directions.
+        let now = self.context.subscription.clock.wall();
+        let elapsed = now.since(rejected_at).max(rejected_at.since(now));
+
+        // A subscription that reads dead letters expects fresh ones.
+        let delay = MIN_REJECTION_INTERVAL.saturating_sub(elapsed);
+        if delay.is_zero() || self.incoming.is_dead_letter {
+            return;
+        }
+
+        self.context.recorder.rejected_again(self.incoming.message);
+        // A recall only shortens the delay. The message is still rejected.
+        let _ = waiter.work(sleep(delay)).await;
+    }
+
+    /// When the original returns, if its copy couldn't be published.
+    fn retry_delay(&self, error: &PublishError) -> Duration {
+        match error {
+            // Trying again soon would only repeat the call and the refusal.
+            PublishError::Refused(..) | PublishError::CopyRefused(..) => {
+                self.incoming.full_backoff()
+            }
+            _ => self.incoming.short_backoff(self.incoming.count),
+        }
+    }
+
+    async fn publish_or_discard(&self, record: &AttemptRecord<'_>) -> Result<(), PublishError> {
+        let (subscription, reason) = (&self.context.subscription, self.reason);
+        let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
+            self.log_discarded();
+            self.recorder.observer.record(Event::Discarded { reason });
+            return Ok(());
+        };
+
+        // The copy keeps the original's trace context.
+        let link = TraceContext::of(&self.incoming.message.headers);
+        let span = record.span.start_child(Operation::Send { sink: &**sink, link });
+
+        let started = self.context.now();
+        let copy = self.copy(record);
+        let published = timeout(self.publish_timeout(), publish_copy(sink.as_ref(), copy));
+        let published = published.await.unwrap_or_else(|_| {
+            Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
+        });
+        if let Some(span) = span {
+            span.end((&published).into());
+        }
+
+        match published {
+            Ok(copy) => {
+                self.log_published(&copy, sink.as_ref());
+                let took = self.context.now().since(started);
+                self.recorder.observer.record(Event::CopyPublished { to, reason, took });
+                Ok(())
+            }
+            Err(error) => {
+                self.log_failed(&error);
+                self.recorder.observer.record(Event::CopyFailed { to, reason });
+                Err(error)
+            }
+        }
+    }
+
+    /// Leaves enough of the lease to settle the original (C-9).
+    fn publish_timeout(&self) -> Duration {
+        let left = self.leased.time_left();
+        let settle_timeout = self.context.subscription.settings.lease.settle_timeout;
+        left.saturating_sub(settle_timeout).clamp(MIN_PUBLISH_TIME, MAX_PUBLISH_TIME)
+    }
+
+    fn copy(&self, record: &AttemptRecord<'_>) -> Outgoing {
+        let subscription = &self.context.subscription;
+        let mut rejected_by = format!("{}/{}", subscription.name, self.recorder.name);
+        if let Some(version) = self.recorder.version(record) {
+            rejected_by.extend(["@", short_digest(version.digest())]);
+        }
+
+        let origin = RejectionOrigin {
+            source: subscription.origin(),
+            position: self.leased.delivery().position.as_deref(),
+            rejected_by: &rejected_by,
+            now: subscription.clock.wall(),
+        };
+        to_dead_letter(self.incoming.message, self.incoming.count, self.reason, self.cause, origin)
+    }
+
+    fn description(&self) -> String {
+        shorten(&self.cause.to_string(), MAX_TEXT_BYTES)
+    }
+
+    fn log_published(&self, copy: &Outgoing, sink: &dyn Sink) {
+        if copy.is_bare_copy() {
+            tracing::warn!(
+                subscription = self.context.name(),
+                handler = &*self.recorder.name,
+                message_id = short_id(self.incoming.message),
+                reason = self.reason.label(),
+                destination = sink.name(),
+                rejection = self.description(),
+                "dead letter has no metadata, because the message fills its destination's size limit"
+            );
+        }
+        tracing::info!(
+            subscription = self.context.name(),
+            handler = &*self.recorder.name,
+            message_id = short_id(self.incoming.message),
+            reason = self.reason.label(),
+            destination = sink.name(),
+            delivery = self.incoming.count.deliveries(),
+            rejection = self.description(),
+            "message rejected"
+        );
+    }
+
+    fn log_discarded(&self) {
+        tracing::warn!(
+            subscription = self.context.name(),
+            handler = &*self.recorder.name,
+            message_id = short_id(self.incoming.message),
+            reason = self.reason.label(),
+            rejection = self.description(),
+            "rejected message discarded; no destination is configured"
+        );
+    }
+
+    fn log_failed(&self, error: &PublishError) {
+        tracing::error!(
+            subscription = self.context.name(),
+            handler = &*self.recorder.name,
+            message_id = short_id(self.incoming.message),
+            reason = self.reason.label(),
+            error = %error,
+            "dead letter not published; the message stays at its source"
+        );
+    }
+}

@@ -1,0 +1,79 @@
+//! The record of one attempt, which is the work of one binding on one delivery.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::ports::Version;
+use pumphouse_contract::{CallReport, Fault, Outcome};
+use tracing::Span;
+
+use super::spans::DeliverySpan;
+use crate::incoming::Incoming;
+
+/// The report of a call, and its duration.
+pub(crate) struct TimedReport {
+    pub(crate) report: CallReport,
+    pub(crate) took: Duration,
+}
+
+impl TimedReport {
+    pub(crate) fn is_ack(&self) -> bool {
+        matches!(self.report.result, Ok(Outcome::Ack))
+    }
+
+    pub(crate) fn fault(&self) -> Option<&Fault> {
+        self.report.result.as_ref().err()
+    }
+}
+
+/// What has happened in an attempt so far.
+pub(crate) struct AttemptRecord<'a> {
+    pub(crate) incoming: &'a Incoming<'a>,
+    pub(crate) span: DeliverySpan,
+    /// The version that was chosen for the latest call.
+    pub(crate) version: Option<Arc<dyn Version>>,
+    /// True from the start of a call until it has committed and published. If it is still true at
+    /// the end of the attempt, the call was aborted.
+    pub(crate) is_call_unfinished: bool,
+    /// The call that has led to the decision.
+    pub(crate) call: Option<TimedReport>,
+    pub(crate) has_committed: bool,
+    /// The handler's messages that their destinations have confirmed.
+    pub(crate) published: Vec<PublishedMessage>,
+    /// Whether a mark was found that may be that of another message with the same key, rather than
+    /// that of an earlier delivery of this one.
+    pub(crate) is_duplicate_of_other: bool,
+}
+
+impl<'a> AttemptRecord<'a> {
+    pub(crate) fn new(incoming: &'a Incoming<'a>) -> Self {
+        Self {
+            incoming,
+            span: DeliverySpan::default(),
+            version: None,
+            is_call_unfinished: false,
+            call: None,
+            has_committed: false,
+            published: Vec::new(),
+            is_duplicate_of_other: false,
+        }
+    }
+
+    pub(crate) fn fault(&self) -> Option<&Fault> {
+        self.call.as_ref()?.fault()
+    }
+
+    /// Whether the handler has failed, or deferred without choosing a delay.
+    pub(crate) fn uses_backoff(&self) -> bool {
+        self.call.as_ref().is_some_and(|call| match &call.report.result {
+            Ok(outcome) => *outcome == Outcome::Defer(None),
+            Err(fault) => !fault.kind.is_host_fault(),
+        })
+    }
+
+    /// The fields of log lines about the attempt.
+    pub(crate) fn log_span(&self) -> Span {
+        self.incoming.log_span(self.span.context())
+    }
+}

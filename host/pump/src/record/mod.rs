@@ -1,0 +1,273 @@
+//! Tells operators what has happened to messages.
+//!
+//! Each attempt has one [`AttemptRecord`], and the [`Recorder`] derives everything from it: metrics,
+//! the log, the trace, `tail`, the stall detector, and the counts of `status` and of tenants. It
+//! does that at three moments, because an outage can put hours between them:
+//!
+//! 1. [`Recorder::call_ended`]: the handler has answered or failed.
+//! 2. [`Recorder::attempt_ended`]: the decision stands, and a dead letter is published.
+//! 3. [`Recorder::confirmed`]: the broker or the store has made the decision final.
+//!
+//! `subscription.rs` records what concerns no single handler, such as settlements.
+
+pub(crate) mod activity;
+pub(crate) mod attempt;
+pub(crate) mod log;
+mod spans;
+pub(crate) mod stall;
+pub(crate) mod subscription;
+pub(crate) mod tail;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
+use pumphouse_contract::canary::CanaryFailure;
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::ports::{
+    Action, DeliveryResult, Event, Handler, Interruption, Observer, RetryCause, Version,
+};
+use pumphouse_contract::{Decision, Fault, FaultKind, Outcome, Rejection};
+
+use self::activity::ActivityRecorder;
+use self::attempt::{AttemptRecord, TimedReport};
+use self::log::{MAX_TEXT_BYTES, short_id};
+use self::spans::DeliverySpan;
+use self::subscription::SubscriptionRecorder;
+use crate::settings::{BindingSettings, Subscription};
+
+/// Records the attempts of one binding. A pump has one more, for messages that match no binding.
+pub(crate) struct Recorder {
+    /// The handler's full name, or `TENANT/*` for unmatched messages.
+    pub(crate) name: Arc<str>,
+    pub(crate) observer: Arc<dyn Observer>,
+    pub(crate) activity: Arc<ActivityRecorder>,
+    /// `None` for unmatched messages.
+    handler: Option<Arc<dyn Handler>>,
+    parent: Arc<SubscriptionRecorder>,
+}
+
+impl Recorder {
+    pub(crate) fn new(
+        parent: &Arc<SubscriptionRecorder>,
+        binding: Option<&BindingSettings>,
+    ) -> Self {
+        let (name, observer) = match binding {
+            Some(binding) => (binding.handler_name(), &binding.observer),
+            None => (parent.subscription.all_handlers(), &parent.subscription.observer),
+        };
+        Self {
+            activity: parent.carryover.activity_of(&name),
+            name,
+            observer: observer.clone(),
+            handler: binding.map(|binding| binding.handler.clone()),
+            parent: parent.clone(),
+        }
+    }
+
+    /// Adds the call that has led to this decision to the record.
+    pub(crate) fn call_ended(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        call: TimedReport,
+        decision: &Decision,
+    ) {
+        if let Ok(Outcome::Defer(_)) = call.report.result {
+            self.activity.deferred.increment();
+        }
+        if let Some(fault) = call.fault()
+            && let Some(version) = self.version(record)
+        {
+            let now = self.subscription().clock.wall();
+            let times = self.activity.record_fault(fault, version.digest(), now);
+            log::fault(fault, times, &*version, || record.log_span());
+        }
+
+        self.observer.record(Event::CallEnded {
+            decision,
+            fault: call.fault().map(|fault| fault.kind),
+            count: record.incoming.count,
+            took: call.took,
+            usage: call.report.usage,
+        });
+        record.call = Some(call);
+    }
+
+    /// Records the end of an attempt. `action` is what the decision means at the source: a rejection
+    /// is an ack if its dead letter is published, and a release if not. A redrive has no action.
+    pub(crate) fn attempt_ended(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        decision: &Decision,
+        action: Option<Action>,
+    ) {
+        if record.call.is_none() {
+            self.count_without_call(record, decision);
+        }
+        if let Some(Action::Release(delay)) = action
+            && !self.is_for_unmatched()
+        {
+            self.record_release(record, decision, delay);
+        }
+        self.end_span(record, decision);
+
+        self.show_in_tail(record, || match (decision, action) {
+            (_, Some(Action::Release(delay))) => Outcome::Defer(Some(delay)),
+            (Decision::Release { .. }, _) => Outcome::Defer(None),
+            // The dead letter of a redriven duplicate stays in its destination.
+            (Decision::Ack, None) if record.is_duplicate_of_other => Outcome::Defer(None),
+            (Decision::Ack, _) => Outcome::Ack,
+            (Decision::Reject(reason, cause), _) => {
+                let description = shorten(&cause.to_string(), MAX_TEXT_BYTES);
+                Outcome::Reject(Rejection { reason: *reason, description })
+            }
+        });
+    }
+
+    /// Counts a message as handled or rejected. Before the confirmation, it may still come back.
+    pub(crate) fn confirmed(&self, decision: &Decision) {
+        self.activity.record_done(decision);
+    }
+
+    /// Shows the call in the record, which will be repeated after its hold, and then forgets it. A
+    /// hold can be long, so the next call gets a new span.
+    pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
+        self.end_span(record, decision);
+        self.show_in_tail(record, || Outcome::Defer(None));
+
+        record.span = DeliverySpan::default();
+        record.call = None;
+        record.published.clear();
+    }
+
+    /// Shows a call that will be repeated after `delay`. It doesn't count as a failure.
+    pub(crate) fn retry_after_interruption(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        mut call: TimedReport,
+        interruption: Interruption,
+        delay: Duration,
+    ) {
+        let (cause, why) = match interruption {
+            Interruption::Conflict(why) => (RetryCause::Conflict, why),
+            Interruption::Outage(why) | Interruption::Disk(why) => (RetryCause::Outage, why),
+        };
+        add_retry_to_span(record, cause);
+        self.observer.record(Event::CallInterrupted { took: call.took, usage: call.report.usage });
+
+        let detail = format!("the transaction was interrupted: {why}");
+        call.report.result = Err(Fault::new(FaultKind::Host, detail));
+        record.call = Some(call);
+        self.show_in_tail(record, || Outcome::Defer(Some(delay)));
+        record.call = None;
+    }
+
+    /// Shows a canary's call that the current version will repeat.
+    pub(crate) fn retry_after_canary(
+        &self,
+        record: &AttemptRecord<'_>,
+        failure: &CanaryFailure,
+        fault: Option<FaultKind>,
+    ) {
+        if let Some(canary) = self.version(record) {
+            log::canary_failed(failure, fault, &*canary, || record.log_span());
+        }
+        add_retry_to_span(record, RetryCause::Canary);
+    }
+
+    /// Starts the attempt's span in the trace, unless it has already started.
+    pub(crate) fn start_span(&self, record: &mut AttemptRecord<'_>) {
+        let incoming = record.incoming;
+        record.span.start(self.subscription(), &self.name, incoming.message, incoming.count);
+    }
+
+    /// The version that got the message, or the current one if the message didn't get that far.
+    /// `None` for an unmatched message.
+    pub(crate) fn version(&self, record: &AttemptRecord<'_>) -> Option<Arc<dyn Version>> {
+        record.version.clone().or_else(|| Some(self.handler.as_ref()?.version()))
+    }
+
+    fn count_without_call(&self, record: &AttemptRecord<'_>, decision: &Decision) {
+        if self.is_for_unmatched() && record.incoming.decode_error().is_none() {
+            self.observer.record(Event::Unmatched);
+        }
+        match *decision {
+            Decision::Ack if self.is_for_unmatched() => {}
+            Decision::Ack => self.observer.record(Event::Duplicate),
+            Decision::Reject(reason, _) => {
+                self.observer.record(Event::RejectedWithoutCall { reason })
+            }
+            Decision::Release { .. } => {} // a recall, which the subscription's recorder counts
+        }
+    }
+
+    fn record_release(&self, record: &AttemptRecord<'_>, decision: &Decision, delay: Duration) {
+        if let Decision::Release { is_shortened: true, .. } = decision {
+            self.observer.record(Event::DelayShortened);
+            self.parent.delay_shortened(record, delay);
+        }
+
+        let is_deferral = record.call.is_some() && record.fault().is_none();
+        let cause = match record.fault() {
+            Some(Fault { kind, detail, .. }) => format!("handler failed ({kind}): {detail}"),
+            None if is_deferral => "the handler deferred a message".to_owned(),
+            None => "a message was released without an answer from the handler".to_owned(),
+        };
+        self.parent.released(&self.subscription().about(&self.name, &cause), delay, is_deferral);
+    }
+
+    fn end_span(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
+        // A duplicate gets a span although it had no call. A message that only waited and returns
+        // to its source gets none, and neither does one that is ignored because it is unmatched.
+        if !matches!(decision, Decision::Release { .. }) && !self.is_for_unmatched() {
+            self.start_span(record);
+        }
+        let Some(span) = record.span.get() else { return };
+
+        match (&record.call, self.version(record)) {
+            (Some(call), Some(version)) => {
+                let fault = call.fault().map(|fault| fault.kind);
+                span.end(DeliveryResult::Called { decision, fault, version: version.digest() });
+            }
+            _ => span.end(DeliveryResult::NotCalled(decision)),
+        }
+    }
+
+    fn show_in_tail(&self, record: &AttemptRecord<'_>, outcome: impl FnOnce() -> Outcome) {
+        let Subscription { name, tail, clock, .. } = self.subscription();
+        if !tail.is_watching(name) {
+            return;
+        }
+
+        let call = record.call.as_ref().map(|call| CallRecord {
+            took: call.took,
+            fault: call.fault().map(|fault| (fault.kind, fault.detail.clone())),
+            output: call.report.output.clone(),
+        });
+        tail.push(DeliveryRecord {
+            at: clock.wall(),
+            subscription: name.clone(),
+            handler: self.name.clone(),
+            message_id: short_id(record.incoming.message),
+            version: self.version(record).map(|it| it.digest().to_owned()).unwrap_or_default(),
+            count: record.incoming.count,
+            outcome: outcome(),
+            call,
+            published: record.published.clone(),
+        });
+    }
+
+    fn is_for_unmatched(&self) -> bool {
+        self.handler.is_none()
+    }
+
+    fn subscription(&self) -> &Subscription {
+        &self.parent.subscription
+    }
+}
+
+fn add_retry_to_span(record: &AttemptRecord<'_>, cause: RetryCause) {
+    if let (Some(span), Some(version)) = (record.span.get(), &record.version) {
+        span.record_retry(cause, version.digest());
+    }
+}

@@ -1,0 +1,167 @@
+//! How a message waits. Each wait answers two questions:
+//!
+//! - Does the message need its [`Slot`] meanwhile? If not, other subscriptions can use it.
+//! - What ends the wait early? The pump *recalls* a message, which means that it takes the message
+//!   away from its binding, if it is paused or stops, or if the lease is lost.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use tokio::time::timeout;
+
+use crate::leases::LeasedDelivery;
+use crate::limits::Slot;
+use crate::record::log;
+use crate::signals::Signals;
+
+/// The store usually answers within this time. Lending a slot for less would cost more than it
+/// gains, because the message must then queue for it again.
+const LEND_AFTER: Duration = Duration::from_millis(50);
+/// The extra time after a recall for work that would otherwise have to be repeated.
+pub(crate) const GRACE: Duration = Duration::from_secs(1);
+
+/// The pump wants the message back, to release it.
+#[derive(Debug)]
+pub(crate) struct Recalled;
+
+/// Which of the pump's [`Signals`] ends a wait. A lost lease ends all waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// For the wait for limits and an instance. A redrive ignores the pause.
+    PauseOrDrain,
+    /// For other waits that needn't finish before a shutdown.
+    Drain,
+    /// For a call, and the work that completes it.
+    Abort,
+}
+
+/// Watches for the recall of one message.
+#[derive(Clone, Copy)]
+pub(crate) struct Recall<'a> {
+    subscription: &'a str,
+    signals: &'a Signals,
+    /// `None` for a redriven message, whose lease belongs to its dead-letter job.
+    leased: Option<&'a LeasedDelivery>,
+    /// The deadline of the call that the message waits for. If the lease can't be extended, the
+    /// wait must end while this much is left.
+    deadline: Duration,
+}
+
+impl<'a> Recall<'a> {
+    pub(crate) fn new(
+        subscription: &'a str,
+        signals: &'a Signals,
+        leased: Option<&'a LeasedDelivery>,
+    ) -> Self {
+        Self { subscription, signals, leased, deadline: Duration::ZERO }
+    }
+
+    /// Runs a future, unless the message is recalled first.
+    pub(crate) async fn run<F: Future>(
+        &self,
+        until: Until,
+        future: F,
+    ) -> Result<F::Output, Recalled> {
+        let work_ahead = if until == Until::Abort { Duration::ZERO } else { self.deadline };
+        if let Some(leased) = self.leased
+            && !leased.covers(work_ahead).await
+        {
+            self.log_lost_lease(leased);
+            return Err(Recalled);
+        }
+
+        // Most futures are ready immediately, and need nothing to be watched.
+        let mut future = pin!(future);
+        if let Some(output) = (&mut future).now_or_never() {
+            return Ok(output);
+        }
+        tokio::select! {
+            biased;
+            output = future => Ok(output),
+            () = Box::pin(self.wait_for_recall(until, work_ahead)) => Err(Recalled),
+        }
+    }
+
+    /// Fails if the pump is paused or drains, so that no further call may start.
+    pub(crate) fn check(&self) -> Result<(), Recalled> {
+        if self.signals.is_releasing() { Err(Recalled) } else { Ok(()) }
+    }
+
+    async fn wait_for_recall(&self, until: Until, work_ahead: Duration) {
+        let Signals { pause, drain, abort, .. } = self.signals;
+        let stop = if until == Until::Abort { abort } else { drain };
+        let Some(leased) = self.leased else { return stop.cancelled().await };
+
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = pause.wait_until_lasting(), if until == Until::PauseOrDrain => {}
+            () = leased.lost(work_ahead) => self.log_lost_lease(leased),
+        }
+    }
+
+    /// It is normal that a lease runs out if its broker can't extend it.
+    fn log_lost_lease(&self, leased: &LeasedDelivery) {
+        if leased.is_extendable() {
+            log::lease_lost(self.subscription, leased.message());
+        }
+    }
+}
+
+/// Runs the waits of one message.
+pub(crate) struct Waiter<'a> {
+    pub(crate) recall: Recall<'a>,
+    pub(crate) slot: &'a mut Slot,
+}
+
+impl Waiter<'_> {
+    /// The waiter for an attempt by a handler with this deadline.
+    pub(crate) fn with_deadline(&mut self, deadline: Duration) -> Waiter<'_> {
+        Waiter { recall: Recall { deadline, ..self.recall }, slot: self.slot }
+    }
+
+    /// Waits for work that needs the message's slot, such as its call.
+    pub(crate) fn work<F: Future>(
+        &self,
+        work: F,
+    ) -> impl Future<Output = Result<F::Output, Recalled>> {
+        self.recall.run(Until::Abort, work)
+    }
+
+    /// Like [`Self::work`], but the work gets [`GRACE`] to finish after a recall.
+    pub(crate) async fn finish<F: Future>(&self, work: F) -> Result<F::Output, Recalled> {
+        let mut work = pin!(work);
+        match self.work(&mut work).await {
+            Ok(output) => Ok(output),
+            Err(Recalled) => timeout(GRACE, work).await.or(Err(Recalled)),
+        }
+    }
+
+    /// Waits for something else, such as a delay or another message, and lends the slot.
+    pub(crate) async fn idle<F: Future>(
+        &mut self,
+        until: Until,
+        future: F,
+    ) -> Result<F::Output, Recalled> {
+        let mut future = pin!(future);
+        if let Some(output) = (&mut future).now_or_never() {
+            return Ok(output);
+        }
+
+        self.slot.lend();
+        self.recall.run(until, future).await
+    }
+
+    /// Waits for a request to the store before a call. Becomes [`Self::idle`] if that takes long.
+    pub(crate) async fn idle_if_slow<F: Future>(
+        &mut self,
+        request: F,
+    ) -> Result<F::Output, Recalled> {
+        let mut request = pin!(request);
+        match timeout(LEND_AFTER, &mut request).await {
+            Ok(output) => Ok(output),
+            Err(_) => self.idle(Until::Drain, request).await,
+        }
+    }
+}
