@@ -20,16 +20,13 @@ use parking_lot::Mutex;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, Observer};
 
-use events::Recorder;
+use events::{NATIVE, Recorder};
 use sampled::{Sampler, SourceStats};
 use scrape::Scrape;
 use series::Families;
 
 pub use events::Subscription;
 pub use sampled::{HostStatus, SharedStoreStatus};
-
-/// The label `destination` for the broker's own dead-letter policy.
-const NATIVE: &str = "native";
 
 const DEFAULT_MAX_LABELS: usize = 1_000;
 

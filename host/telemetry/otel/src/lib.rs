@@ -19,6 +19,7 @@ mod operation;
 mod process;
 mod queue;
 mod settings;
+mod span;
 mod warning;
 
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use pumphouse_contract::TraceContext;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult, Sink};
 
-use crate::process::{MAX_TEXT_BYTES, context_of, link_to, set_error};
+use crate::span::{MAX_TEXT_BYTES, context_of, link_to, set_error};
 
 /// The conventions' value for anything that isn't in a list.
 const OTHER: &str = "_OTHER";

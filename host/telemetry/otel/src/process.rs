@@ -3,11 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use opentelemetry::trace::{
-    Link, Span as _, SpanBuilder, SpanContext, SpanKind, Status, TraceContextExt, TraceFlags,
-    TraceState, TracerProvider,
-};
-use opentelemetry::{Context, InstrumentationScope, KeyValue};
+use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, TracerProvider};
+use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider, Span};
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
@@ -19,6 +16,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{Decision, FaultKind, TraceContext};
 
 use crate::operation::{OperationSpan, describe};
+use crate::span::{MAX_TEXT_BYTES, as_parent, context_of, link_to, set_error};
 
 /// The conventions for messaging are still in development.
 const SCHEMA_URL: &str = "https://opentelemetry.io/schemas/1.44.0";
@@ -28,8 +26,6 @@ const VERSION: &str = "pumphouse.handler.version";
 
 /// The limit for each of requests, statements and messages.
 const MAX_CHILDREN: i64 = 100;
-/// For texts that a sender or a handler chooses.
-pub(crate) const MAX_TEXT_BYTES: usize = 256;
 
 /// Returns a tracer for a host that records its spans with this provider.
 #[must_use]
@@ -198,34 +194,4 @@ impl Children {
         let counts = [&self.requests, &self.statements, &self.messages];
         counts.iter().map(|count| (count.load(Ordering::Relaxed) - MAX_CHILDREN).max(0)).sum()
     }
-}
-
-/// The status gets no description, because the text of an error may quote the message.
-pub(crate) fn set_error(span: &mut Span, kind: String) {
-    span.set_attribute(KeyValue::new("error.type", kind));
-    span.set_status(Status::error(""));
-}
-
-/// Returns `None` if the provider has been shut down.
-pub(crate) fn context_of(span: &Span) -> Option<TraceContext> {
-    let context = span.span_context();
-    let trace_id = u128::from_be_bytes(context.trace_id().to_bytes());
-    let span_id = u64::from_be_bytes(context.span_id().to_bytes());
-    TraceContext::new(trace_id, span_id, context.is_sampled())
-}
-
-pub(crate) fn link_to(context: Option<TraceContext>) -> Vec<Link> {
-    context.map(|context| Link::with_context(to_span_context(context, true))).into_iter().collect()
-}
-
-fn as_parent(context: Option<TraceContext>, is_remote: bool) -> Context {
-    context.map_or_else(Context::new, |context| {
-        Context::new().with_remote_span_context(to_span_context(context, is_remote))
-    })
-}
-
-fn to_span_context(context: TraceContext, is_remote: bool) -> SpanContext {
-    let TraceContext { trace_id, parent_id, sampled } = context;
-    let flags = TraceFlags::default().with_sampled(sampled);
-    SpanContext::new(trace_id.into(), parent_id.into(), flags, is_remote, TraceState::NONE)
 }

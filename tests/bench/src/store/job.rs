@@ -92,7 +92,8 @@ impl Job {
 pub(super) fn with_crash_guard(mut subscription: Subscription, store: &Store) -> Subscription {
     for binding in &mut subscription.bindings {
         let (state, scope) = (store.keys.clone(), subscription.name.clone());
-        binding.crash_guard = Some(CrashGuard { store: state, scope, suspect_lock: Arc::default() });
+        binding.crash_guard =
+            Some(CrashGuard { store: state, scope, suspect_lock: Arc::default() });
     }
     subscription
 }

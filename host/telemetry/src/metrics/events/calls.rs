@@ -4,7 +4,7 @@ use prometheus_client::metrics::counter::Counter;
 use pumphouse_contract::ports::Event;
 use pumphouse_contract::{CallUsage, FaultKind};
 
-use super::Subscription;
+use super::labels::Subscription;
 use crate::metrics::histogram::{COUNTS, Histogram, MEMORY, SHORT_LATENCY};
 use crate::metrics::series::{CounterVec, Scope, Timer};
 

@@ -5,6 +5,7 @@
 //! metrics that its events never change.
 
 mod calls;
+mod labels;
 mod outcomes;
 mod source;
 
@@ -13,52 +14,11 @@ use pumphouse_contract::ports::{Event, Observer};
 use pumphouse_contract::routing::is_all_handlers;
 
 use self::calls::CallMetrics;
+pub(super) use self::labels::NATIVE;
+pub use self::labels::Subscription;
 use self::outcomes::OutcomeMetrics;
 use self::source::SourceMetrics;
-use super::series::{Families, Scope, Timer};
-
-/// The labels of a subscription's metrics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Subscription<'a> {
-    /// Its name.
-    pub name: &'a str,
-    /// The tenant of its handler.
-    pub tenant: &'a str,
-    /// Its handler: `tenant/name`, or `tenant/*` for its handlers as a whole.
-    pub handler: &'a str,
-    /// OpenTelemetry's `messaging.system` for its source.
-    pub system: &'a str,
-    /// Its source, as configured.
-    pub source: &'a str,
-}
-
-impl Subscription<'_> {
-    fn scope(self, families: &Families) -> Scope<'_> {
-        let Self { name, tenant, handler, .. } = self;
-        Scope::new(families).with([
-            ("subscription", name),
-            ("tenant", tenant),
-            ("handler", handler),
-        ])
-    }
-
-    /// Adds the labels of OpenTelemetry's conventions.
-    fn operation<'f>(self, scope: &Scope<'f>, name: &str) -> Scope<'f> {
-        scope.with([
-            ("messaging_system", self.system),
-            ("messaging_destination_name", self.source),
-            ("messaging_operation_name", name),
-        ])
-    }
-
-    fn request_timer(self, scope: &Scope<'_>, name: &str, error_types: &[&'static str]) -> Timer {
-        self.operation(scope, name).timer(
-            "messaging_client_operation_duration_seconds",
-            "Duration of requests to the broker, including the time spent waiting for messages",
-            error_types,
-        )
-    }
-}
+use super::series::Families;
 
 /// The counters and histograms of one observer.
 pub(super) struct Recorder {

@@ -4,8 +4,7 @@ use prometheus_client::metrics::counter::Counter;
 use pumphouse_contract::ports::Event;
 use pumphouse_contract::{Count, DeadLetterResult, Decision, Destination, Reason};
 
-use super::Subscription;
-use crate::metrics::NATIVE;
+use super::labels::{NATIVE, Subscription};
 use crate::metrics::series::{CounterVec, Scope, Timer};
 
 const REDRIVE_RESULTS: [DeadLetterResult; 8] = [

@@ -3,7 +3,7 @@
 use prometheus_client::metrics::counter::Counter;
 use pumphouse_contract::ports::{Event, SettleFailure};
 
-use super::Subscription;
+use super::labels::Subscription;
 use crate::metrics::series::{CounterVec, Scope, Timer};
 
 const RECEIVE_ERRORS: [&str; 4] = ["unavailable", "missing", "denied", "other"];
