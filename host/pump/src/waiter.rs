@@ -58,28 +58,29 @@ impl<'a> Recall<'a> {
     }
 
     /// Runs a future, unless the message is recalled first.
+    ///
+    /// The future stands still while the lease has nearly ended and the broker doesn't extend it.
+    /// Otherwise, a call could start or commit when another host already has the message.
     pub(crate) async fn run<F: Future>(
         &self,
         until: Until,
         future: F,
     ) -> Result<F::Output, Recalled> {
         let work_ahead = if until == Until::Abort { Duration::ZERO } else { self.deadline };
-        if let Some(leased) = self.leased
-            && !leased.covers(work_ahead).await
-        {
-            self.log_lost_lease(leased);
-            return Err(Recalled);
-        }
-
-        // Most futures are ready immediately, and need nothing to be watched.
         let mut future = pin!(future);
-        if let Some(output) = (&mut future).now_or_never() {
-            return Ok(output);
-        }
-        tokio::select! {
-            biased;
-            output = future => Ok(output),
-            () = Box::pin(self.wait_for_recall(until, work_ahead)) => Err(Recalled),
+
+        loop {
+            self.check_lease(work_ahead).await?;
+
+            // Most futures are ready immediately, and need nothing to be watched.
+            if let Some(output) = (&mut future).now_or_never() {
+                return Ok(output);
+            }
+            tokio::select! {
+                biased;
+                output = &mut future => return Ok(output),
+                result = Box::pin(self.watch(until, work_ahead)) => result?,
+            }
         }
     }
 
@@ -88,23 +89,33 @@ impl<'a> Recall<'a> {
         if self.signals.is_releasing() { Err(Recalled) } else { Ok(()) }
     }
 
-    async fn wait_for_recall(&self, until: Until, work_ahead: Duration) {
+    async fn check_lease(&self, work_ahead: Duration) -> Result<(), Recalled> {
+        let Some(leased) = self.leased else { return Ok(()) };
+        if leased.covers(work_ahead).await {
+            return Ok(());
+        }
+
+        // It is normal that a lease runs out if its broker can't extend it.
+        if leased.is_extendable() {
+            log::lease_lost(self.subscription, leased.message());
+        }
+        Err(Recalled)
+    }
+
+    /// Fails when the signal comes. Succeeds when the lease must be checked again.
+    async fn watch(&self, until: Until, work_ahead: Duration) -> Result<(), Recalled> {
         let Signals { pause, drain, abort, .. } = self.signals;
         let stop = if until == Until::Abort { abort } else { drain };
-        let Some(leased) = self.leased else { return stop.cancelled().await };
+        let Some(leased) = self.leased else {
+            stop.cancelled().await;
+            return Err(Recalled);
+        };
 
         tokio::select! {
             biased;
-            () = stop.cancelled() => {}
-            () = pause.wait_until_lasting(), if until == Until::PauseOrDrain => {}
-            () = leased.lost(work_ahead) => self.log_lost_lease(leased),
-        }
-    }
-
-    /// It is normal that a lease runs out if its broker can't extend it.
-    fn log_lost_lease(&self, leased: &LeasedDelivery) {
-        if leased.is_extendable() {
-            log::lease_lost(self.subscription, leased.message());
+            () = stop.cancelled() => Err(Recalled),
+            () = pause.wait_until_lasting(), if until == Until::PauseOrDrain => Err(Recalled),
+            () = leased.wait_until_in_doubt(work_ahead) => Ok(()),
         }
     }
 }

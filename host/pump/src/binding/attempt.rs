@@ -22,6 +22,8 @@ pub(crate) struct Attempt<'a> {
     pub(super) key_lock: Option<KeyLock>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
     pub(super) key_turn: Option<Place>,
+    /// The lock of the crash guard's counter, while that includes the call of this attempt.
+    pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
 
@@ -41,6 +43,7 @@ impl<'a> Attempt<'a> {
             record: AttemptRecord::new(incoming),
             key_lock: None,
             key_turn: None,
+            counter_lock: None,
             suspect_lock: None,
             conflicts: 0,
             outages: 0,

@@ -20,6 +20,9 @@ pub(super) fn is_suspect(subscription: &Subscription, incoming: &Incoming<'_>) -
 }
 
 /// Calls the handler with a suspect message, unless it has killed the host too often.
+///
+/// After [`CallEnd::Finished`], the caller must decide and then call [`reset_counter`]. The reset
+/// can take as long as an outage of the store, which must not change the decision or hide a fault.
 pub(super) async fn call_suspect(
     guard: &CrashGuard,
     client: &StoreClient,
@@ -73,11 +76,24 @@ pub(super) async fn call_suspect(
     }
 
     attempt.suspect_lock = suspect_lock; // so that a long wait for a destination can unlock it
+    attempt.counter_lock = Some(lock);
     let end = caller.call(prepared, attempt).await;
 
-    // Also after an aborted call, because the host has survived it. If the reset fails, the call
-    // counts as unfinished. That alone doesn't reject the message.
-    let _ = client.after_call(&mut attempt.waiter, client.retry(|| set_counter(0))).await;
-    attempt.suspect_lock = None;
+    // The host has survived, even if the call was aborted or interrupted.
+    if !matches!(end, Ok(CallEnd::Finished(_))) {
+        reset_counter(guard, client, attempt).await;
+    }
     end
+}
+
+/// If this fails, the call counts as unfinished. That alone doesn't reject the message.
+pub(super) async fn reset_counter(
+    guard: &CrashGuard,
+    client: &StoreClient,
+    attempt: &mut Attempt<'_>,
+) {
+    let Some(lock) = attempt.counter_lock.take() else { return };
+    let reset = client.retry(|| guard.store.commit(&lock, Change::UnfinishedCalls(0)));
+    let _ = client.after_call(&mut attempt.waiter, reset).await;
+    attempt.suspect_lock = None;
 }

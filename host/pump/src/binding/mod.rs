@@ -100,17 +100,25 @@ impl Binding {
         }
 
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
-        let end = match &self.settings.crash_guard {
-            Some(guard) if crash_guard::is_suspect(&self.subscription, attempt.incoming) => {
+        let is_suspect = crash_guard::is_suspect(&self.subscription, attempt.incoming);
+        let guard = self.settings.crash_guard.as_ref().filter(|_| is_suspect);
+        let end = match guard {
+            Some(guard) => {
                 Box::pin(crash_guard::call_suspect(guard, &self.store, &self.caller, attempt))
                     .await?
             }
-            Some(_) | None => self.call(attempt).await?,
+            None => self.call(attempt).await?,
         };
 
         // 4. Decide.
         let decision = match end {
-            CallEnd::Finished(call) => self.decide_after_call(call, attempt)?,
+            CallEnd::Finished(call) => {
+                let decision = self.decide_after_call(call, attempt);
+                if let Some(guard) = guard {
+                    Box::pin(crash_guard::reset_counter(guard, &self.store, attempt)).await;
+                }
+                decision?
+            }
             CallEnd::Interrupted(call, cause) => {
                 Box::pin(self.decide_interrupted(call, cause, attempt)).await?
             }

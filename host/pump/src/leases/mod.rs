@@ -18,7 +18,7 @@ use futures_util::{FutureExt, StreamExt, stream};
 use pumphouse_contract::ports::{Action, Settlement, Source};
 use pumphouse_contract::{Clock, Delivery, Message};
 use tokio::task::coop::unconstrained;
-use tokio::time::sleep;
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 pub use self::keeper::LeaseSettings;
@@ -168,20 +168,11 @@ impl LeasedDelivery {
         !self.entry.is_given_up()
     }
 
-    /// Waits until the lease no longer [covers](Self::covers) work that takes this long: the broker
-    /// won't extend it, or the source has lost the message. Cancel-safe.
-    pub async fn lost(&self, work: Duration) {
-        let runs_out = async {
-            if self.is_extendable() {
-                self.entry.wait_until(|| self.entry.is_given_up()).await;
-            } else {
-                sleep(self.usable_time().saturating_sub(work)).await;
-            }
-        };
-        tokio::select! {
-            () = runs_out => {}
-            () = self.lost_by_source() => {}
-        }
+    /// Waits until it is time to ask [`Self::covers`] again: the lease as it is now has run out, or
+    /// the source has lost the message. Cancel-safe.
+    pub async fn wait_until_in_doubt(&self, work: Duration) {
+        let needed = if self.is_extendable() { Duration::ZERO } else { work };
+        let _ = timeout(self.usable_time().saturating_sub(needed), self.lost_by_source()).await;
     }
 
     /// Removes or releases the message, and waits for the broker's confirmation. Concurrent

@@ -9,8 +9,8 @@ use pumphouse_contract::ports::Capabilities;
 use tokio::time::{Instant, sleep};
 
 use crate::common::{
-    CAPABILITIES, CONCURRENT, FakeBindingStates, Setup, always, counting_concurrency, eventually,
-    setup, stop,
+    CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, Setup, always, counting_concurrency,
+    eventually, setup, stop,
 };
 
 /// A subscription with a deadline of two hours and one message, whose call takes one hour.
@@ -101,6 +101,25 @@ async fn no_extension_overlaps_or_follows_a_release() {
         sleep(wait).await;
         assert_eq!(setup.source.extended.lock().unwrap().len(), 1);
         assert_eq!(setup.source.settled.lock().unwrap().len(), settled);
+    }
+}
+
+/// The lease lasts 40 s, and its last 5 s are reserved for settling. At 38 s, either the call ends,
+/// or the hold that it waits for.
+#[tokio::test(start_paused = true)]
+async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
+    let late = Duration::from_secs(38);
+    let holding = FakeHandler { hold: Some(late), ..always(Outcome::Defer(None)) };
+
+    for (handler, ended) in [(counting_concurrency(late).0, 0), (holding, 1)] {
+        let setup = setup(CAPABILITIES, CONCURRENT, handler);
+        *setup.source.unavailable_until.lock().unwrap() = Some(Instant::now() + 2 * late);
+        setup.source.publish("m", None);
+        let _pump = setup.start();
+
+        eventually("settled", || !setup.source.settled.lock().unwrap().is_empty()).await;
+        assert_eq!(setup.events.count("CallStarted"), 1);
+        assert_eq!(setup.events.count("CallEnded"), ended);
     }
 }
 

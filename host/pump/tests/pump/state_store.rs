@@ -231,3 +231,18 @@ async fn s_5_a_message_that_lost_its_key_while_it_waited_is_not_handled_again() 
     stop(&pump).await;
     assert_eq!((setup.handler.calls().len(), setup.events.count("Duplicate")), (0, 1));
 }
+
+#[tokio::test(start_paused = true)]
+async fn c_17_the_call_of_a_suspect_is_recorded_while_the_store_fails() {
+    let (handler, _) = counting_concurrency(Duration::from_secs(2));
+    let mut setup = setup(CAPABILITIES, 1, handler).with_crash_guard();
+    setup.subscription.settings.policy.budget = Budget::Deliveries(1);
+    setup.source.publish("m", None);
+    setup.source.add_lost_deliveries("m", 5);
+    let _pump = setup.start();
+
+    sleep(Duration::from_secs(1)).await;
+    *setup.state.fail.lock().unwrap() = true;
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!((setup.events.count("CallEnded"), setup.source.left()), (1, 1));
+}
