@@ -38,7 +38,7 @@ pub(crate) struct Pool {
 }
 
 struct IdleInstance {
-    instance: Instance,
+    slot: Slot,
     since: Instant,
 }
 
@@ -116,10 +116,7 @@ impl Pool {
             }
         });
 
-        match slot.await {
-            Some(slot) => slot,
-            None => Slot::Empty(InstancePermit::new(permit, group.clone())),
-        }
+        slot.await.unwrap_or_else(|| Slot::new(permit, group.clone()))
     }
 
     fn wait_for_handover(&self, group: &Arc<InstanceGroup>) -> oneshot::Receiver<Slot> {
@@ -131,24 +128,20 @@ impl Pool {
     }
 
     /// Keeps an instance, hands its slot to a waiting call, or drops it to free the slot.
-    fn release(&self, instance: Instance) {
+    pub(crate) fn release(&self, mut slot: Slot) {
         // Check for waiting calls under the lock, so that a call that starts waiting later finds
         // the instance.
         let mut idle = self.idle.lock();
-        if !self.semaphore.is_contended(instance.tenant()) {
-            idle.push(IdleInstance { instance, since: Instant::now() });
+        if !self.semaphore.is_contended(slot.group.tenant()) {
+            idle.push(IdleInstance { slot, since: Instant::now() });
             return;
         }
 
         drop(idle);
-        let Some(call) = self.next_call(&instance.permit.group) else { return };
-        let slot = if instance.belongs_to(&call.group) {
-            Slot::Warm(instance)
-        } else {
-            let Instance { state, permit } = instance;
-            drop(state);
-            Slot::Empty(permit.move_to(call.group))
-        };
+        let Some(call) = self.next_call(&slot.group) else { return };
+        if !slot.belongs_to(&call.group) {
+            slot.move_to(call.group);
+        }
         // If the call has just stopped waiting, this frees the slot.
         drop(call.slot.send(slot));
     }
@@ -173,7 +166,7 @@ impl Pool {
         let any_tenant = self.semaphore.limited_by(tenant) == LimitedBy::Host;
         let mut idle = self.idle.lock();
         let index =
-            idle.iter().position(|entry| any_tenant || entry.instance.tenant() == tenant)?;
+            idle.iter().position(|entry| any_tenant || entry.slot.group.tenant() == tenant)?;
         Some(idle.remove(index))
     }
 
@@ -192,46 +185,37 @@ impl Pool {
 }
 
 /// Allows one instance in the pool, and counts it until dropped.
-pub(crate) struct InstancePermit {
+pub(crate) struct Slot {
+    /// The instance between two calls. Without one, the next call must create it.
+    pub(crate) instance: Option<InstanceState>,
     _permit: Permit<Arc<FairSemaphore>>,
     group: Arc<InstanceGroup>,
 }
 
-impl InstancePermit {
+impl Slot {
     fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<InstanceGroup>) -> Self {
         group.add_instance();
-        Self { _permit: permit, group }
+        Self { instance: None, _permit: permit, group }
     }
 
-    /// Gives the permit to another group of the same tenant.
-    fn move_to(mut self, group: Arc<InstanceGroup>) -> Self {
+    fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
+        Arc::ptr_eq(&self.group, group)
+    }
+
+    /// Drops the instance, and gives the slot to another group of the same tenant.
+    fn move_to(&mut self, group: Arc<InstanceGroup>) {
+        self.instance = None;
         self.group.remove_instance();
         group.add_instance();
         self.group = group;
-        self
     }
 }
 
-impl Drop for InstancePermit {
+impl Drop for Slot {
     fn drop(&mut self) {
+        // The instance must be gone before its slot counts as free.
+        self.instance = None;
         self.group.remove_instance();
-    }
-}
-
-/// A slot of the pool, reserved for one call.
-pub(crate) enum Slot {
-    /// The call must create an instance.
-    Empty(InstancePermit),
-    /// The call reuses this instance.
-    Warm(Instance),
-}
-
-impl Slot {
-    pub(crate) fn into_parts(self) -> (InstancePermit, Option<InstanceState>) {
-        match self {
-            Self::Empty(permit) => (permit, None),
-            Self::Warm(Instance { state, permit }) => (permit, Some(state)),
-        }
     }
 }
 
@@ -255,31 +239,26 @@ impl WarmPool {
 
     /// Returns an idle instance, or waits for a slot. The future can be dropped at any time.
     pub(crate) async fn acquire(&self) -> Slot {
-        if let Some(instance) = self.take_idle() {
-            return Slot::Warm(instance);
+        if let Some(slot) = self.take_idle() {
+            return slot;
         }
         self.pool.acquire(&self.group).await
     }
 
     /// Takes the most recently used instance, so that the others can expire.
-    fn take_idle(&self) -> Option<Instance> {
+    fn take_idle(&self) -> Option<Slot> {
         if self.policy == InstancePolicy::Fresh {
             return None;
         }
         let mut idle = self.pool.idle.lock();
-        let index = idle.iter().rposition(|entry| entry.instance.belongs_to(&self.group))?;
-        Some(idle.remove(index).instance)
-    }
-
-    /// Reuses an instance after its call has returned.
-    pub(crate) fn release(&self, state: InstanceState, permit: InstancePermit) {
-        self.pool.release(Instance { state, permit });
+        let index = idle.iter().rposition(|entry| entry.slot.belongs_to(&self.group))?;
+        Some(idle.remove(index).slot)
     }
 }
 
 impl Drop for WarmPool {
     fn drop(&mut self) {
-        self.pool.drop_idle_if(|entry| entry.instance.belongs_to(&self.group));
+        self.pool.drop_idle_if(|entry| entry.slot.belongs_to(&self.group));
     }
 }
 
@@ -296,22 +275,5 @@ impl InstanceState {
 
     pub(crate) fn into_remote(self) -> Option<RemoteInstance> {
         if let Self::Remote(instance) = self { Some(instance) } else { None }
-    }
-}
-
-/// An instance between two calls. Dropping it releases its slot.
-pub(crate) struct Instance {
-    state: InstanceState,
-    /// Declared last, so the slot is released after the instance is dropped.
-    permit: InstancePermit,
-}
-
-impl Instance {
-    fn tenant(&self) -> usize {
-        self.permit.group.tenant()
-    }
-
-    fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
-        Arc::ptr_eq(&self.permit.group, group)
     }
 }

@@ -36,11 +36,11 @@ impl VersionContext {
         &self,
         code: &LoadedCode,
         call: GuestCall<'_>,
-        slot: Slot,
+        mut slot: Slot,
         waited: Duration,
     ) -> FinishedCall {
         let HandlerContext { resources, spec, owner, .. } = &*self.component.handler;
-        let (permit, reused) = slot.into_parts();
+        let reused = slot.instance.take();
 
         let (finished, kept) = match code {
             LoadedCode::Local(code) => {
@@ -59,8 +59,9 @@ impl VersionContext {
             }
         };
 
-        if let Some(instance) = kept {
-            self.instances.release(instance, permit);
+        if kept.is_some() {
+            slot.instance = kept;
+            self.component.pool.release(slot);
         }
         finished
     }

@@ -1,6 +1,5 @@
 //! Sums up the usage of calls, for each tenant and for each handler.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -22,8 +21,6 @@ pub(crate) struct LogUsage {
 #[derive(Debug)]
 pub(crate) struct UsageRecorder {
     state: Mutex<RecordedUsage>,
-    instances: AtomicU64,
-    instances_peak: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -47,11 +44,7 @@ impl UsageRecorder {
             minute_start: Instant::now(),
             memory_peaks: MemoryPeaks::default(),
         };
-        Self {
-            state: Mutex::new(state),
-            instances: AtomicU64::new(0),
-            instances_peak: AtomicU64::new(0),
-        }
+        Self { state: Mutex::new(state) }
     }
 
     /// Records a call that ended.
@@ -84,14 +77,13 @@ impl UsageRecorder {
     }
 
     pub(crate) fn add_instance(&self) {
-        let count = self.instances.fetch_add(1, Relaxed) + 1;
-        if count > self.instances_peak.load(Relaxed) {
-            self.instances_peak.fetch_max(count, Relaxed);
-        }
+        let usage = &mut self.state.lock().usage;
+        usage.instances += 1;
+        usage.instances_peak = usage.instances_peak.max(usage.instances);
     }
 
     pub(crate) fn remove_instance(&self) {
-        self.instances.fetch_sub(1, Relaxed);
+        self.state.lock().usage.instances -= 1;
     }
 
     /// Returns the current totals.
@@ -100,8 +92,6 @@ impl UsageRecorder {
         state.rotate(Instant::now());
         Usage {
             memory_recent_peak: state.memory_peaks.current.max(state.memory_peaks.previous),
-            instances: self.instances.load(Relaxed),
-            instances_peak: self.instances_peak.load(Relaxed),
             ..state.usage
         }
     }
