@@ -7,11 +7,12 @@ use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
 use serde::{Deserialize, Serialize};
 use wasmtime::Store;
+use wasmtime::component::Func;
 
 use super::Code;
 use crate::guest::{Guest, Services};
 use crate::tenant::LogSink;
-use crate::worlds::{Exports, LinkedComponent};
+use crate::worlds::LinkedComponent;
 
 /// An instance's memory may grow during this many messages without counting as a leak.
 const WARM_UP_MESSAGES: u32 = 10;
@@ -37,8 +38,8 @@ pub(crate) struct GuestCall<'a> {
 
 pub(crate) struct Instance {
     store: Store<Guest>,
-    /// `None` before the first call.
-    exports: Option<Exports>,
+    /// The function that takes messages. `None` before the first call.
+    function: Option<Func>,
     /// Number of messages that it has handled.
     messages: u32,
 }
@@ -59,7 +60,7 @@ impl Instance {
         }
 
         let guest = Guest::new(call.services.clone(), code.profile, invocation, log, deadline);
-        Self { store: guest.into_store(code.component.engine()), exports: None, messages: 0 }
+        Self { store: guest.into_store(code.component.engine()), function: None, messages: 0 }
     }
 
     pub(super) fn end_call(&mut self) {
@@ -78,13 +79,13 @@ impl Instance {
         instantiation_time: &mut Option<Duration>,
     ) -> wasmtime::Result<Outcome> {
         let start = Instant::now();
-        let exports = match &mut self.exports {
-            Some(exports) => exports,
-            none => none.insert(component.instantiate(&mut self.store).await?),
+        let function = match self.function {
+            Some(function) => function,
+            None => *self.function.insert(component.instantiate(&mut self.store).await?),
         };
         *instantiation_time = Some(start.elapsed());
         self.messages = self.messages.saturating_add(1);
-        exports.call(&mut self.store, invocation).await
+        component.call(function, &mut self.store, invocation).await
     }
 
     /// Starts the component without a message. The instance can't be called afterwards.

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use wasmtime::component::types::ComponentItem;
-use wasmtime::component::{Component, InstancePre, Lift, Linker, Lower};
+use wasmtime::component::{Component, ComponentExportIndex, InstancePre, Lift, Linker, Lower};
 use wasmtime::{Engine, error::Context};
 
 use crate::capabilities::{Capability, Versions, WIT_VERSION};
@@ -180,12 +180,12 @@ pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
     }
 }
 
-/// Checks that the exported function takes a `P` and returns an `R`. The generated bindings do that
-/// only at the first instantiation.
-pub(super) fn check_signature<P: Lower, R: Lift>(
+/// Finds the world's function, and checks that it takes a `P` and returns an `R`. The engine does
+/// that only for an instance.
+pub(super) fn find_export<P: Lower, R: Lift>(
     pre: &InstancePre<Guest>,
     world: World,
-) -> wasmtime::Result<()> {
+) -> wasmtime::Result<ComponentExportIndex> {
     let component = pre.component();
     let export = world.export();
     let (package, interface, name) = match world {
@@ -197,19 +197,20 @@ pub(super) fn check_signature<P: Lower, R: Lift>(
     };
 
     match component.get_export(interface.as_ref(), name) {
-        Some((ComponentItem::ComponentFunc(function), _)) => function
+        Some((ComponentItem::ComponentFunc(function), index)) => function
             .typecheck::<(P,), (R,)>(&pre.instance_type())
+            .map(|()| index)
             .with_context(|| format!("the function `{name}` of {package}")),
         _ => Err(wasmtime::Error::msg(format!("{export} has no function `{name}`"))),
     }
 }
 
 fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
-    let find_export = |world: World| {
+    let export_of = |world: World| {
         let mut exports = exports.iter().map(|name| Interface::parse(name));
         Some((world, exports.find(|export| export.name == world.export().name)?))
     };
-    let found: Vec<_> = World::ALL.into_iter().filter_map(find_export).collect();
+    let found: Vec<_> = World::ALL.into_iter().filter_map(export_of).collect();
 
     match found.as_slice() {
         [(world, export)] => export.check_version(world.export().version).map(|()| *world),

@@ -7,22 +7,17 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Message, Outcome, Reason, Rejection};
 use wasmtime::Store;
-use wasmtime::component::InstancePre;
+use wasmtime::component::Func;
 
-use super::compat::{World, check_signature};
 use crate::guest::Guest;
 use crate::guest::bindings::pumphouse::handler::types as wit;
-use crate::guest::bindings::{Handler, HandlerPre};
 
-/// Checks the type of the exported function, and attaches the generated bindings.
-pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<HandlerPre<Guest>> {
-    check_signature::<wit::Message<'_>, Result<wit::Outcome, String>>(&pre, World::Handler)?;
-    HandlerPre::new(pre)
-}
+pub(super) type Input<'a> = wit::Message<'a>;
+pub(super) type Output = Result<wit::Outcome, String>;
 
 /// Passes one message to the guest and returns its answer, or the text of its error.
 pub(super) async fn call(
-    exports: &Handler,
+    function: Func,
     store: &mut Store<Guest>,
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
@@ -39,7 +34,8 @@ pub(super) async fn call(
         published_at: message.published_at.map(|time| time.0),
         body: &message.body,
     };
-    let answer = exports.pumphouse_handler_incoming_handler().call_handle(store, message).await?;
+    let function = function.typed::<(Input<'_>,), (Output,)>(&*store)?;
+    let (answer,) = function.call_async(store, (message,)).await?;
     Ok(answer.map(to_outcome))
 }
 

@@ -6,16 +6,15 @@ use bytes::Bytes;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Outcome};
 use wasmtime::Store;
-use wasmtime::component::{InstancePre, Resource};
+use wasmtime::component::{Func, Resource};
 
-use super::compat::{World, check_signature};
 use crate::guest::Guest;
 
-type Handle = Resource<MessageResource>;
+pub(super) type Handle = Resource<MessageResource>;
+pub(super) type Output = Result<(), types::Error>;
 type Metadata = Vec<(String, String)>;
 
 pub(crate) use bindings::wasi::messaging::types;
-pub(crate) use bindings::{Messaging, MessagingPre};
 
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
@@ -111,21 +110,15 @@ fn header_text(value: &HeaderValue) -> String {
     }
 }
 
-/// Checks the type of the exported function, and attaches the generated bindings.
-pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<MessagingPre<Guest>> {
-    check_signature::<Handle, Result<(), types::Error>>(&pre, World::Messaging)?;
-    MessagingPre::new(pre)
-}
-
 /// Passes one message to the guest and returns its answer, or the text of its error.
 pub(crate) async fn call(
-    exports: &Messaging,
+    function: Func,
     store: &mut Store<Guest>,
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
     let message = store.data_mut().add_message(MessageResource::from_invocation(invocation))?;
-    let handler = exports.wasi_messaging_incoming_handler();
-    let answer = handler.call_handle(&mut *store, message).await?;
+    let function = function.typed::<(Handle,), (Output,)>(&*store)?;
+    let (answer,) = function.call_async(store, (message,)).await?;
 
     Ok(match answer {
         Ok(()) => Ok(Outcome::Ack),

@@ -13,17 +13,15 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
-use wasmtime::component::{Component, HasSelf, InstancePre, Linker};
+use wasmtime::component::{Component, ComponentExportIndex, Func, HasSelf, InstancePre, Linker};
+use wasmtime::error::Context as _;
 use wasmtime::{Engine, Store};
 
 use crate::capabilities;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
-use crate::guest::bindings::{Handler, HandlerPre};
 use crate::guest::{Guest, check_result_size};
-use compat::World;
-use messaging::{Messaging, MessagingPre};
-use spin_sqs::{SpinSqs, SpinSqsPre};
+use compat::{World, find_export};
 
 /// The error that a handler returned. The text is untrusted and may contain secrets.
 #[derive(Debug, thiserror::Error)]
@@ -78,65 +76,52 @@ impl Linkers {
 }
 
 /// A component that can be instantiated.
-pub(crate) enum LinkedComponent {
-    Handler(HandlerPre<Guest>),
-    Messaging(MessagingPre<Guest>),
-    SpinSqs(SpinSqsPre<Guest>),
-}
-
-/// The functions of an instance.
-pub(crate) enum Exports {
-    Handler(Handler),
-    Messaging(Messaging),
-    SpinSqs(SpinSqs),
+pub(crate) struct LinkedComponent {
+    pre: InstancePre<Guest>,
+    world: World,
+    /// The function that takes messages.
+    export: ComponentExportIndex,
 }
 
 impl LinkedComponent {
     /// Fails if the component's exports differ from the host's definition of the world.
     fn new(pre: InstancePre<Guest>, world: World) -> wasmtime::Result<Self> {
-        match world {
-            World::Handler => handler::bind(pre).map(Self::Handler),
-            World::Messaging => messaging::bind(pre).map(Self::Messaging),
-            World::SpinSqs => spin_sqs::bind(pre).map(Self::SpinSqs),
-        }
+        let export = match world {
+            World::Handler => find_export::<handler::Input<'_>, handler::Output>(&pre, world)?,
+            World::Messaging => find_export::<messaging::Handle, messaging::Output>(&pre, world)?,
+            World::SpinSqs => find_export::<spin_sqs::Input, spin_sqs::Output>(&pre, world)?,
+        };
+        Ok(Self { pre, world, export })
     }
 
-    pub(crate) async fn instantiate(&self, store: &mut Store<Guest>) -> wasmtime::Result<Exports> {
-        match self {
-            Self::Handler(pre) => Ok(Exports::Handler(pre.instantiate_async(store).await?)),
-            Self::Messaging(pre) => Ok(Exports::Messaging(pre.instantiate_async(store).await?)),
-            Self::SpinSqs(pre) => Ok(Exports::SpinSqs(pre.instantiate_async(store).await?)),
-        }
+    /// Creates an instance, and returns the function that takes its messages.
+    pub(crate) async fn instantiate(&self, store: &mut Store<Guest>) -> wasmtime::Result<Func> {
+        let instance = self.pre.instantiate_async(&mut *store).await?;
+        instance.get_func(store, self.export).context("the export is missing")
     }
 
     /// Runs all code that an instance runs before it looks at its first message.
     pub(crate) async fn start(&self, store: &mut Store<Guest>) -> wasmtime::Result<()> {
-        let pre = match self {
-            Self::Handler(pre) => pre.instance_pre(),
-            Self::Messaging(pre) => pre.instance_pre(),
-            Self::SpinSqs(pre) => pre.instance_pre(),
-        };
-        let instance = pre.instantiate_async(&mut *store).await?;
+        let instance = self.pre.instantiate_async(&mut *store).await?;
         let Some(load) = instance.get_func(&mut *store, LOAD_EXPORT) else { return Ok(()) };
 
         let load = load.typed::<(), (Result<(), String>,)>(&*store)?;
         let (result,) = load.call_async(store, ()).await?;
         Ok(result.map_err(HandlerError)?)
     }
-}
 
-impl Exports {
     /// Passes one message to the guest and returns its answer.
     pub(crate) async fn call(
         &self,
+        function: Func,
         store: &mut Store<Guest>,
         invocation: &Invocation,
     ) -> wasmtime::Result<Outcome> {
         store.set_hostcall_fuel(store.data().max_passed_bytes());
-        let answer = match self {
-            Self::Handler(exports) => handler::call(exports, store, invocation).await?,
-            Self::Messaging(exports) => messaging::call(exports, store, invocation).await?,
-            Self::SpinSqs(exports) => spin_sqs::call(exports, store, invocation).await?,
+        let answer = match self.world {
+            World::Handler => handler::call(function, store, invocation).await?,
+            World::Messaging => messaging::call(function, store, invocation).await?,
+            World::SpinSqs => spin_sqs::call(function, store, invocation).await?,
         };
 
         check_result_size(match &answer {

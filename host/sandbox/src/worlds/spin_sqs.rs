@@ -3,13 +3,11 @@
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Outcome, Reason, Rejection};
 use wasmtime::Store;
-use wasmtime::component::InstancePre;
+use wasmtime::component::Func;
 
-use super::compat::{World, check_signature};
 use crate::guest::Guest;
 
 pub(crate) use bindings::fermyon::spin_sqs::sqs_types as types;
-pub(crate) use bindings::{SpinSqs, SpinSqsPre};
 
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
@@ -21,18 +19,12 @@ mod bindings {
     });
 }
 
-impl types::Host for Guest {}
-
-/// Checks the type of the exported function, and attaches the generated bindings.
-pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<SpinSqsPre<Guest>> {
-    type Answer = Result<types::MessageAction, types::Error>;
-    check_signature::<types::Message, Answer>(&pre, World::SpinSqs)?;
-    SpinSqsPre::new(pre)
-}
+pub(super) type Input = types::Message;
+pub(super) type Output = Result<types::MessageAction, types::Error>;
 
 /// Passes one message to the guest and returns its answer, or the text of its error.
 pub(crate) async fn call(
-    exports: &SpinSqs,
+    function: Func,
     store: &mut Store<Guest>,
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
@@ -49,7 +41,8 @@ pub(crate) async fn call(
         body: Some(body.to_owned()),
     };
 
-    let answer = exports.call_handle_queue_message(&mut *store, &message).await?;
+    let function = function.typed::<(Input,), (Output,)>(&*store)?;
+    let (answer,) = function.call_async(store, (message,)).await?;
     Ok(match answer {
         Ok(types::MessageAction::Delete) => Ok(Outcome::Ack),
         Ok(types::MessageAction::Leave) => Ok(Outcome::Defer(None)),
