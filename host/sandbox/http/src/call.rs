@@ -24,7 +24,7 @@ pub(crate) struct Call {
     pub(crate) pending_requests: Semaphore,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) trace: CallTrace,
-    pub(crate) log: Box<dyn RequestLog>,
+    pub(crate) log: Arc<dyn RequestLog>,
     logged_requests: AtomicUsize,
     last_refusal: Mutex<Option<String>>,
 }
@@ -35,7 +35,7 @@ impl Call {
         requests: Arc<OpenRequests>,
         trace: CallTrace,
         deadline: Instant,
-        log: Box<dyn RequestLog>,
+        log: Arc<dyn RequestLog>,
     ) -> Self {
         let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
         Self {

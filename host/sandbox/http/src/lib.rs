@@ -27,6 +27,7 @@
 //! call one [`HttpState`]:
 //!
 //! ```
+//! use std::sync::Arc;
 //! use std::time::{Duration, Instant};
 //!
 //! use pumphouse_http::{CallTrace, FetchRequest, HttpClients, HttpGrant, HttpState, OpenRequests};
@@ -37,7 +38,7 @@
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let trace = CallTrace::default();
 //! let (client, requests) = (client.into(), OpenRequests::default().into());
-//! let call = HttpState::new(client, requests, trace, deadline, ());
+//! let call = HttpState::new(client, requests, trace, deadline, Arc::new(()));
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };

@@ -48,11 +48,11 @@ impl HttpState {
         requests: Arc<OpenRequests>,
         trace: CallTrace,
         deadline: Instant,
-        log: impl RequestLog + 'static,
+        log: Arc<dyn RequestLog>,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(errors::MAX_HEADER_BYTES);
-        let call = Call::new(client, requests, trace, deadline.into(), Box::new(log));
+        let call = Call::new(client, requests, trace, deadline.into(), log);
         Self { ctx, hooks: Hooks { call: Arc::new(call) }, host_calls: 0 }
     }
 

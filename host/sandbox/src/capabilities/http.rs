@@ -1,16 +1,12 @@
 //! Outgoing HTTP: `wasi:http`, and the simpler `fetch`. The crate `pumphouse_http` does the work.
 
-use std::sync::Arc;
-use std::time::Instant;
-
-use pumphouse_contract::ports::Effects;
-use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpState, OpenRequests};
-use wasmtime::component::HasSelf;
+use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpState};
+use wasmtime::component::{HasSelf, ResourceTable};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
 use super::{Capability, Versions, WIT_VERSION};
+use crate::guest::Guest;
 use crate::guest::bindings::pumphouse::handler::http;
-use crate::guest::{Guest, GuestLog, HttpLog};
 
 pub(super) const WASI: Capability = Capability {
     names: &["wasi:http"],
@@ -32,10 +28,8 @@ pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "
 impl WasiHttpView for Guest {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
         self.count_host_call();
-        let http = self.http.get_or_insert_with(|| {
-            http_state(&self.log, &self.effects, &self.requests, self.deadline)
-        });
-        http.view(&mut self.table)
+        let (state, table) = self.http_state();
+        state.view(table)
     }
 }
 
@@ -46,9 +40,7 @@ impl http::Host for Guest {
     ) -> wasmtime::Result<Result<http::Response, String>> {
         let http::Request { method, url, headers, body } = request;
         let max_memory = self.limiter.memory.max_response_bytes();
-        let state = self.http.get_or_insert_with(|| {
-            http_state(&self.log, &self.effects, &self.requests, self.deadline)
-        });
+        let (state, _) = self.http_state();
         let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
         Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
             status,
@@ -58,13 +50,15 @@ impl http::Host for Guest {
     }
 }
 
-fn http_state(
-    log: &Arc<GuestLog>,
-    effects: &Effects,
-    requests: &Arc<OpenRequests>,
-    deadline: Instant,
-) -> Box<HttpState> {
-    let client = log.services.http.clone();
-    let trace = CallTrace::new(&log.context().message, effects.span.clone());
-    Box::new(HttpState::new(client, requests.clone(), trace, deadline, HttpLog(log.clone())))
+impl Guest {
+    /// Creates the state at the call's first request. `wasi:http` borrows the table along with it.
+    fn http_state(&mut self) -> (&mut HttpState, &mut ResourceTable) {
+        let Self { http, table, log, requests, invocation, deadline, .. } = self;
+        let state = http.get_or_insert_with(|| {
+            let client = log.services.http.clone();
+            let trace = CallTrace::new(&invocation.message, invocation.effects.span.clone());
+            Box::new(HttpState::new(client, requests.clone(), trace, *deadline, log.clone()))
+        });
+        (state, table)
+    }
 }

@@ -29,7 +29,7 @@ impl lambda::Host for Guest {
     fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
         let Services { spec, role, .. } = self.services();
         let region = environment::region(spec, role.as_deref()).unwrap_or_default();
-        let call = self.log.context();
+        let call = &self.invocation;
         let record =
             record(&call.message, &call.source, call.count, call.queue_arn.as_deref(), region);
         Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))

@@ -25,7 +25,7 @@ impl publisher::Host for Guest {
         destination: String,
         message: OutgoingMessage,
     ) -> wasmtime::Result<Result<(), String>> {
-        let Some(outbox) = &self.effects.outbox else {
+        let Some(outbox) = &self.invocation.effects.outbox else {
             self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(NOT_GRANTED.to_owned()));
         };

@@ -26,7 +26,7 @@ impl sql::Host for Guest {
         text: String,
         parameters: Vec<sql::Parameter>,
     ) -> wasmtime::Result<Result<sql::QueryResult, sql::QueryError>> {
-        let Some(transaction) = self.effects.transaction.clone() else {
+        let Some(transaction) = self.invocation.effects.transaction.clone() else {
             self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NOT_GRANTED))));
         };
@@ -37,7 +37,7 @@ impl sql::Host for Guest {
             .map(|sql::Parameter { type_oid, value }| Parameter { type_oid, value })
             .collect();
 
-        let parent = self.effects.span.as_ref();
+        let parent = self.invocation.effects.span.as_ref();
         let span = parent.and_then(|parent| parent.start_child(Operation::Statement(&text)));
         let result = transaction.query(Statement { text, parameters }).await;
         if let Some(span) = span {

@@ -8,11 +8,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::Invocation;
 use pumphouse_http::{LoggedRequest, RequestLog};
 
 use super::services::Services;
-use crate::tenant::{LogContext, LogEntry, LogLevel, LogSink, MAX_LINE_BYTES};
+use crate::tenant::{LogEntry, LogLevel, LogSink, MAX_LINE_BYTES};
 use crate::text::escape;
 
 // Limits for the last lines, which become part of a fault.
@@ -32,7 +31,6 @@ pub(crate) struct GuestLog {
 }
 
 struct GuestOutput {
-    context: LogContext,
     last_lines: VecDeque<String>,
     last_lines_bytes: usize,
     /// The unfinished lines of standard output and standard error.
@@ -43,17 +41,13 @@ struct GuestOutput {
 }
 
 impl GuestLog {
-    pub(super) fn new(
-        services: Arc<Services>,
-        invocation: &Invocation,
-        sink: Arc<dyn LogSink>,
-    ) -> Self {
-        Self { services, state: Mutex::new(GuestOutput::new(invocation, sink)) }
+    pub(super) fn new(services: Arc<Services>, sink: Arc<dyn LogSink>) -> Self {
+        Self { services, state: Mutex::new(GuestOutput::new(sink)) }
     }
 
     /// Starts the log of the next call. The instance's streams keep writing to it.
-    pub(super) fn reset(&self, invocation: &Invocation, sink: Arc<dyn LogSink>) {
-        *self.state.lock() = GuestOutput::new(invocation, sink);
+    pub(super) fn reset(&self, sink: Arc<dyn LogSink>) {
+        *self.state.lock() = GuestOutput::new(sink);
     }
 
     /// Handles a line that the guest logs.
@@ -117,10 +111,6 @@ impl GuestLog {
         self.state.lock().written_bytes
     }
 
-    pub(crate) fn context(&self) -> LogContext {
-        self.state.lock().context.clone()
-    }
-
     /// How many bytes of a printed line are kept: enough for the visible part and a whole secret
     /// that starts in it.
     fn line_capacity(&self) -> usize {
@@ -154,30 +144,27 @@ impl GuestLog {
 }
 
 /// Writes a guest's HTTP requests to its log.
-pub(crate) struct HttpLog(pub(crate) Arc<GuestLog>);
-
-impl RequestLog for HttpLog {
+impl RequestLog for GuestLog {
     fn redact(&self, text: &str) -> String {
-        self.0.services.redactor.redact(text).into_owned()
+        self.services.redactor.redact(text).into_owned()
     }
 
     fn log_refusal(&self, explanation: &str) {
-        self.0.warn_missing_grant(explanation);
+        self.warn_missing_grant(explanation);
     }
 
     fn logs_requests(&self) -> bool {
-        self.0.state.lock().sink.logs_requests()
+        self.state.lock().sink.logs_requests()
     }
 
     fn log_request(&self, request: LoggedRequest) {
-        self.0.state.lock().sink.write(LogEntry::Request(request));
+        self.state.lock().sink.write(LogEntry::Request(request));
     }
 }
 
 impl GuestOutput {
-    fn new(invocation: &Invocation, sink: Arc<dyn LogSink>) -> Self {
+    fn new(sink: Arc<dyn LogSink>) -> Self {
         Self {
-            context: LogContext::new(invocation),
             last_lines: VecDeque::new(),
             last_lines_bytes: 0,
             partial_lines: Default::default(),
@@ -208,6 +195,7 @@ mod tests {
     use crate::files::Bundle;
     use crate::settings::HandlerSpec;
     use crate::tenant::{CallLog, TenantRegistry, VersionLog};
+    use pumphouse_contract::ports::Invocation;
     use pumphouse_contract::{Count, Message};
     use pumphouse_http::HttpClients;
 
@@ -225,7 +213,7 @@ mod tests {
         let version = Arc::new(VersionLog::new(spec.clone(), "abc".into(), owner));
         let http = HttpClients::default().create(&spec.name, &Default::default()).unwrap();
         let services = Services::new(spec, "abc".into(), Bundle::empty(), None, http);
-        GuestLog::new(Arc::new(services), &invocation, Arc::new(CallLog::new(version, &invocation)))
+        GuestLog::new(Arc::new(services), Arc::new(CallLog::new(version, &invocation)))
     }
 
     #[test]

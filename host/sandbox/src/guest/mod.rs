@@ -9,7 +9,7 @@ mod services;
 mod state;
 
 pub(crate) use limiter::DeniedGrowth;
-pub(crate) use log::{GuestLog, HttpLog, MAX_TAIL_LINE_BYTES, Stream};
+pub(crate) use log::{GuestLog, MAX_TAIL_LINE_BYTES, Stream};
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
 pub(crate) use services::Services;
 pub(crate) use state::{

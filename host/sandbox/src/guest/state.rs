@@ -67,8 +67,8 @@ pub(crate) struct Guest {
     pub(crate) bytes_read: usize,
     /// The size of the messages and statements that the guest sent in this call.
     pub(crate) bytes_written: usize,
-    /// Empty between calls.
-    pub(crate) effects: Effects,
+    /// The current or the last call. Its effects are empty between calls.
+    pub(crate) invocation: Invocation,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
 }
@@ -93,11 +93,11 @@ impl Guest {
             created: Instant::now(),
             deadline,
             limiter: Limiter::new(services.spec.limits.memory, profile.limits().table_elements),
-            log: Arc::new(GuestLog::new(services, invocation, log)),
+            log: Arc::new(GuestLog::new(services, log)),
             host_calls: 0,
             bytes_read: 0,
             bytes_written: 0,
-            effects: invocation.effects.clone(),
+            invocation: invocation.clone(),
             hold: None,
         }
     }
@@ -113,15 +113,15 @@ impl Guest {
         self.host_calls = 0;
         self.bytes_read = 0;
         self.bytes_written = 0;
-        self.effects = invocation.effects.clone();
+        self.invocation = invocation.clone();
         self.hold = None;
         self.limiter.reset();
-        self.log.reset(invocation, log);
+        self.log.reset(log);
     }
 
     /// Ends the call's requests, although the guest may keep their handles.
     pub(crate) fn end_call(&mut self) {
-        self.effects = Effects::default();
+        self.invocation.effects = Effects::default();
         if self.http.take().is_some() {
             self.requests.count_handles(&mut self.table);
         }
@@ -153,7 +153,8 @@ impl Guest {
 
     /// How much data the guest may pass to the host in one host call.
     pub(crate) fn max_passed_bytes(&self) -> usize {
-        let has_effects = self.effects.outbox.is_some() || self.effects.transaction.is_some();
+        let Effects { outbox, transaction, .. } = &self.invocation.effects;
+        let has_effects = outbox.is_some() || transaction.is_some();
         if has_effects { MAX_EFFECT_BYTES } else { MAX_RESULT_BYTES }
     }
 

@@ -62,42 +62,6 @@ pub enum LogLevel {
     Critical,
 }
 
-/// The message that log lines belong to.
-#[derive(Clone)]
-pub(crate) struct LogContext {
-    subscription: Arc<str>,
-    pub(crate) message: Arc<Message>,
-    pub(crate) source: Arc<str>,
-    pub(crate) count: Count,
-    pub(crate) queue_arn: Option<Arc<str>>,
-    /// The context of the delivery's span, if traces are on.
-    trace: Option<TraceContext>,
-}
-
-impl LogContext {
-    pub(crate) fn new(invocation: &Invocation) -> Self {
-        let Invocation { subscription, source, message, count, queue_arn, effects } =
-            invocation.clone();
-        let trace = effects.span.map(|span| span.context());
-        Self { subscription, message, source, count, queue_arn, trace }
-    }
-
-    /// Creates the span for everything logged about the message.
-    fn span(&self, parent: &Span) -> Span {
-        let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
-        tracing::error_span!(
-            target: TARGET,
-            parent: parent,
-            "process",
-            subscription = &*self.subscription,
-            message_id = escape(&self.message.id, MAX_FIELD_BYTES),
-            delivery = self.count.deliveries(),
-            trace_id = trace.map(|trace| display(trace.trace())),
-            parent_id = trace.map(|trace| display(trace.parent())),
-        )
-    }
-}
-
 /// What the logs of one version's calls share.
 pub(crate) struct VersionLog {
     spec: Arc<HandlerSpec>,
@@ -115,7 +79,11 @@ impl VersionLog {
 /// The log of one call. Entries may come from a worker, so it limits and escapes every text.
 pub(crate) struct CallLog {
     version: Arc<VersionLog>,
-    call: LogContext,
+    subscription: Arc<str>,
+    message: Arc<Message>,
+    count: Count,
+    /// The context of the delivery's span, if traces are on.
+    trace: Option<TraceContext>,
     /// A worker's entries arrive on another task than the caller's.
     caller: Span,
     usage: Mutex<LogUsage>,
@@ -152,7 +120,10 @@ impl CallLog {
     pub(crate) fn new(version: Arc<VersionLog>, invocation: &Invocation) -> Self {
         Self {
             version,
-            call: LogContext::new(invocation),
+            subscription: invocation.subscription.clone(),
+            message: invocation.message.clone(),
+            count: invocation.count,
+            trace: invocation.effects.span.as_ref().map(|span| span.context()),
             caller: Span::current(),
             usage: Mutex::default(),
         }
@@ -169,6 +140,21 @@ impl CallLog {
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
     }
 
+    /// Creates the span for everything logged about the message.
+    fn span(&self) -> Span {
+        let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
+        tracing::error_span!(
+            target: TARGET,
+            parent: &self.caller,
+            "process",
+            subscription = &*self.subscription,
+            message_id = escape(&self.message.id, MAX_FIELD_BYTES),
+            delivery = self.count.deliveries(),
+            trace_id = trace.map(|trace| display(trace.trace())),
+            parent_id = trace.map(|trace| display(trace.parent())),
+        )
+    }
+
     fn write_line(&self, level: LogLevel, context: String, text: String) {
         if level.is_enabled() {
             self.emit(level, &context, &text);
@@ -182,7 +168,7 @@ impl CallLog {
     fn warn_once(&self, problem: String) {
         let mut warnings = self.version.warnings.lock();
         if warnings.len() < MAX_WARNINGS && !warnings.contains(&problem) {
-            let _span = self.call.span(&self.caller).entered();
+            let _span = self.span().entered();
             tracing::warn!(handler = self.version.spec.name, problem, "grant missing");
             warnings.push(problem);
         }
@@ -193,7 +179,7 @@ impl CallLog {
         let texts = [method, host, outcome].map(|text| escape(&text, MAX_FIELD_BYTES));
         if owner.tenant.may_log(Author::Host, texts.iter().map(String::len).sum()) {
             let [method, host, outcome] = texts;
-            let _span = self.call.span(&self.caller).entered();
+            let _span = self.span().entered();
             tracing::debug!(target: HTTP_TARGET, handler = spec.name, method, host, outcome, "outgoing request");
         }
     }
@@ -223,7 +209,7 @@ impl CallLog {
             at: SystemTime::now(),
             level: level.label(),
             version: self.version.digest.clone(),
-            message_id: escape(&self.call.message.id, MAX_KEPT_ID_BYTES),
+            message_id: escape(&self.message.id, MAX_KEPT_ID_BYTES),
             context: String::new(),
             text,
             fault: None,
@@ -238,10 +224,10 @@ impl CallLog {
     fn emit(&self, level: LogLevel, context: &str, text: &str) {
         let handler = &*self.version.spec.name;
         let version = short_digest(&self.version.digest);
-        let message_id = escape(&self.call.message.id, MAX_FIELD_BYTES);
+        let message_id = escape(&self.message.id, MAX_FIELD_BYTES);
         // The log has no level above `ERROR`.
         let critical = (level == LogLevel::Critical).then_some(true);
-        let _span = self.call.span(&self.caller).entered();
+        let _span = self.span().entered();
         macro_rules! line {
             ($severity:ident) => {
                 tracing::event!(

@@ -21,7 +21,7 @@ use log_limiter::LogLimiter;
 use pumphouse_contract::names::tenant_of;
 use usage::UsageRecorder;
 
-pub(crate) use call_log::{CallLog, LogContext, LogSink, MAX_LINE_BYTES, VersionLog};
+pub(crate) use call_log::{CallLog, LogSink, MAX_LINE_BYTES, VersionLog};
 pub use call_log::{LogEntry, LogLevel};
 pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
