@@ -110,8 +110,8 @@ pub use redactor::MIN_SECRET_BYTES;
 pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{
-    CompileMode, CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings,
-    SecretText, TenantLimits, WorkerProgram,
+    CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings, SecretText,
+    TenantLimits, WorkerProgram,
 };
 pub use system::{check_system_limits, raise_open_files};
 pub use tenant::{HandlerLog, LogLine};

@@ -16,8 +16,8 @@ use wasmtime::Engine;
 use crate::cache::{DiskCache, MemoryCache};
 use crate::compile::Compiler;
 use crate::engine::{self, PoolSizes, Profile};
-use crate::errors::{ComponentError, SandboxError};
-use crate::executor::{Code, Executor};
+use crate::errors::SandboxError;
+use crate::executor::{Code, Executor, LoadError};
 use crate::os;
 use crate::pool::Pool;
 use crate::settings::SandboxSettings;
@@ -168,10 +168,10 @@ impl Resources {
     /// Runs work on one of the loading threads.
     pub(crate) async fn run_blocking<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, ComponentError> + Send + 'static,
-    ) -> Result<T, ComponentError> {
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, LoadError> {
         let result = self.guest_runtime.spawn_blocking(work).await;
-        result.map_err(|error| ComponentError::Host(error.to_string()))?
+        result.map_err(|error| LoadError::Host(error.to_string()))
     }
 
     /// Aborts all calls. Does not wait: a guest releases its thread within a tick.

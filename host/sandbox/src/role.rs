@@ -29,14 +29,9 @@ pub const NO_STS: &str = "this build can't assume AWS roles; build it with the f
 /// A role that all versions of one handler share. Dropping it ends the renewals.
 #[derive(Debug)]
 pub(crate) struct AssumedRole {
-    shared: Arc<Shared>,
+    pub(crate) keys: Arc<RoleKeys>,
+    status: watch::Sender<RoleStatus>,
     _renewals: AbortOnDropHandle<()>,
-}
-
-#[derive(Debug, Default)]
-struct Shared {
-    keys: Arc<RoleKeys>,
-    state: watch::Sender<RoleStatus>,
 }
 
 #[derive(Debug, Default)]
@@ -64,34 +59,37 @@ impl AssumedRole {
         sts: Option<Arc<dyn Sts>>,
         runtime: &Handle,
     ) -> Self {
-        let shared = Arc::new(Shared::default());
-        let renewer =
-            Renewer { handler: handler.to_owned(), role: role.clone(), shared: shared.clone() };
-        Self { shared, _renewals: AbortOnDropHandle::new(runtime.spawn(renewer.run(sts))) }
-    }
-
-    pub(crate) fn keys(&self) -> &Arc<RoleKeys> {
-        &self.shared.keys
+        let renewer = Renewer {
+            handler: handler.to_owned(),
+            role: role.clone(),
+            keys: Arc::default(),
+            status: watch::Sender::default(),
+        };
+        Self {
+            keys: renewer.keys.clone(),
+            status: renewer.status.clone(),
+            _renewals: AbortOnDropHandle::new(runtime.spawn(renewer.run(sts))),
+        }
     }
 
     /// Whether there are keys that will last for a call.
     pub(crate) fn is_usable(&self) -> bool {
-        self.shared.state.borrow().is_usable()
+        self.status.borrow().is_usable()
     }
 
     pub(crate) async fn wait_until_usable(&self) {
         if !self.is_usable() {
-            let _ = self.shared.state.subscribe().wait_for(RoleStatus::is_usable).await;
+            let _ = self.status.subscribe().wait_for(RoleStatus::is_usable).await;
         }
     }
 
     pub(crate) async fn wait_for_first_attempt(&self) {
-        let _ = self.shared.state.subscribe().wait_for(RoleStatus::was_tried).await;
+        let _ = self.status.subscribe().wait_for(RoleStatus::was_tried).await;
     }
 
     /// Why the keys are missing, or can't be renewed.
     pub(crate) fn problem(&self) -> Option<String> {
-        let state = self.shared.state.borrow();
+        let state = self.status.borrow();
         let waiting = || "its AWS role has no valid keys yet".to_owned();
         state.error.clone().or_else(|| (!state.is_usable()).then(waiting))
     }
@@ -100,8 +98,9 @@ impl AssumedRole {
 /// The part of a role that its handler's calls use. A worker has a copy.
 #[derive(Debug, Default)]
 pub(crate) struct RoleKeys {
-    endpoint: Arc<AwsEndpoint>,
-    redactor: Arc<ArcSwap<Redactor>>,
+    pub(crate) endpoint: Arc<AwsEndpoint>,
+    /// Masks the current and the previous keys. Its content is replaced with each renewal.
+    pub(crate) redactor: Arc<ArcSwap<Redactor>>,
     region: OnceLock<String>,
     /// The current keys come first.
     recent: watch::Sender<Vec<AwsKeys>>,
@@ -127,15 +126,6 @@ impl RoleKeys {
         self.recent.subscribe()
     }
 
-    pub(crate) fn endpoint(&self) -> &Arc<AwsEndpoint> {
-        &self.endpoint
-    }
-
-    /// Masks the current and the previous keys. Its content is replaced with each renewal.
-    pub(crate) fn redactor(&self) -> Arc<ArcSwap<Redactor>> {
-        self.redactor.clone()
-    }
-
     /// The host's region. `None` before the first keys.
     pub(crate) fn region(&self) -> Option<&str> {
         self.region.get().map(String::as_str)
@@ -157,7 +147,8 @@ impl RoleKeys {
 struct Renewer {
     handler: String,
     role: AwsRole,
-    shared: Arc<Shared>,
+    keys: Arc<RoleKeys>,
+    status: watch::Sender<RoleStatus>,
 }
 
 impl Renewer {
@@ -185,14 +176,14 @@ impl Renewer {
         let lifetime = keys.expires.duration_since(SystemTime::now());
         let lifetime = lifetime.map_err(|_| "the new keys have expired; check the host's clock")?;
 
-        let mut recent = self.shared.keys.recent.borrow().clone();
+        let mut recent = self.keys.recent.borrow().clone();
         recent.insert(0, keys.clone());
         recent.truncate(MAX_REDACTED_KEY_SETS);
-        self.shared.keys.set(recent);
+        self.keys.set(recent);
 
         // For keys of an hour, this leaves five minutes to the calls that have started.
         let usable_until = Some(keys.expires - lifetime / 12);
-        let previous = self.shared.state.send_replace(RoleStatus { usable_until, error: None });
+        let previous = self.status.send_replace(RoleStatus { usable_until, error: None });
         if previous.usable_until.is_none() || previous.error.is_some() {
             tracing::info!(handler = self.handler, role = self.role.arn, "AWS role assumed");
         }
@@ -204,10 +195,10 @@ impl Renewer {
     /// Logs only the first of several failures in a row.
     fn report_failure(&self, error: &TextError) {
         let problem = format!("can't assume {}: {error}", self.role.arn);
-        if self.shared.state.borrow().error.is_none() {
+        if self.status.borrow().error.is_none() {
             tracing::warn!(handler = self.handler, problem, "AWS role not assumed");
         }
-        self.shared.state.send_modify(|state| state.error = Some(problem));
+        self.status.send_modify(|state| state.error = Some(problem));
     }
 }
 

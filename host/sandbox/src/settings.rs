@@ -24,8 +24,10 @@ pub struct SandboxSettings {
     /// them at every start. The host creates a missing folder and makes sure that others can't
     /// write to it.
     pub cache: Option<PathBuf>,
-    /// Where components are compiled.
-    pub compile_mode: CompileMode,
+    /// Compiles each component in a separate process, which has limits and can be killed. With `None`,
+    /// a thread of this process compiles, and a component that overloads the compiler can take the
+    /// process down. Either gets a low priority once the host handles messages.
+    pub compile_worker: Option<CompileWorker>,
     /// Runs each tenant's handlers in a confined process of this program. With `None`, they run in
     /// this process, and only the engine separates them.
     pub workers: Option<WorkerProgram>,
@@ -73,7 +75,7 @@ impl Default for SandboxSettings {
     fn default() -> Self {
         Self {
             cache: None,
-            compile_mode: CompileMode::InProcess,
+            compile_worker: None,
             workers: None,
             max_loaded: 2_048,
             guest_threads: None,
@@ -92,18 +94,6 @@ impl Default for SandboxSettings {
             read_variable: |name| std::env::var(name).ok(),
         }
     }
-}
-
-/// Where components are compiled. This happens two at a time, and at low priority once the host
-/// handles messages.
-#[derive(Debug, Clone, Default)]
-pub enum CompileMode {
-    /// On a thread of this process. A component that overloads the compiler can take the process
-    /// down, so use this only for components you trust.
-    #[default]
-    InProcess,
-    /// Each in a separate process, which has limits and can be killed.
-    Worker(CompileWorker),
 }
 
 /// A program that passes the arguments after `arguments` to [`run_worker`](crate::run_worker). It
@@ -251,7 +241,7 @@ impl fmt::Debug for Grants {
     }
 }
 
-/// A text that neither `Debug` nor `Display` shows.
+/// A text that `Debug` doesn't show, and that has no `Display`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretText(Arc<str>);
 
@@ -274,12 +264,6 @@ impl fmt::Debug for SecretText {
     }
 }
 
-impl fmt::Display for SecretText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[secret]")
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -291,7 +275,7 @@ mod tests {
             secrets: [("token".into(), SecretText::new("s3cr3t-token"))].into(),
             ..Grants::default()
         };
-        let shown = format!("{grants:?} {}", SecretText::new("s3cr3t-token"));
+        let shown = format!("{grants:?} {:?}", SecretText::new("s3cr3t-token"));
         assert!(shown.contains("url") && shown.contains("token"), "{shown}");
         assert!(!shown.contains("hunter2") && !shown.contains("s3cr3t-token"), "{shown}");
     }

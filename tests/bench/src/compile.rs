@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use pumphouse_contract::ports::Version;
-use pumphouse_sandbox::{
-    CompileMode, HandlerSpec, LoadedVersion, Sandbox, SandboxSettings, WorkerProgram,
-};
+use pumphouse_sandbox::{HandlerSpec, LoadedVersion, Sandbox, SandboxSettings, WorkerProgram};
 use tokio::task::JoinSet;
 
 use crate::guests::{self, Guest};
@@ -28,11 +26,11 @@ pub(crate) const WORKER: &str = "worker";
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let runtime = crate::runtime::build()?;
     let mut lines = Vec::new();
-    for (mode, compile_mode) in [
-        ("worker", CompileMode::Worker(WorkerProgram::this_program(WORKER).into())),
-        ("thread", CompileMode::InProcess),
-    ] {
-        let sandbox = Sandbox::new(SandboxSettings { compile_mode, ..SandboxSettings::default() })?;
+    for (mode, compile_worker) in
+        [("worker", Some(WorkerProgram::this_program(WORKER).into())), ("thread", None)]
+    {
+        let sandbox =
+            Sandbox::new(SandboxSettings { compile_worker, ..SandboxSettings::default() })?;
         let measured = measure(sandbox.clone(), options.scaled(ROUNDS));
         let measured = runtime.block_on(async { tokio::spawn(measured).await })??;
         sandbox.shutdown();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
+    CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
@@ -88,7 +88,7 @@ impl Harness {
 pub(crate) fn settings() -> SandboxSettings {
     let worker =
         CompileWorker { max_cpu_time: COMPILE_TIME, ..WorkerProgram::this_program(WORKER).into() };
-    SandboxSettings { compile_mode: CompileMode::Worker(worker), ..environment() }
+    SandboxSettings { compile_worker: Some(worker), ..environment() }
 }
 
 /// The host can assume roles, and has a proxy with one exception.

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 use pumphouse_config::Host;
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxError, SandboxSettings,
+    CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxError, SandboxSettings,
 };
 
 use crate::exit::note;
@@ -79,7 +79,7 @@ pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         // A pool that is too small for the component would hide what the component needs.
         max_memory: max_memory.max(SandboxSettings::default().max_memory),
         workers: (isolation == Isolation::Process).then(host::worker_program),
-        compile_mode: CompileMode::Worker(worker),
+        compile_worker: Some(worker),
         ..SandboxSettings::default()
     }
 }

@@ -12,8 +12,7 @@ use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::with_causes;
 use pumphouse_sandbox::{
-    CompileMode, Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings,
-    WorkerProgram,
+    Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use tokio::time::timeout_at;
 
@@ -37,7 +36,7 @@ pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
         workers: worker.clone().filter(|_| config.host.isolation == Isolation::Process),
-        compile_mode: worker.map_or(CompileMode::InProcess, |it| CompileMode::Worker(it.into())),
+        compile_worker: worker.map(Into::into),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_addresses: config.host.listen_addresses(),
         max_instances: config.host.max_instances,

@@ -9,9 +9,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Handlers;
 use pumphouse_runtime::{Brokers, ComponentWatcher, EmbeddedBroker, Fallback, Host};
-use pumphouse_sandbox::{
-    CompileMode, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
-};
+use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
 use tempfile::TempDir;
 
 use sha2 as _; // for `common`, whose file is in another crate
@@ -259,8 +257,9 @@ async fn replacing_the_file_cancels_its_compilation() {
         path: "/bin/sh".into(),
         arguments: ["-c", "exec sleep 600"].map(Into::into).into(),
     };
-    let compile_mode = CompileMode::Worker(worker.into());
-    let settings = SandboxSettings { max_instances: 8, compile_mode, ..SandboxSettings::default() };
+    let compile_worker = Some(worker.into());
+    let settings =
+        SandboxSettings { max_instances: 8, compile_worker, ..SandboxSettings::default() };
     let (sandbox, path) = (Sandbox::new(settings).unwrap(), common::file(&version(1)));
     let handler = sandbox.create(common::spec("outdated", &path)).unwrap();
     let watcher = ComponentWatcher::start(SCAN_INTERVAL);

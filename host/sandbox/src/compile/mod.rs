@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use crate::cache::{DiskCache, artifact_key};
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::os::lower_thread_priority;
-use crate::settings::{CompileMode, CompileWorker, SandboxSettings};
+use crate::settings::{CompileWorker, SandboxSettings};
 use crate::util::{sha256, spawn_thread};
 use crate::{file, files};
 use queue::{MAX_RUNNING_PER_TENANT, RoundRobin};
@@ -39,7 +39,7 @@ const MAX_JOBS_PER_TENANT: usize = 10_000;
 pub(crate) struct Compiler(Arc<Shared>);
 
 struct Shared {
-    mode: CompileMode,
+    worker: Option<CompileWorker>,
     max_component_bytes: u64,
     cache: Option<Arc<DiskCache>>,
     queue: Mutex<RoundRobin<Job>>,
@@ -76,7 +76,7 @@ impl Compiler {
         cache: Option<Arc<DiskCache>>,
     ) -> Result<Self, SandboxError> {
         let shared = Arc::new(Shared {
-            mode: settings.compile_mode.clone(),
+            worker: settings.compile_worker.clone(),
             max_component_bytes: settings.max_component_bytes,
             cache,
             queue: Mutex::new(RoundRobin::new(MAX_JOBS_PER_TENANT)),
@@ -157,7 +157,7 @@ impl Drop for Compiler {
 impl Shared {
     async fn run(&self) {
         // A worker sets its own priority.
-        if matches!(self.mode, CompileMode::InProcess) {
+        if self.worker.is_none() {
             lower_thread_priority();
         }
 
@@ -192,9 +192,9 @@ impl Shared {
             return Err(ComponentError::FileChanged);
         }
 
-        let artifact = match &self.mode {
-            CompileMode::InProcess => self.compile_in_process(component)?,
-            CompileMode::Worker(worker) => self.compile_in_worker(worker, job, component).await?,
+        let artifact = match &self.worker {
+            None => self.compile_in_process(component)?,
+            Some(worker) => self.compile_in_worker(worker, job, component).await?,
         };
         let is_cached = self.cache.as_ref().is_some_and(|cache| cache.insert(&job.key, &artifact));
         Ok(CompileOutput { artifact: Some(artifact), is_cached })

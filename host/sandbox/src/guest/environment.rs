@@ -23,7 +23,7 @@ pub(crate) fn variables<'a>(
 ) -> Vec<(&'a str, &'a str)> {
     let mut by_name = granted(spec);
     if let Some(role) = role {
-        by_name.extend(role.endpoint().variables());
+        by_name.extend(role.endpoint.variables());
         if let Some(region) = region(spec, Some(role)) {
             for name in REGION_VARIABLES {
                 by_name.entry(name).or_insert(region);

@@ -29,8 +29,9 @@ impl Services {
         role: Option<Arc<RoleKeys>>,
         http: HttpClient,
     ) -> Self {
-        let http = Arc::new(http.with_aws(role.as_ref().map(|role| role.endpoint().clone())));
-        let redactor = Redactor::from_grants(&spec.grants, role.as_deref().map(RoleKeys::redactor));
+        let http = Arc::new(http.with_aws(role.as_ref().map(|role| role.endpoint.clone())));
+        let role_redactor = role.as_ref().map(|role| role.redactor.clone());
+        let redactor = Redactor::from_grants(&spec.grants, role_redactor);
         if !redactor.too_short.is_empty() {
             tracing::warn!(
                 handler = spec.name,

@@ -60,9 +60,13 @@ impl HandlerContext {
 }
 
 /// What a version keeps of its file.
-pub(super) struct Parts {
+#[derive(Clone)]
+pub(super) struct ComponentFile {
+    /// Read again if neither cache has the component.
     pub(super) path: Arc<Path>,
+    /// The digest of the whole file.
     pub(super) digest: Arc<str>,
+    /// The digest without the bundled files. Versions with the same code share an artifact.
     pub(super) code_digest: Arc<str>,
     pub(super) bundle: Arc<Bundle>,
 }
@@ -70,13 +74,7 @@ pub(super) struct Parts {
 /// Loads a version's component when it is needed.
 pub(super) struct LazyComponent {
     pub(super) handler: Arc<HandlerContext>,
-    /// Read again if neither cache has the component.
-    pub(super) path: Arc<Path>,
-    /// The digest of the whole file.
-    pub(super) digest: Arc<str>,
-    /// The digest without the bundled files. Versions with the same code share an artifact.
-    code_digest: Arc<str>,
-    pub(super) bundle: Arc<Bundle>,
+    pub(super) file: ComponentFile,
     /// The artifact's key in the disk cache.
     pub(super) key: Arc<str>,
     pub(super) pool: Arc<Pool>,
@@ -88,30 +86,21 @@ pub(super) struct LazyComponent {
 }
 
 impl LazyComponent {
-    pub(super) fn new(handler: &Arc<HandlerContext>, parts: Parts, pool: Arc<Pool>) -> Arc<Self> {
-        let Parts { path, digest, code_digest, bundle } = parts;
-        let key = artifact_key(&handler.owner.tenant.name, &code_digest);
+    pub(super) fn new(
+        handler: &Arc<HandlerContext>,
+        file: ComponentFile,
+        pool: Arc<Pool>,
+    ) -> Arc<Self> {
+        let key = artifact_key(&handler.owner.tenant.name, &file.code_digest);
         Arc::new(Self {
             handler: handler.clone(),
-            path,
-            digest,
-            code_digest,
-            bundle,
+            file,
             pool,
             entry: CacheEntry::empty(),
             last_failure: Arc::default(),
             _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(&key)),
             key,
         })
-    }
-
-    pub(super) fn parts(&self) -> Parts {
-        Parts {
-            path: self.path.clone(),
-            digest: self.digest.clone(),
-            code_digest: self.code_digest.clone(),
-            bundle: self.bundle.clone(),
-        }
     }
 
     /// Returns the component, and loads it first if necessary. Concurrent callers wait for the same
@@ -141,8 +130,8 @@ impl LazyComponent {
 
         let this = self.clone();
         let task = self.handler.resources.guest_runtime.spawn(async move {
-            let (handler, path) = (&this.handler.spec.name, &*this.path);
-            let version = short_digest(&this.digest);
+            let (handler, path) = (&this.handler.spec.name, &*this.file.path);
+            let version = short_digest(&this.file.digest);
             let result = this.load().await.map_err(|error| TextError::new(error.with_path(path)));
             match &result {
                 Ok(_) => tracing::debug!(handler, version, "component loaded"),
@@ -171,7 +160,7 @@ impl LazyComponent {
         self: &Arc<Self>,
     ) -> Result<Option<Arc<LoadedComponent>>, ComponentError> {
         let this = self.clone();
-        match self.handler.resources.run_blocking(move || Ok(this.open_cached())).await? {
+        match self.handler.resources.run_blocking(move || this.open_cached()).await? {
             Some(artifact) => self.load_cached(artifact).await,
             None => Ok(None),
         }
@@ -199,22 +188,22 @@ impl LazyComponent {
     /// Compiles the component and loads it.
     pub(super) async fn compile(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
+        let ComponentFile { path, digest, code_digest, bundle } = &self.file;
         let tenant = &owner.tenant.name;
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key);
         let series = self.handler.series();
-        let mut compiling =
-            pin!(resources.compiler.compile(tenant, &series, &self.path, &self.code_digest));
+        let mut compiling = pin!(resources.compiler.compile(tenant, &series, path, code_digest));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,
             Err(_) => {
-                let size = Fingerprint::read(&self.path).size;
-                let code_size = size.saturating_sub(self.bundle.archive_bytes);
+                let size = Fingerprint::read(path).size;
+                let code_size = size.saturating_sub(bundle.archive_bytes);
                 let seconds = code_size.div_ceil(COMPILED_BYTES_PER_SECOND);
                 tracing::info!(
                     handler = spec.name,
-                    version = short_digest(&self.digest),
+                    version = short_digest(digest),
                     estimate = format!("up to {}s if a processor is free", seconds.max(2)),
                     "compiling"
                 );
@@ -245,14 +234,14 @@ impl LazyComponent {
         match &resources.runner {
             Runner::Local(executor) => {
                 let executor = executor.clone();
-                let code = self.run_blocking(move || executor.load(artifact, profile, max_memory));
-                Ok(LoadedCode::Local(code.await?.into()))
+                let load = move || executor.load(artifact, profile, max_memory);
+                Ok(LoadedCode::Local(resources.run_blocking(load).await??.into()))
             }
             Runner::Workers(supervisor) => {
                 let workers = supervisor.tenant(&owner.tenant);
-                let code = self
-                    .run_blocking(move || RemoteCode::new(workers, artifact, profile, max_memory));
-                Ok(LoadedCode::Remote(code.await?.load_in_worker().await?))
+                let create = move || RemoteCode::new(workers, artifact, profile, max_memory);
+                let code = resources.run_blocking(create).await??;
+                Ok(LoadedCode::Remote(code.load_in_worker().await?))
             }
         }
     }
@@ -263,9 +252,8 @@ impl LazyComponent {
         let code = match &previous.code {
             LoadedCode::Local(code) => {
                 let code = code.clone();
-                LoadedCode::Local(
-                    self.run_blocking(move || code.with_memory_limit(max_memory)).await?.into(),
-                )
+                let link = move || code.with_memory_limit(max_memory);
+                LoadedCode::Local(self.handler.resources.run_blocking(link).await??.into())
             }
             LoadedCode::Remote(code) => {
                 LoadedCode::Remote(code.with_memory_limit(max_memory).load_in_worker().await?)
@@ -279,14 +267,6 @@ impl LazyComponent {
         let loaded = Arc::new(LoadedComponent { code, is_cached });
         self.handler.resources.memory_cache.insert(&self.entry, loaded.clone(), is_cached);
         loaded
-    }
-
-    async fn run_blocking<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
-    ) -> Result<T, LoadError> {
-        let result = self.handler.resources.guest_runtime.spawn_blocking(work).await;
-        result.map_err(|error| LoadError::Host(error.to_string()))?
     }
 }
 

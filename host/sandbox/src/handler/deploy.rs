@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use super::component::{HandlerContext, LazyComponent, Parts};
+use super::component::{ComponentFile, HandlerContext, LazyComponent};
 use super::version::LoadedVersion;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
@@ -52,9 +52,9 @@ pub(super) async fn from_file(
 
     let record = move || {
         record_compatibility(&component, &loaded);
-        Ok(component)
+        component
     };
-    handler.resources.run_blocking(record).await
+    Ok(handler.resources.run_blocking(record).await?)
 }
 
 /// Shows a compilation in the handler's status until it is dropped.
@@ -62,14 +62,14 @@ struct CompilingGuard<'a>(&'a LazyComponent);
 
 impl<'a> CompilingGuard<'a> {
     fn new(component: &'a LazyComponent) -> Self {
-        *component.handler.compiling.lock() = Some(component.digest.to_string());
+        *component.handler.compiling.lock() = Some(component.file.digest.to_string());
         Self(component)
     }
 }
 
 impl Drop for CompilingGuard<'_> {
     fn drop(&mut self) {
-        self.0.handler.compiling.lock().take_if(|digest| **digest == *self.0.digest);
+        self.0.handler.compiling.lock().take_if(|digest| **digest == *self.0.file.digest);
     }
 }
 
@@ -81,7 +81,7 @@ pub(super) async fn from_previous(
     let previous = previous.component();
     compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
-    let component = LazyComponent::new(handler, previous.parts(), previous.pool.clone());
+    let component = LazyComponent::new(handler, previous.file.clone(), previous.pool.clone());
     component.inherit(&loaded).await?;
     Ok(component)
 }
@@ -111,7 +111,7 @@ async fn read_in_turn<T: Send + 'static>(
         let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
         if is_large { run_at_low_priority(|| work(&path)) } else { work(&path) }
     };
-    handler.resources.run_blocking(read).await
+    handler.resources.run_blocking(read).await?
 }
 
 /// Reads a file, and looks for its component in the disk cache. Blocks.
@@ -135,8 +135,8 @@ fn inspect(
         }
         None => (digest.clone(), Bundle::empty()),
     };
-    let parts = Parts { path: path.into(), digest, code_digest, bundle };
-    let component = LazyComponent::new(handler, parts, pool);
+    let file = ComponentFile { path: path.into(), digest, code_digest, bundle };
+    let component = LazyComponent::new(handler, file, pool);
 
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the
     // file may have changed by the time of that call.

@@ -1,11 +1,11 @@
 //! A handler: the version in use, and the steps to the next one.
 
 mod call;
-mod canary;
 mod component;
 mod deploy;
 mod version;
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,6 @@ use crate::errors::ComponentError;
 use crate::resources::{Resources, Runner};
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
-use canary::CanarySlot;
 use component::{HandlerContext, LazyComponent};
 use pumphouse_contract::{TextError, text_error};
 use version::NoVersion;
@@ -36,25 +35,32 @@ const BLOCKED_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for
 /// calls.
-#[derive(Debug)]
 pub struct LoadedHandler {
     context: Arc<HandlerContext>,
     /// `None` until there is a usable component.
     current: ArcSwapOption<LoadedVersion>,
-    canary: CanarySlot,
+    /// A second version, which gets a share of the messages.
+    canary: ArcSwapOption<RunningCanary>,
     is_unloaded: AtomicBool,
     /// Why the wanted version isn't in use.
     problem: Mutex<Option<String>>,
-    /// Also locked while `current` changes, so that no version misses new grants.
+    /// Also locked while `current` or `canary` changes, so that no version misses new grants.
     grants: Mutex<GrantsState>,
 }
 
-#[derive(Debug)]
+impl fmt::Debug for LoadedHandler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LoadedHandler").field(&self.name()).finish()
+    }
+}
+
 struct GrantsState {
     /// The handler's settings, with the latest values of its secrets.
     spec: Arc<HandlerSpec>,
     /// Why these values may be missing or out of date.
     problem: Option<String>,
+    /// The canary's component, which needs a new version whenever the values change.
+    canary: Option<Arc<LazyComponent>>,
 }
 
 impl GrantsState {
@@ -81,7 +87,7 @@ impl LoadedHandler {
         });
         let spec = Arc::new(spec);
         Ok(Arc::new(Self {
-            grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None }),
+            grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None, canary: None }),
             context: Arc::new(HandlerContext {
                 resources,
                 spec,
@@ -91,7 +97,7 @@ impl LoadedHandler {
                 compiling: Mutex::default(),
             }),
             current: ArcSwapOption::empty(),
-            canary: CanarySlot::default(),
+            canary: ArcSwapOption::empty(),
             is_unloaded: AtomicBool::new(false),
             problem: Mutex::default(),
         }))
@@ -142,7 +148,8 @@ impl LoadedHandler {
         }
 
         let spec = self.grants.lock().spec.clone();
-        LoadedVersion::new(version.0.clone(), &spec)?.check_start().await?;
+        let trial = LoadedVersion::new(version.0.clone(), &spec)?;
+        call::check_start(trial.context.clone()).await?;
         Ok(version)
     }
 
@@ -199,14 +206,18 @@ impl LoadedHandler {
         recorder: Arc<CanaryRecorder>,
     ) -> Result<(), ComponentError> {
         let component = self.own_component(version)?;
-        let grants = self.grants.lock();
-        self.canary.set(component, &grants.spec, percent, recorder)
+        let mut grants = self.grants.lock();
+        let version = LoadedVersion::new(component.clone(), &grants.spec)?;
+        self.canary.store(Some(Arc::new(RunningCanary { version, percent, recorder })));
+        grants.canary = Some(component);
+        Ok(())
     }
 
     /// Gives all later messages to the current version. Running calls finish.
     pub fn stop_canary(&self) {
-        let _grants = self.grants.lock();
-        self.canary.clear();
+        let mut grants = self.grants.lock();
+        self.canary.store(None);
+        grants.canary = None;
     }
 
     /// The component of a version, if this handler has prepared it.
@@ -301,9 +312,13 @@ impl LoadedHandler {
                 .map_err(|error| text_error!("with its new secrets, the component {error}"))?;
             self.current.store(Some(version));
         }
-        self.canary
-            .set_spec(&spec)
-            .map_err(|error| text_error!("with its new secrets, the canary {error}"))?;
+        if let Some((component, old)) = state.canary.clone().zip(self.canary()) {
+            let version = LoadedVersion::new(component, &spec)
+                .map_err(|error| text_error!("with its new secrets, the canary {error}"))?;
+            let canary =
+                RunningCanary { version, percent: old.percent, recorder: old.recorder.clone() };
+            self.canary.store(Some(Arc::new(canary)));
+        }
 
         state.spec = spec;
         tracing::info!(handler = self.name(), "secrets and settings updated");
@@ -413,7 +428,7 @@ impl Handler for LoadedHandler {
     }
 
     fn canary(&self) -> Option<Arc<RunningCanary>> {
-        self.canary.get()
+        self.canary.load_full()
     }
 
     fn max_calls(&self) -> Option<usize> {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::ports::{self, BoxFuture, Invocation, Version};
 use pumphouse_contract::{CallReport, Fault, FaultKind};
 
-use super::call::{Call, VersionContext, check_start};
+use super::call::{Call, VersionContext};
 use super::component::{HandlerContext, LazyComponent};
 use crate::errors::ComponentError;
 use crate::guest::Services;
@@ -26,7 +26,7 @@ impl PreparedVersion {
     /// SHA-256 of the component's file, in hexadecimal.
     #[must_use]
     pub fn digest(&self) -> &str {
-        &self.0.digest
+        &self.0.file.digest
     }
 }
 
@@ -38,7 +38,7 @@ impl fmt::Debug for PreparedVersion {
 
 /// A version that runs in the sandbox.
 pub struct LoadedVersion {
-    context: Arc<VersionContext>,
+    pub(super) context: Arc<VersionContext>,
     logged_faults: Mutex<BTreeSet<FaultKind>>,
 }
 
@@ -54,13 +54,13 @@ impl LoadedVersion {
         spec: &Arc<HandlerSpec>,
     ) -> Result<Arc<Self>, ComponentError> {
         let HandlerContext { resources, owner, role, .. } = &*component.handler;
-        let digest = component.digest.clone();
-        let bundle = component.bundle.clone();
+        let digest = component.file.digest.clone();
+        let bundle = component.file.bundle.clone();
         let http = resources
             .http_clients
             .create(&spec.name, &spec.grants.http.clone().unwrap_or_default());
         let http = http.map_err(|error| ComponentError::Host(error.into()))?;
-        let keys = role.as_ref().map(|role| role.keys().clone());
+        let keys = role.as_ref().map(|role| role.keys.clone());
 
         let context = Arc::new(VersionContext {
             instances: WarmPool::new(component.pool.clone(), owner.clone(), spec.instances),
@@ -74,11 +74,6 @@ impl LoadedVersion {
 
     pub(super) fn component(&self) -> &Arc<LazyComponent> {
         &self.context.component
-    }
-
-    /// Starts one instance, and drops it.
-    pub(super) async fn check_start(&self) -> Result<(), ComponentError> {
-        check_start(self.context.clone()).await
     }
 
     /// Calls the handler on the caller's own task, instead of moving the call to the guests'

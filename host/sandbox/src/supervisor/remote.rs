@@ -229,8 +229,7 @@ impl RemoteCode {
             .as_ref()
             .map(|role| {
                 let mut keys = role.subscribe();
-                let current =
-                    (role.endpoint().token().to_owned(), keys.borrow_and_update().clone());
+                let current = (role.endpoint.token().to_owned(), keys.borrow_and_update().clone());
                 let updates = launcher.runtime.spawn(forward_keys(worker.clone(), id, keys));
                 (current, AbortOnDropHandle::new(updates))
             })

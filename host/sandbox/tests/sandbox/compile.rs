@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, HandlerSpec,
-    LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
+    CompileWorker, CompilerFailure, ComponentError, DeployError, HandlerSpec, LoadedHandler,
+    Sandbox, SandboxSettings, WorkerProgram,
 };
 use rustix::process::{Pid, getpriority_process};
 use tempfile::{TempDir, TempPath};
@@ -35,9 +35,9 @@ fn shell(line: &str) -> CompileWorker {
 
 /// Creates a sandbox without a cache, so that it compiles every component.
 fn sandbox(worker: CompileWorker) -> Sandbox {
-    let compile_mode = CompileMode::Worker(worker);
+    let compile_worker = Some(worker);
     let settings =
-        SandboxSettings { max_instances: 8, cache: None, compile_mode, ..common::settings() };
+        SandboxSettings { max_instances: 8, cache: None, compile_worker, ..common::settings() };
     Sandbox::new(settings).unwrap()
 }
 
@@ -228,7 +228,7 @@ impl Paused {
         let settings = SandboxSettings {
             max_instances: 8,
             cache: Some(dir.path().join("cache")),
-            compile_mode: CompileMode::Worker(shell(&line)),
+            compile_worker: Some(shell(&line)),
             ..common::settings()
         };
         Self { sandbox: Sandbox::new(settings).unwrap(), dir }
@@ -362,13 +362,12 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
 async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() {
     let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
     let [path, input, cache] = ["handler.wasm", "input", "cache"].map(|name| dir.path().join(name));
-    let compile_mode = CompileMode::Worker(shell(&format!(
-        r#"cat > {input:?}; exec {program:?} "$@" < {input:?}"#
-    )));
+    let compile_worker =
+        Some(shell(&format!(r#"cat > {input:?}; exec {program:?} "$@" < {input:?}"#)));
     let settings = SandboxSettings {
         max_instances: 8,
         cache: Some(cache),
-        compile_mode,
+        compile_worker,
         ..common::settings()
     };
     let sandbox = Sandbox::new(settings).unwrap();

@@ -9,8 +9,8 @@ use pumphouse_contract::isolation::WorkerFailure::{Cpu, Deadline, Unresponsive};
 use pumphouse_contract::ports::{Handler as _, Invocation};
 use pumphouse_contract::{CallReport, Outcome, TenantStatus};
 use pumphouse_sandbox::{
-    CompileMode, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler, Sandbox,
-    SandboxSettings, WorkerProgram,
+    Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler, Sandbox, SandboxSettings,
+    WorkerProgram,
 };
 use tokio::time::{sleep, timeout};
 
@@ -35,7 +35,7 @@ pub(super) fn settings(refused_calls: &[i64]) -> SandboxSettings {
     workers.arguments.push(serde_json::to_string(refused_calls).unwrap().into());
     SandboxSettings {
         workers: Some(workers),
-        compile_mode: CompileMode::Worker(WorkerProgram::this_program(compiler::ARGUMENT).into()),
+        compile_worker: Some(WorkerProgram::this_program(compiler::ARGUMENT).into()),
         guest_threads: Some(2),
         max_instances: 32,
         max_heavy_instances: 32,
