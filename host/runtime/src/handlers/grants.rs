@@ -124,5 +124,5 @@ pub fn resolve_secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<St
 
 /// `None` if no host is allowed.
 pub fn allow_http(rules: &[HttpRule]) -> Option<HttpGrant> {
-    (!rules.is_empty()).then(|| HttpGrant { rules: rules.to_vec(), ..HttpGrant::default() })
+    (!rules.is_empty()).then(|| HttpGrant { rules: rules.to_vec() })
 }

@@ -4,14 +4,12 @@
 use std::fmt;
 
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
-use http_body_util::{BodyExt as _, Full};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::AwsKeys;
 use serde_json::json;
-use wasmtime_wasi_http::{Error, WasiBody};
 
 use crate::grant::HttpScheme;
 use crate::target::Target;
@@ -72,7 +70,7 @@ impl AwsEndpoint {
         &self,
         target: &Target,
         request: &Request<B>,
-    ) -> Option<Response<WasiBody>> {
+    ) -> Option<Response<Bytes>> {
         let is_endpoint =
             target.host == HOST && (target.scheme, target.port) == (HttpScheme::Http, 80);
         let has_token = || request.headers().get(AUTHORIZATION).is_some_and(|it| *it == self.token);
@@ -87,11 +85,9 @@ impl AwsEndpoint {
                 r#"{"message":"the role has no keys yet"}"#.into(),
             ),
         };
-        let length = body.len();
-        let mut response = Response::new(Full::new(body).map_err(Error::from).boxed_unsync());
+        let mut response = Response::new(body);
         *response.status_mut() = status;
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        response.headers_mut().insert(CONTENT_LENGTH, length.into());
         Some(response)
     }
 }

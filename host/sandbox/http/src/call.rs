@@ -15,6 +15,9 @@ use crate::traffic::Traffic;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
+/// Maximum number of requests of one call that are sent or wait for their response's headers.
+/// Further requests wait.
+const MAX_PENDING_REQUESTS: usize = 16;
 
 pub(crate) struct Call {
     pub(crate) client: Arc<HttpClient>,
@@ -37,12 +40,11 @@ impl Call {
         deadline: Instant,
         log: Arc<dyn RequestLog>,
     ) -> Self {
-        let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
         Self {
             client,
             requests,
             deadline,
-            pending_requests: Semaphore::new(max_requests),
+            pending_requests: Semaphore::new(MAX_PENDING_REQUESTS),
             traffic: Arc::default(),
             trace,
             log,

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::aws::AwsEndpoint;
 use crate::connect::Connector;
 use crate::dialer::{Cause, DialError, Dialer, Socket, SocketRequest};
-use crate::dns::Resolvers;
+use crate::dns::{self, Resolver};
 use crate::errors::{Failure, Refusal, shorten_names};
 use crate::grant::{HttpGrant, HttpScheme};
 use crate::limit::{Limit, Limits, Permit};
@@ -52,7 +52,7 @@ pub struct HttpSettings {
 pub struct HttpClients {
     ca_files: Vec<PathBuf>,
     mock: Option<Arc<dyn HttpMock>>,
-    resolvers: Resolvers,
+    lookup_limits: Limits,
     proxies: Arc<Proxies>,
     reserved: Arc<ReservedServers>,
     active_limits: Limits,
@@ -94,7 +94,7 @@ impl HttpClients {
         Self {
             ca_files: settings.ca_files,
             mock: settings.mock,
-            resolvers: Resolvers::default(),
+            lookup_limits: dns::limits(),
             proxies: Arc::new(Proxies::from_variables(&variable)),
             reserved: Arc::new(ReservedServers::new(settings.admin_addresses.clone(), &variable)),
             active_limits: limits(),
@@ -113,7 +113,7 @@ impl HttpClients {
         let needs_tls =
             self.mock.is_none() && grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
         let connector = Connector {
-            resolver: self.resolvers.for_tenant(tenant),
+            resolver: Resolver(self.lookup_limits.for_tenant(tenant)),
             reserved: self.reserved.clone(),
             proxies: self.proxies.clone(),
             tls: needs_tls.then(|| self.new_tls_config()).transpose()?,

@@ -22,23 +22,12 @@ const STACK: usize = 256 * 1024;
 /// Limits concurrent lookups. The system's resolver can't be interrupted, so each lookup has a
 /// separate thread and counts until it has really ended. The limit for each tenant keeps slow names
 /// of one tenant from blocking others.
-#[derive(Debug)]
-pub(crate) struct Resolvers(Limits);
-
-impl Default for Resolvers {
-    fn default() -> Self {
-        Self(Limits::new(MAX_LOOKUPS, MAX_LOOKUPS_PER_TENANT))
-    }
-}
-
-impl Resolvers {
-    pub(crate) fn for_tenant(&self, tenant: &str) -> Resolver {
-        Resolver(self.0.for_tenant(tenant))
-    }
+pub(crate) fn limits() -> Limits {
+    Limits::new(MAX_LOOKUPS, MAX_LOOKUPS_PER_TENANT)
 }
 
 #[derive(Debug)]
-pub(crate) struct Resolver(Limit);
+pub(crate) struct Resolver(pub(crate) Limit);
 
 impl Resolver {
     /// Returns the addresses of a host, at least one. An address is returned unchanged. Has no
@@ -82,7 +71,7 @@ mod tests {
 
     #[tokio::test]
     async fn names_are_resolved_and_addresses_are_returned_unchanged() {
-        let resolver = Resolvers::default().for_tenant("acme");
+        let resolver = Resolver(limits().for_tenant("acme"));
         let local = resolver.resolve("localhost").await.unwrap();
         assert!(local.iter().all(IpAddr::is_loopback) && !local.is_empty(), "{local:?}");
         let literal = resolver.resolve("2001:db8::1").await.unwrap();

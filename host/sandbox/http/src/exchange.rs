@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use http::header::{EXPECT, HOST, HeaderMap, HeaderValue};
+use bytes::Bytes;
+use http::header::{CONTENT_LENGTH, EXPECT, HOST, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http::uri::PathAndQuery;
 use http::{Method, Request, Response, Uri};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -100,7 +101,7 @@ impl Exchange<'_> {
     ) -> Result<(Response<WasiBody>, Driver), Failure> {
         let Self { call, target, .. } = self;
         if let Some(keys) = call.client.aws.as_ref().and_then(|aws| aws.answer(target, &request)) {
-            return Ok((keys, Box::new(ready(Ok(())))));
+            return Ok(without_connection(keys));
         }
 
         let rule = target.find_rule(&call.client.grant, request.method().as_str());
@@ -114,14 +115,14 @@ impl Exchange<'_> {
         let body =
             RequestBody::read(&head.method, &mut head.headers, &mut source, &call.traffic).await?;
         if let Some(response) = receipt_handles::answer(&head.headers, body.start()) {
-            return Ok((response, Box::new(ready(Ok(())))));
+            return Ok(without_connection(response));
         }
         if let Some(mock) = &call.client.mock {
             call.client.connector.check_url(target, rule)?;
             self.add_trace(&mut head.headers);
             // Boxed so that it doesn't enlarge every request's future.
             let response = Box::pin(mock::send(&**mock, head, body)).await?;
-            return Ok((response, Box::new(ready(Ok(())))));
+            return Ok(without_connection(response));
         }
         self.prepare(&mut head)?;
 
@@ -238,6 +239,14 @@ impl Exchange<'_> {
             self.options.connect_timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         end.map_or(self.call.deadline, |end| end.min(self.call.deadline))
     }
+}
+
+/// Completes a response that the host gives itself.
+fn without_connection(mut response: Response<Bytes>) -> (Response<WasiBody>, Driver) {
+    let length = response.body().len();
+    response.headers_mut().entry(CONTENT_LENGTH).or_insert(length.into());
+    let response = response.map(|body| Full::new(body).map_err(Error::from).boxed_unsync());
+    (response, Box::new(ready(Ok(()))))
 }
 
 /// Returns a token that is cancelled when the server has sent too many 1xx responses.

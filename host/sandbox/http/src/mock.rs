@@ -3,11 +3,10 @@
 use std::fmt;
 
 use bytes::Bytes;
-use http::header::CONTENT_LENGTH;
 use http::request::Parts;
 use http::{Request, Response};
-use http_body_util::{BodyExt as _, Full};
-use wasmtime_wasi_http::{Error, WasiBody};
+use http_body_util::BodyExt as _;
+use wasmtime_wasi_http::Error;
 
 use crate::request_body::RequestBody;
 
@@ -28,7 +27,7 @@ pub(crate) async fn send(
     mock: &dyn HttpMock,
     head: Parts,
     mut body: RequestBody,
-) -> Result<Response<WasiBody>, Error> {
+) -> Result<Response<Bytes>, Error> {
     let mut bytes = Vec::new();
     while let Some(frame) = body.frame().await {
         bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
@@ -38,10 +37,5 @@ pub(crate) async fn send(
     }
 
     let response = mock.answer(&Request::from_parts(head, bytes.into()));
-    let mut response =
-        response.ok_or_else(|| Error::InternalError(Some("no response is prepared".into())))?;
-
-    let length = response.body().len();
-    response.headers_mut().entry(CONTENT_LENGTH).or_insert(length.into());
-    Ok(response.map(|body| Full::new(body).map_err(Error::from).boxed_unsync()))
+    response.ok_or_else(|| Error::InternalError(Some("no response is prepared".into())))
 }

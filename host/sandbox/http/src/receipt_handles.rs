@@ -3,12 +3,11 @@
 //! Such a request succeeds and has no effect, because only the call's outcome settles a message. A
 //! request that this module doesn't recognize is safe too: SQS refuses the host's receipt handles.
 
+use bytes::Bytes;
 use http::Response;
-use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue};
-use http_body_util::{BodyExt as _, Full};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use pumphouse_contract::lambda::RECEIPT_HANDLE_PREFIX;
 use serde_json::{Value, json};
-use wasmtime_wasi_http::{Error, WasiBody};
 
 /// Each also exists with the suffix `Batch`.
 const ACTIONS: [&str; 2] = ["DeleteMessage", "ChangeMessageVisibility"];
@@ -17,7 +16,7 @@ const ACTIONS: [&str; 2] = ["DeleteMessage", "ChangeMessageVisibility"];
 const MAX_BODY_BYTES: usize = 16 * 1024;
 
 /// Returns `None` unless this is a request to SQS whose receipt handles are all from the host.
-pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<Response<WasiBody>> {
+pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<Response<Bytes>> {
     if body.len() > MAX_BODY_BYTES {
         return None;
     }
@@ -31,10 +30,8 @@ pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<Response<WasiBo
         return None;
     };
 
-    let length = text.len();
-    let mut response = Response::new(Full::new(text.into()).map_err(Error::from).boxed_unsync());
+    let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    response.headers_mut().insert(CONTENT_LENGTH, length.into());
     Some(response)
 }
 

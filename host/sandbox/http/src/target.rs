@@ -95,7 +95,7 @@ mod tests {
             methods: methods.iter().map(|method| (*method).to_owned()).collect(),
             private: false,
         };
-        HttpGrant { rules: rules.iter().map(rule).collect(), ..HttpGrant::default() }
+        HttpGrant { rules: rules.iter().map(rule).collect() }
     }
 
     #[test]

@@ -33,7 +33,7 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 
 use crate::database::PostgresDatabase;
-use crate::pool::{Pool, RunawayStatements};
+use crate::pool::{Pool, Shared};
 use crate::roles::Roles;
 
 /// Terminating a backend takes just over a second. A supervisor kills the host ten seconds after
@@ -46,36 +46,27 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// reach the store are refused. So is its server, unless the grant allows it.
 #[must_use]
 pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
-    Arc::new(PostgresDatabases {
-        roles: Arc::new(Roles::new(store_url)),
+    let shared = Shared {
+        roles: Roles::new(store_url),
         in_use: TaskTracker::new(),
-        runaway_statements: Arc::default(),
-    })
+        runaway_statements: Default::default(),
+    };
+    Arc::new(PostgresDatabases(Arc::new(shared)))
 }
 
-struct PostgresDatabases {
-    roles: Arc<Roles>,
-    /// Counts the connections that aren't idle, also those of pools that a reload has replaced.
-    in_use: TaskTracker,
-    runaway_statements: Arc<RunawayStatements>,
-}
+struct PostgresDatabases(Arc<Shared>);
 
 impl Databases for PostgresDatabases {
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database> {
-        let pool = Pool::new(
-            grant,
-            self.roles.clone(),
-            self.in_use.clone(),
-            self.runaway_statements.clone(),
-        );
+        let pool = Pool::new(grant, self.0.clone());
         Arc::new(PostgresDatabase(Arc::new(pool)))
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            self.in_use.close();
-            if timeout(CLOSE_TIMEOUT, self.in_use.wait()).await.is_err() {
-                let connections = self.in_use.len();
+            self.0.in_use.close();
+            if timeout(CLOSE_TIMEOUT, self.0.in_use.wait()).await.is_err() {
+                let connections = self.0.in_use.len();
                 tracing::warn!(connections, "statements of handlers may still be running");
             }
         })

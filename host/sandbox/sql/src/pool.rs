@@ -22,9 +22,14 @@ use crate::connection::Connection;
 use crate::login_backoff::LoginBackoff;
 use crate::roles::{RoleGuard, Roles};
 
-/// The runaway statements of a host, each with its handler's name. All pools share the list,
-/// because a reload can replace a handler's pool.
-pub(crate) type RunawayStatements = Mutex<Vec<(String, RunawayStatement)>>;
+/// What all pools of a host share, also those that a reload has replaced.
+pub(crate) struct Shared {
+    pub(crate) roles: Roles,
+    /// Lets a stopping host wait until each connection is idle or its backend has exited.
+    pub(crate) in_use: TaskTracker,
+    /// Each with its handler's name.
+    pub(crate) runaway_statements: Mutex<Vec<(String, RunawayStatement)>>,
+}
 
 pub(crate) struct Pool {
     pub(crate) grant: DatabaseGrant,
@@ -32,12 +37,10 @@ pub(crate) struct Pool {
     pub(crate) cache_generation: AtomicU64,
     /// The scopes whose old marks will be removed soon.
     pub(crate) scheduled_purges: Mutex<HashSet<Arc<str>>>,
-    roles: Arc<Roles>,
+    shared: Arc<Shared>,
     /// Reserves the role for this handler, even while no connection is open.
     role: Mutex<Option<Arc<RoleGuard>>>,
     permits: Arc<Semaphore>,
-    /// Lets a stopping host wait until each connection is idle or its backend has exited.
-    in_use: TaskTracker,
     idle: Mutex<Vec<Connection>>,
     /// Connections from before this time aren't used again.
     last_outage: Mutex<Option<Instant>>,
@@ -48,7 +51,6 @@ pub(crate) struct Pool {
     pub(crate) extra_connection: tokio::sync::Mutex<()>,
     pub(crate) lock_waits: LockWaits,
     login_backoff: Arc<LoginBackoff>,
-    runaway_statements: Arc<RunawayStatements>,
     /// Whether a connection has found or created the table of marks.
     pub(crate) has_used_marks: AtomicBool,
 }
@@ -62,19 +64,13 @@ pub(crate) struct LockWaits {
 }
 
 impl Pool {
-    pub(crate) fn new(
-        grant: DatabaseGrant,
-        roles: Arc<Roles>,
-        in_use: TaskTracker,
-        runaway_statements: Arc<RunawayStatements>,
-    ) -> Self {
+    pub(crate) fn new(grant: DatabaseGrant, shared: Arc<Shared>) -> Self {
         Self {
             permits: Arc::new(Semaphore::new(grant.max_connections.min(Semaphore::MAX_PERMITS))),
             grant,
             cache_generation: AtomicU64::new(0),
             scheduled_purges: Mutex::default(),
-            roles,
-            in_use,
+            shared,
             role: Mutex::default(),
             idle: Mutex::default(),
             last_outage: Mutex::default(),
@@ -82,7 +78,6 @@ impl Pool {
             extra_connection: tokio::sync::Mutex::default(),
             lock_waits: LockWaits::default(),
             login_backoff: Arc::default(),
-            runaway_statements,
             has_used_marks: AtomicBool::new(false),
         }
     }
@@ -99,7 +94,7 @@ impl Pool {
             };
 
             let is_expired = !is_new && self.is_expired(&connection);
-            let parts = Some((Box::new(connection), permit, self.in_use.token()));
+            let parts = Some((Box::new(connection), permit, self.shared.in_use.token()));
             let (pool, runtime) = (self.clone(), Handle::current());
             let pooled =
                 PooledConnection { parts, pool, runtime, is_new, is_discarded: is_expired };
@@ -121,7 +116,7 @@ impl Pool {
     }
 
     pub(crate) fn runaway_statement(&self) -> Option<RunawayStatement> {
-        let statements = self.runaway_statements.lock();
+        let statements = self.shared.runaway_statements.lock();
         let own = statements.iter().find(|(handler, _)| *handler == self.grant.handler);
         own.map(|(_, statement)| *statement)
     }
@@ -137,11 +132,11 @@ impl Pool {
         let (handler, problem) = (&self.grant.handler, statement.to_string());
         tracing::error!(handler, problem, "runaway statement");
         let entry = (handler.clone(), statement);
-        self.runaway_statements.lock().push(entry.clone());
+        self.shared.runaway_statements.lock().push(entry.clone());
         self.report_outage(DatabaseUnavailable::Other(problem));
 
         backend.retry_until_stopped(&self.extra_connection).await;
-        self.runaway_statements.lock().retain(|other| *other != entry);
+        self.shared.runaway_statements.lock().retain(|other| *other != entry);
         tracing::info!(handler, process = statement.process, "runaway statement ended");
     }
 
@@ -161,7 +156,8 @@ impl Pool {
     }
 
     async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
-        let connection = Connection::open(&self.grant, &self.roles, &self.login_backoff).await;
+        let connection =
+            Connection::open(&self.grant, &self.shared.roles, &self.login_backoff).await;
         let connection = connection.map_err(|error| self.report_outage(error))?;
         *self.role.lock() = Some(connection.role.clone());
         Ok(connection)

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, ReadUrl};
 use pumphouse_postgres::url::{MAX_CONNECTION_AGE, read_settings};
 use tokio::time::{Instant, timeout};
@@ -163,10 +164,6 @@ fn warn_if_server_is_shared(handler: &str, on_server: &[Arc<RoleGuard>]) {
             "tenants share a database server; each can stop it for the others"
         );
     }
-}
-
-fn tenant_of(handler: &str) -> &str {
-    handler.split_once('/').map_or(handler, |(tenant, _)| tenant)
 }
 
 async fn query(

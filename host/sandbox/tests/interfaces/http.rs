@@ -36,7 +36,7 @@ pub(crate) fn rule(host: &str, port: u16) -> HttpRule {
 }
 
 pub(crate) fn grant(rules: Vec<HttpRule>) -> HttpGrant {
-    HttpGrant { rules, ..HttpGrant::default() }
+    HttpGrant { rules }
 }
 
 pub(crate) fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {

@@ -108,7 +108,7 @@ async fn pricing_service() -> Grants {
     Grants {
         config: Some([("pricing_url".into(), format!("http://{address}/price"))].into()),
         secrets: [("pricing".into(), SecretText::new(TOKEN))].into(),
-        http: Some(HttpGrant { rules: vec![rule], ..HttpGrant::default() }),
+        http: Some(HttpGrant { rules: vec![rule] }),
         ..Grants::default()
     }
 }

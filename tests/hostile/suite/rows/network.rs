@@ -122,7 +122,7 @@ pub(super) fn grant(hosts: &[&str]) -> HttpGrant {
     let rules = hosts.iter().flat_map(|host| HttpRule::parse(&format!("http://{host}")));
     let methods = vec!["GET".to_owned(), "POST".to_owned()];
     let rules = rules.map(|rule| HttpRule { private: true, methods: methods.clone(), ..rule });
-    HttpGrant { rules: rules.collect(), ..HttpGrant::default() }
+    HttpGrant { rules: rules.collect() }
 }
 
 pub(super) fn plan(options: &str, requests: &[String]) -> Outgoing {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::client::{Handler, private, request};
 
 fn handler(endpoint: Option<&Arc<AwsEndpoint>>) -> Handler {
-    let grant = HttpGrant { rules: vec![private("http://169.254.170.2")], ..HttpGrant::default() };
+    let grant = HttpGrant { rules: vec![private("http://169.254.170.2")] };
     let client = HttpClients::default().create("acme/orders", &grant).unwrap();
     Handler(Arc::new(client.with_aws(endpoint.cloned())))
 }

@@ -38,7 +38,7 @@ pub(crate) struct Handler(pub(crate) Arc<HttpClient>);
 
 impl Handler {
     pub(crate) fn new(clients: &HttpClients, name: &str, rules: &[HttpRule]) -> Self {
-        let grant = HttpGrant { rules: rules.to_vec(), ..HttpGrant::default() };
+        let grant = HttpGrant { rules: rules.to_vec() };
         Self(Arc::new(clients.create(name, &grant).unwrap()))
     }
 

@@ -19,7 +19,7 @@ pub(super) fn trials() -> Vec<Trial> {
 /// Loads a handler that sends the requests that its message lists.
 async fn client(host: &Host, tenant: &str, port: u16) -> Handler {
     let rules = vec![HttpRule { methods: vec!["POST".into()], ..local_rule(port) }];
-    let http = Some(HttpGrant { rules, ..HttpGrant::default() });
+    let http = Some(HttpGrant { rules });
     let grants = Grants { http, ..Grants::default() };
     let spec = HandlerSpec::new(format!("{tenant}/client"), guest("http"));
     host.load_spec(HandlerSpec { grants, limits: no_deadline(), ..spec }).await

@@ -73,7 +73,7 @@ impl Host {
 
     /// Loads a handler that acknowledges everything, and starts its worker.
     pub(super) async fn honest(&self, tenant: &str, limits: Limits, rules: &[HttpRule]) -> Handler {
-        let http = Some(HttpGrant { rules: rules.to_vec(), ..HttpGrant::default() });
+        let http = Some(HttpGrant { rules: rules.to_vec() });
         let text = handler_with(&read_wat("handlers/ack.wat"));
         let grants = Grants { http, ..Grants::default() };
         let handler = self.load_with(&format!("{tenant}/ack"), &text, limits, grants).await;

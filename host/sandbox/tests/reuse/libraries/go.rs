@@ -64,7 +64,7 @@ async fn load() -> Arc<LoadedHandler> {
     let rules = vec![HttpRule { methods, private: true, ..HttpRule::parse(&server).unwrap() }];
     let grants = Grants {
         config: Some([("SERVER".into(), server)].into()),
-        http: Some(HttpGrant { rules, ..HttpGrant::default() }),
+        http: Some(HttpGrant { rules }),
         ..Grants::default()
     };
 

@@ -55,7 +55,7 @@ impl Server {
         let grants = Grants {
             config: Some(self.variables().into()),
             secrets: [("WEBHOOK_KEY".into(), SecretText::new(webhook_key))].into(),
-            http: Some(HttpGrant { rules, ..HttpGrant::default() }),
+            http: Some(HttpGrant { rules }),
             ..Grants::default()
         };
         Probe::load("ts", grants, InstancePolicy::Reused).await

@@ -102,7 +102,7 @@ async fn probe_with_server() -> Probe {
     };
     let grants = Grants {
         config: Some([("SERVER".into(), address.to_string())].into()),
-        http: Some(HttpGrant { rules: vec![rule], ..HttpGrant::default() }),
+        http: Some(HttpGrant { rules: vec![rule] }),
         ..Grants::default()
     };
     Probe::load("python", grants, InstancePolicy::Reused).await
@@ -142,7 +142,7 @@ async fn a_connect_timeout_is_not_a_read_timeout() {
     };
     let grants = Grants {
         config: Some([("SILENT_SERVER".into(), address)].into()),
-        http: Some(HttpGrant { rules: vec![rule], ..HttpGrant::default() }),
+        http: Some(HttpGrant { rules: vec![rule] }),
         ..Grants::default()
     };
 
