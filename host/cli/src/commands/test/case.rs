@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, Uri};
 use ignore::WalkBuilder;
-use pumphouse_contract::{Count, Message, Reason, Timestamp};
+use pumphouse_contract::{Count, Message, Reason, TextError, Timestamp};
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
@@ -127,7 +127,7 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
 
 fn read_message(table: &Table<'_>) -> SavedMessage {
     let date = string("a date such as \"2026-12-24T18:00:00Z\"", |text| {
-        Timestamp::parse(text).ok_or_else(|| format!("invalid date {text:?}").into())
+        Timestamp::parse(text).ok_or_else(|| TextError::new(format!("invalid date {text:?}")))
     });
 
     let message = Message {
@@ -189,12 +189,12 @@ fn read_exchange(table: &Table<'_>) -> Option<Exchange> {
     let method = string("a method such as \"POST\"", |text| {
         text.to_ascii_uppercase()
             .parse::<Method>()
-            .map_err(|_| format!("invalid method {text:?}").into())
+            .map_err(|_| TextError::new(format!("invalid method {text:?}")))
     });
     let url = string("http or https URL", |text| {
         let url = text.parse::<Uri>().ok();
         let url = url.filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
-        url.ok_or_else(|| format!("invalid URL {text:?}").into())
+        url.ok_or_else(|| TextError::new(format!("invalid URL {text:?}")))
     });
     let method = table.optional("method", method).unwrap_or(Method::GET);
     let url = table.required("url", url);
@@ -217,7 +217,7 @@ fn read_response(table: &Table<'_>) -> Response<Bytes> {
 
 fn read_body(table: &Table<'_>) -> Option<Bytes> {
     let base64 = string("base64", |text| {
-        STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}").into())
+        STANDARD.decode(text).map_err(|error| TextError::new(format!("invalid base64: {error}")))
     });
     let text = table.optional("body", any_text());
     let binary = table.optional("body_base64", base64);
