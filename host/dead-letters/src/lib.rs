@@ -2,7 +2,8 @@
 //!
 //! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. The
 //! store keeps an *index* with an *entry* for each dead letter that a host saw. Lists come from the
-//! index. Everything else is a *job*, which makes one *pass* over each destination.
+//! index. A *job* redrives, discards or *scans*, which only refreshes the index. It makes one
+//! *pass* over each destination. The command `export` scans, and then prints the indexed messages.
 //!
 //! ```
 //! use std::time::Duration;
@@ -39,7 +40,8 @@
 //! # The way of a redrive
 //!
 //! 1. `service.rs` starts a job. `job.rs` has its rate and its audit log, and `progress.rs` its
-//!    results. `job_registry.rs` limits the jobs, and `access.rs` watches their tokens.
+//!    results. `job_registry.rs` limits the jobs, and `access.rs` stops one if its API token is
+//!    revoked.
 //! 2. `plan.rs` chooses the destinations, and `selection.rs` says which dead letters are meant.
 //! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
 //! 4. `pass/checklist.rs` decides what happens to each, and in which order. It does no I/O.

@@ -67,7 +67,8 @@ impl<'a> Redriver<'a> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(Unresolved::failed)?.ok_or(Failed(NO_ROOM.into()))?;
         let is_committed = letter.entry.is_committed();
-        // Its original's mark may be gone by now, after the `ttl` or a rename.
+        // An earlier redrive found this to be a duplicate. Trust that, because the mark may have
+        // expired since, or been lost in a rename.
         if letter.entry.redrive_error.as_deref() == Some(Entry::DUPLICATE) && !self.options.force {
             return Err(Duplicate);
         }
@@ -121,6 +122,8 @@ impl<'a> Redriver<'a> {
         self.context.catalog.target(subscription)?.pump
     }
 
+    /// The dead letter's own subscription if that exists, else `--to`, else the old name, so that
+    /// `check_target` can name it in its error.
     fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, Unresolved> {
         let own = entry.subscription.as_deref();
         let existing = own.filter(|name| self.context.catalog.target(name).is_some());
@@ -192,8 +195,8 @@ impl<'a> Redriver<'a> {
         Err(Unresolved::failed(why))
     }
 
-    /// The full names of the handlers for a dead letter that names none of the subscription's.
-    /// `None` if it does. The host never guesses, because some handlers may have succeeded (D-3).
+    /// Chooses handlers if the dead letter's own is unknown or gone. `None` means: use its own. The
+    /// host never guesses, because some handlers may have succeeded (D-3).
     fn choose_handlers(
         &self,
         entry: &Entry,
@@ -280,7 +283,8 @@ impl<'a> Redriver<'a> {
             Err(RedriveError::Host(error)) => Err(Failed(error.into())),
             Err(RedriveError::Unknown(error)) => Err(Unknown(error.into())),
             Err(RedriveError::Duplicate) => {
-                // `discard --duplicates` must not remove the only record of unsent messages.
+                // If its handler has committed but not published, don't label it a duplicate.
+                // `discard --duplicates` would remove it, and the publishing would never happen.
                 if !entry.is_committed() {
                     self.record_failure(entry, Entry::DUPLICATE).await;
                 }
@@ -375,7 +379,8 @@ fn recipients<'a>(
     chosen: Option<&'a [String]>,
 ) -> Recipients<'a> {
     match (chosen, entry.handler.as_deref()) {
-        // The original's states list the handler that rejected it as done.
+        // Track progress under the dead letter's id. Under the original id, the handler that
+        // rejected it already counts as done.
         (Some(handlers), _) if is_dead_letter(&message.headers) => {
             Recipients::Named { handlers, id: &entry.id }
         }
@@ -397,8 +402,7 @@ fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -
 }
 
 /// Fails if the message could reach other readers or handlers, or be dropped, after its dead letter
-/// was removed (D-1). Also fails if the new id that the source gives it would hide earlier work
-/// (T-7).
+/// was removed (D-1). Also fails if its new message id would defeat deduplication (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), Unresolved> {
     let refuse = |why| {
         Err(Failed(format!("can't publish to {}, because {why}; use --via handler", target.source)))

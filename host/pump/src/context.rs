@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
@@ -108,6 +109,7 @@ fn start_lease_table(subscription: &Subscription, progress: Arc<Progress>) -> Ar
         reserve: settings.lease.needed_to_settle(),
         request_timeout: settings.lease.settle_timeout,
         settle_tries: settings.lease.settle_tries,
+        delay_after_refusal: Duration::MAX,
         max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
     };
     LeaseTable::start_with_progress(source.clone(), clock.clone(), settings, progress)

@@ -10,7 +10,7 @@
 //! |------------------------------------|----------------|---------------------------------------|
 //! | delivers it                        | `Batch::ready` | processes it immediately              |
 //! | delivers it, perhaps out of order  | `remaining()`  | sorts it, and processes it at the end |
-//! | blocks it behind a held message    | `remaining()`  | processes the index's copy at the end |
+//! | blocks it behind a leased message    | `remaining()`  | processes the index's copy at the end |
 //! | doesn't deliver it                 | `missing()`    | reports it as not found               |
 
 use std::collections::{HashMap, HashSet};
@@ -40,9 +40,9 @@ pub(super) struct Checklist<'a> {
     // The other fields are the evidence for `gap`.
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
-    has_kept_hidden: bool,
+    has_spared_unblocked: bool,
     /// Whether a discard has kept dead letters, because the index didn't list them.
-    has_kept_unlisted: bool,
+    has_spared_unlisted: bool,
     /// Whether a waiting dead letter wasn't found.
     has_missing: bool,
     /// The ids of the matching dead letters that earlier jobs didn't find, until they're received.
@@ -82,7 +82,7 @@ pub(super) struct Received {
     pub(super) has_ordering_key: bool,
 }
 
-/// What to do with the messages of one receive. The pass holds those that aren't listed.
+/// What to do with the messages of one receive. The pass only leases those that aren't listed.
 #[derive(Default)]
 pub(super) struct Batch {
     /// Remove these. An earlier job has redriven or discarded them.
@@ -111,9 +111,9 @@ impl<'a> Checklist<'a> {
             pending: HashMap::new(),
             next_sequence: 0,
             failures: Failures::default(),
-            has_kept_hidden: false,
+            has_spared_unblocked: false,
             reports_depth,
-            has_kept_unlisted: false,
+            has_spared_unlisted: false,
             has_missing: false,
             missing_earlier: HashSet::new(),
             is_index_full: false,
@@ -138,8 +138,8 @@ impl<'a> Checklist<'a> {
     pub(super) fn add_indexed(&mut self, entry: Entry) -> bool {
         let is_missing = entry.state == EntryState::Missing;
         if is_missing && !self.is_index_only() {
-            // An earlier job has waited for it in vain, so this pass doesn't. But it may be a gap
-            // if the filter would match it in the destination, where its state would be `Waiting`.
+            // Don't wait for it again. But it may still be at the broker, so remember it as a
+            // possible gap if it matches the filter, ignoring its state.
             let waiting = Entry { state: EntryState::Waiting, ..entry };
             if self.selection.request.filter.matches(&waiting) {
                 self.missing_earlier.insert(waiting.id);
@@ -181,10 +181,10 @@ impl<'a> Checklist<'a> {
             } else if !self.selects(&entry) {
                 // If the pass was looking for it, finding it was all there was to do.
                 self.pending.remove(&entry.id);
-            } else if self.must_keep_hidden(&entry) {
-                self.has_kept_hidden = true;
-            } else if self.must_keep_unlisted(&entry) {
-                self.has_kept_unlisted = true;
+            } else if self.must_spare_unblocked(&entry) {
+                self.has_spared_unblocked = true;
+            } else if self.must_spare_unlisted(&entry) {
+                self.has_spared_unlisted = true;
             } else {
                 let is_new = self.add_pending(entry.clone());
                 batch.selected += usize::from(is_new);
@@ -219,8 +219,8 @@ impl<'a> Checklist<'a> {
         if !result.is_success() {
             self.failures.ids.insert(entry.id.clone());
         }
-        // Later dead letters of its group must wait if this one may still need its handler. A
-        // duplicate doesn't, and neither does one of which only the removal has failed.
+        // An unhandled dead letter stops the later ones of its group. Duplicates and failed
+        // removals are already handled, so they stop nothing.
         let may_be_unhandled = matches!(
             result,
             DeadLetterResult::Failed | DeadLetterResult::Unknown | DeadLetterResult::NotFound
@@ -271,9 +271,10 @@ impl<'a> Checklist<'a> {
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
         let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
-        // A held one has had its turn before this one, whatever the hosts' clocks say. For any
+        // A leased one has had its turn before this one, whatever the hosts' clocks say. For any
         // other, the times of the rejections are all that is known.
-        let is_earlier = self.coverage.holds(&failed.id) || failed.rejected_at <= entry.rejected_at;
+        let is_earlier =
+            self.coverage.has_leased(&failed.id) || failed.rejected_at <= entry.rejected_at;
         is_earlier.then_some(&failed.id)
     }
 
@@ -298,11 +299,11 @@ impl<'a> Checklist<'a> {
         if request.filter.ids.is_some() {
             return None; // each id gets a result
         }
-        if self.has_kept_hidden {
-            return Some(Gap::KeptHidden);
+        if self.has_spared_unblocked {
+            return Some(Gap::SparedUnblocked);
         }
-        if self.has_kept_unlisted {
-            return Some(Gap::KeptUnlisted);
+        if self.has_spared_unlisted {
+            return Some(Gap::SparedUnlisted);
         }
 
         match depth {
@@ -315,14 +316,14 @@ impl<'a> Checklist<'a> {
         }
     }
 
-    /// If the broker can't count, the held messages and the index are the only evidence.
+    /// If the broker can't count, the leased messages and the index are the only evidence.
     fn gap_without_count(&self) -> Option<Gap> {
         if self.may_block_selected() {
             return Some(Gap::Blocked);
         }
 
-        // A dead letter that isn't found fails a redrive or a discard with its own result. But a
-        // scan has no results, and no job has any for those that earlier jobs didn't find.
+        // Report a gap where no `NotFound` result shows it: in a scan, which has no results, and
+        // for entries that were already missing.
         let has_scan_missed = self.has_missing && self.selection.request.is_scan();
         (has_scan_missed || !self.missing_earlier.is_empty()).then_some(Gap::Missing)
     }
@@ -338,7 +339,7 @@ impl<'a> Checklist<'a> {
         }
     }
 
-    /// Whether selected dead letters may wait behind a held one. Ignores the unsuccessful ones,
+    /// Whether selected dead letters may wait behind a leased one. Ignores the unsuccessful ones,
     /// whose results already fail the job.
     fn may_block_selected(&self) -> bool {
         let until = self.selection.request.filter.until.unwrap_or(self.selection.started_at);
@@ -360,14 +361,13 @@ impl<'a> Checklist<'a> {
     }
 
     /// A discard must not remove a dead letter that no earlier dry run or export could show.
-    fn must_keep_hidden(&self, entry: &Entry) -> bool {
-        self.discards_by_filter() && self.coverage.was_hidden(entry)
+    fn must_spare_unblocked(&self, entry: &Entry) -> bool {
+        self.discards_by_filter() && self.coverage.appeared_after_unblocking(entry)
     }
 
-    /// Protects `export && discard`. If the broker can't count, the export doesn't notice messages
-    /// that another reader holds. It adds all that it saves to the index, so a dead letter that the
-    /// index didn't list may be unsaved.
-    fn must_keep_unlisted(&self, entry: &Entry) -> bool {
+    /// Protects `export && discard`. Every exported dead letter is in the index, so keep one that
+    /// wasn't listed there. The export may have missed it, and can't notice that without a count.
+    fn must_spare_unlisted(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()
             && !self.selection.request.dry_run

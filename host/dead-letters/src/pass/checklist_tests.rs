@@ -106,7 +106,7 @@ fn read_all(pass: &mut Checklist<'_>, text: &str) {
 }
 
 #[test]
-fn a_received_dead_letter_is_processed_removed_or_held() {
+fn a_received_dead_letter_is_processed_removed_or_leased() {
     for (command, received, ready, leftovers) in [
         ("redrive", "1 k2", "1 k2", ""),
         ("redrive 2", "1 2", "2", ""),
@@ -173,7 +173,7 @@ fn d_1_dead_letters_from_an_unordered_destination_are_sorted_for_an_ordered_subs
 }
 
 #[test]
-fn a_dead_letter_that_is_not_delivered_is_missing_unless_a_held_one_blocks_it() {
+fn a_dead_letter_that_is_not_delivered_is_missing_unless_a_leased_one_blocks_it() {
     for (command, indexed, received, missing) in [
         ("redrive", "1 2", "1", "2"),
         ("scan", "1 2", "1", "2"),
@@ -255,8 +255,8 @@ fn a_discard_by_filter_keeps_what_no_dry_run_can_have_shown() {
 #[test]
 fn without_a_count_a_discard_by_filter_keeps_what_no_export_can_have_saved() {
     for (command, indexed, ready, gap) in [
-        ("discard", "1", "1", Some(Gap::KeptUnlisted)),
-        ("discard", "1 2?", "1", Some(Gap::KeptUnlisted)),
+        ("discard", "1", "1", Some(Gap::SparedUnlisted)),
+        ("discard", "1 2?", "1", Some(Gap::SparedUnlisted)),
         ("discard", "1 2", "1 2", None),
         ("discard 1 2", "", "1 2", None),
         ("discard --dry-run", "", "1 2", None),
@@ -337,7 +337,7 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("scan", "", "1 6", counted(2), Some(3), Some(Gap::Leased)),
         ("redrive", "", "1", counted(2), Some(1), Some(Gap::Leased)),
         ("redrive 1", "", "1", counted(2), None, None),
-        ("discard", "", "k1 k2", counted(2), None, Some(Gap::KeptHidden)),
+        ("discard", "", "k1 k2", counted(2), None, Some(Gap::SparedUnblocked)),
         ("scan", "", "1", Unanswered, None, Some(Gap::NotCounted)),
         ("scan", "", "1", Unsupported, None, None),
         ("scan", "", "k1", Unsupported, None, Some(Gap::Blocked)),

@@ -2,7 +2,7 @@
 //!
 //! An ordered destination delivers a message only after the earlier ones with its key are removed.
 //! So a dead letter that the index knows and the broker doesn't deliver is either *blocked* by a
-//! message that the pass holds, or *missing*.
+//! message that the pass has leased, or *missing*.
 
 use std::collections::{HashMap, HashSet};
 
@@ -31,8 +31,8 @@ pub(super) struct Coverage {
     /// What the broker has delivered.
     received: HashMap<String, Position>,
     /// What was delivered and not removed.
-    held: HashSet<String>,
-    /// The held messages that keep back later ones with their key.
+    leased: HashSet<String>,
+    /// The leased messages that keep back later ones with their key.
     blocking: HashSet<String>,
     /// The keys whose later messages became visible, because the pass removed an earlier one.
     unblocked_keys: HashSet<String>,
@@ -45,7 +45,7 @@ impl Coverage {
 
     /// Returns whether this is the dead letter's first delivery in this pass.
     pub(super) fn add_received(&mut self, entry: &Entry, has_ordering_key: bool) -> bool {
-        self.held.insert(entry.id.clone());
+        self.leased.insert(entry.id.clone());
         if self.is_ordered && has_ordering_key {
             self.blocking.insert(entry.id.clone());
         }
@@ -54,15 +54,15 @@ impl Coverage {
     }
 
     pub(super) fn add_removed(&mut self, entry: &Entry) {
-        self.held.remove(&entry.id);
+        self.leased.remove(&entry.id);
         self.blocking.remove(&entry.id);
         if self.is_ordered {
             self.unblocked_keys.extend(entry.ordering_key.clone());
         }
     }
 
-    pub(super) fn holds(&self, id: &str) -> bool {
-        self.held.contains(id)
+    pub(super) fn has_leased(&self, id: &str) -> bool {
+        self.leased.contains(id)
     }
 
     pub(super) fn was_indexed(&self, id: &str) -> bool {
@@ -71,7 +71,7 @@ impl Coverage {
 
     /// Whether the host couldn't know this dead letter until the pass removed an earlier one with
     /// its key: the index didn't list it, and the broker didn't deliver it.
-    pub(super) fn was_hidden(&self, entry: &Entry) -> bool {
+    pub(super) fn appeared_after_unblocking(&self, entry: &Entry) -> bool {
         !self.was_indexed(&entry.id)
             && entry.ordering_key.as_ref().is_some_and(|key| self.unblocked_keys.contains(key))
     }
@@ -84,7 +84,7 @@ impl Coverage {
     /// The ids of the indexed dead letters that the broker hasn't delivered, although nothing keeps
     /// them back.
     pub(super) fn missing(&self) -> Vec<&String> {
-        // For each key, the time of the first held message. It blocks only the later ones.
+        // For each key, the time of the first leased message. It blocks only the later ones.
         let mut blocked_since = HashMap::new();
         for (_, Position { ordering_key, rejected_at }) in self.blocking() {
             let since = blocked_since.entry(ordering_key).or_insert(*rejected_at);
@@ -110,7 +110,7 @@ impl Coverage {
 
     /// The number of messages that the pass knows to be in the destination now.
     pub(super) fn count_now(&self) -> u64 {
-        (self.held.len() + self.count_blocked()) as u64
+        (self.leased.len() + self.count_blocked()) as u64
     }
 
     fn count_blocked(&self) -> usize {

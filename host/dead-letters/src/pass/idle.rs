@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The idle time for brokers whose `max_silence` is shorter. Their passes normally end at an empty
-/// receive, but there may be none while new dead letters keep arriving.
+/// The minimum idle time. It ends a pass when new dead letters keep every receive from being empty.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
 /// How long a pass waits for dead letters that the index knows. Some brokers need several seconds
 /// to deliver a released message again.

@@ -1,8 +1,8 @@
 //! One pass of a job over one destination.
 //!
 //! A job *selects* the dead letters that it must redrive or discard. Brokers can't look up a
-//! message, so a pass receives all of them. It *holds* each one, which means that it keeps its
-//! lease, so that the next receive returns others.
+//! message, so a pass receives until it has them all. It keeps each message leased, so that the
+//! next receive returns others.
 //!
 //! ```text
 //! lock the destination, and load its entries from the index
@@ -11,24 +11,30 @@
 //!     process the selected dead letters
 //! report what should have arrived but hasn't
 //! process the selected dead letters that had to wait
-//! release the messages that are still held
+//! release the messages that are still leased
 //! ```
 //!
-//! To *process* a dead letter is to redrive it (a discard skips that), record in the index that it
-//! is *resolved*, and remove it, in this order (D-1). So a crash loses nothing: the dead letter is
-//! still in the destination. If it isn't resolved, it can be redriven again. If it is, it is a
-//! *leftover*, which the next pass only removes.
+//! A selected dead letter is redriven (a discard skips that), recorded in the index as `Resolved`,
+//! and then removed (D-1). So a crash loses nothing, and the index tells the next pass what to do:
 //!
-//! The index may list a dead letter that the broker doesn't deliver. It is *blocked* if it waits
-//! behind a held message with the same ordering key, and otherwise *missing*. The index has copies
-//! of both. A job with `--missing` is *index-only*: it processes copies, and receives nothing.
+//! | state in the index | meaning                                    | the pass…                      |
+//! |--------------------|--------------------------------------------|--------------------------------|
+//! | `Waiting`          | It hasn't been redriven or discarded.      | does that, if it is selected   |
+//! | `Resolved`         | A *leftover*: only its removal is missing. | removes it                     |
+//! | `Removed`          | The broker has confirmed the removal.      | removes it again if it arrives |
+//! | `Missing`          | An earlier pass has waited for it in vain. | doesn't wait for it            |
+//!
+//! The index also stores a copy of each message, so a job can redrive one that doesn't arrive:
+//!
+//! - A *blocked* dead letter waits at the broker, behind a leased one with the same ordering key.
+//! - A job with `--missing` is *index-only*. It processes `Missing` entries, and receives nothing.
 //!
 //! A frozen host can lose its lock to another job. The index then refuses the pass's writes.
 //! Brokers and handlers don't know the lock, so the pass confirms it before each call, publish and
 //! removal. A freeze just after that does no harm: a late call or publish is only a duplicate, and
 //! a late removal removes what is already resolved.
 //!
-//! This file does the I/O. [`Checklist`] decides, and [`Reader`] holds the messages.
+//! This file does the I/O. [`Checklist`] decides, and [`Reader`] has the leases.
 
 mod checklist;
 mod coverage;
@@ -183,8 +189,8 @@ impl<'a> Pass<'a> {
 
         let result = self.read_all(&mut reader, &mut timer, depth).await;
 
-        // A complete pass without a filter has waited for every dead letter in the index, so old
-        // leases hide none. Any other pass knows that only if their time is over.
+        // Clear the flag only if the old leases have expired, or if this pass has waited for every
+        // dead letter in the index.
         let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
         let are_own_leases_over = reader.release_all().await;
@@ -249,7 +255,7 @@ impl<'a> Pass<'a> {
         self.is_turn_over || self.job.progress.stopping.is_cancelled()
     }
 
-    /// Records whether a pass may hold messages of the destination. Returns the previous value.
+    /// Records whether a pass may have leased messages of the destination. Returns the previous value.
     async fn swap_leased_flag(&self, is_leased: bool) -> JobResult<bool> {
         let name = self.destination.name.clone();
         Ok(self.context.index.set_leased(self.lock.key_lock(), name, is_leased).await?)
@@ -308,7 +314,8 @@ impl<'a> Pass<'a> {
         Ok(received)
     }
 
-    /// Whether to stop receiving. If only missing dead letters prevent that, tells the operator.
+    /// Whether to stop receiving. Shows the operator how long the pass will wait for missing dead
+    /// letters.
     fn has_waited_enough(&self, timer: &IdleTimer) -> bool {
         let now = Instant::now();
         if !timer.is_idle(now) {
@@ -440,7 +447,8 @@ impl<'a> Pass<'a> {
         self.checklist.is_index_only() && self.redriver.is_none()
     }
 
-    /// The result of a dead letter that is removed without a redrive.
+    /// The result of a dead letter that is removed without a redrive. The operator sees the detail
+    /// after the result, as in "discarded from the index".
     fn describe_removal(&self, entry: &Entry) -> Resolution {
         let place = match entry.state {
             EntryState::Missing => "the index",

@@ -1,4 +1,4 @@
-//! Receives the messages of a destination, and holds them until they are removed or released.
+//! Receives the messages of a destination, and keeps them leased until they are removed or released.
 //!
 //! A [`LeaseTable`] extends their leases and sends the settlements, as it does for a pump.
 
@@ -27,10 +27,10 @@ const MAX_BATCH: usize = 32;
 
 const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
     length: LEASE,
-    // If the broker refuses an extension, the table asks again when this much is left.
-    reserve: Duration::from_secs(15),
+    reserve: Duration::ZERO,
     request_timeout: Duration::from_secs(20),
     settle_tries: 3,
+    delay_after_refusal: Duration::from_secs(1),
     max_concurrent_extensions: 16,
 };
 
@@ -40,11 +40,11 @@ pub(super) struct Reader<'a> {
     source: Arc<dyn Source>,
     leases: Arc<LeaseTable>,
     /// The messages that were received and not removed, by the dead letter's id.
-    held: HashMap<String, HeldMessage>,
+    leased: HashMap<String, LeasedMessage>,
     next_sequence: usize,
 }
 
-struct HeldMessage {
+struct LeasedMessage {
     delivery: LeasedDelivery,
     /// Its place in the order of arrival.
     sequence: usize,
@@ -91,7 +91,7 @@ impl fmt::Display for RemovalError {
 impl<'a> Reader<'a> {
     pub(super) fn new(context: &'a Context, destination: &'a str, source: Arc<dyn Source>) -> Self {
         let leases = LeaseTable::start(source.clone(), context.clock.clone(), LEASE_SETTINGS);
-        Self { context, destination, source, leases, held: HashMap::new(), next_sequence: 0 }
+        Self { context, destination, source, leases, leased: HashMap::new(), next_sequence: 0 }
     }
 
     /// Whether the destination delivers messages with the same key in order.
@@ -106,7 +106,7 @@ impl<'a> Reader<'a> {
 
     /// Whether the dead letter was received, but its lease has ended.
     pub(super) fn has_lost(&self, id: &str) -> bool {
-        self.held.get(id).is_some_and(|held| held.delivery.has_expired())
+        self.leased.get(id).is_some_and(|leased| leased.delivery.has_expired())
     }
 
     pub(super) async fn receive(
@@ -119,16 +119,16 @@ impl<'a> Reader<'a> {
 
         let mut letters = Vec::new();
         for mut delivery in deliveries {
-            // A pass may hold a whole queue, so the table must not keep the bodies.
+            // A pass may have leased a whole queue, so the table must not keep the bodies.
             let message = Arc::unwrap_or_clone(std::mem::take(&mut delivery.message));
             let letter = self.identify(message, &delivery).await;
 
             // If the broker delivers a message again, the new delivery replaces the old one.
-            let held = HeldMessage {
+            let leased = LeasedMessage {
                 delivery: self.leases.insert(delivery),
                 sequence: self.next_sequence,
             };
-            self.held.insert(letter.entry.id.clone(), held);
+            self.leased.insert(letter.entry.id.clone(), leased);
             self.next_sequence += 1;
             letters.push(letter);
         }
@@ -143,11 +143,11 @@ impl<'a> Reader<'a> {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
         }
 
-        // A delivery has a `position` if its broker lets senders choose message ids. Hosts choose
-        // unique ones, but other senders may not, so their messages are identified by all fields.
-        // A message counts as a host's if it has rejection metadata, or if the index knows it:
-        // the host may have had no room for the metadata.
-        let may_share_id = delivery.position.is_some() && !is_dead_letter(&letter.message.headers);
+        // On some brokers, other senders can reuse a message id, so identify their messages by all
+        // fields. A host's messages have unique ids. We recognize them by their rejection metadata
+        // or, if there was no room for that, by their entry in the index.
+        let senders_choose_ids = delivery.position.is_some();
+        let may_share_id = senders_choose_ids && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {
             letter.entry.id = letter.id_from_all_fields();
         }
@@ -161,22 +161,22 @@ impl<'a> Reader<'a> {
     }
 
     /// Removes dead letters from the destination. Returns the errors by id. A message whose removal
-    /// fails is still held.
+    /// fails is still leased.
     pub(super) async fn remove(&mut self, ids: Vec<String>) -> HashMap<String, RemovalError> {
         let mut errors = HashMap::new();
         let (mut removable_ids, mut deliveries) = (Vec::new(), Vec::new());
         for id in ids {
-            match self.held.get(&id) {
+            match self.leased.get(&id) {
                 None => {
                     errors.insert(id, RemovalError::Blocked);
                 }
                 // Some brokers confirm a removal after the lease has ended, but keep the message.
-                Some(held) if held.delivery.has_expired() => {
+                Some(leased) if leased.delivery.has_expired() => {
                     errors.insert(id, RemovalError::LeaseEnded);
                 }
-                Some(held) => {
+                Some(leased) => {
                     removable_ids.push(id);
-                    deliveries.push(&held.delivery);
+                    deliveries.push(&leased.delivery);
                 }
             }
         }
@@ -186,24 +186,23 @@ impl<'a> Reader<'a> {
             if let Err(unsettled) = result {
                 errors.insert(id, unsettled.into());
             } else {
-                self.held.remove(&id);
+                self.leased.remove(&id);
             }
         }
         errors
     }
 
-    /// Releases the held messages, and closes the source. Returns whether all their leases are over.
+    /// Releases the leased messages, and closes the source. Returns whether all their leases are over.
     pub(super) async fn release_all(self) -> bool {
-        let mut held = Vec::from_iter(self.held.into_values());
-        held.retain(|held| !held.delivery.has_expired());
+        let mut leased = Vec::from_iter(self.leased.into_values());
+        leased.retain(|leased| !leased.delivery.has_expired());
         // Some brokers deliver messages in the order of their release.
-        held.sort_by_key(|held| held.sequence);
+        leased.sort_by_key(|leased| leased.sequence);
 
-        let deliveries: Vec<_> = held.iter().map(|held| &held.delivery).collect();
+        let deliveries: Vec<_> = leased.iter().map(|leased| &leased.delivery).collect();
         let release = self.leases.settle_all(&deliveries, Action::Release(Duration::ZERO));
         let results = timeout(LEASE, release).await;
 
-        drop(held); // or the table would go on extending the leases whose release has failed
         self.source.close().await;
 
         let Ok(results) = results else { return false };

@@ -29,6 +29,8 @@ pub struct LeaseSettings {
     pub reserve: Duration,
     /// The timeout of a request to extend or to settle.
     pub request_timeout: Duration,
+    /// When a refused extension is tried again, unless the reserve begins earlier.
+    pub delay_after_refusal: Duration,
     /// How often a settlement is tried.
     pub settle_tries: u32,
     /// The maximum number of concurrent requests to extend.
@@ -38,7 +40,7 @@ pub struct LeaseSettings {
 /// What a delivery's handle shares with the task that extends its lease.
 pub(super) struct Entry {
     pub(super) delivery: Delivery,
-    /// Locked during each request about the delivery. SQS and Pub/Sub extend and release with the
+    /// Keeps extensions and releases apart. SQS and Pub/Sub extend and release with the
     /// same request, so an extension that arrived after a release would replace its delay.
     pub(super) request_lock: tokio::sync::Mutex<()>,
     lease_end: Mutex<Mono>,
@@ -178,8 +180,10 @@ impl Keeper {
                 Ok(()) => self.time_until_extension(self.time_left(&entry)),
                 Err(SettleFailure::Retry) => RETRY_DELAY,
                 Err(_) if usable_time.is_zero() => return entry.give_up(),
-                // The work may still end in time. If it doesn't, ask the broker once more.
-                Err(SettleFailure::Gone | SettleFailure::Refused) => usable_time,
+                // The work may still end in time. If it doesn't, ask the broker again.
+                Err(SettleFailure::Gone | SettleFailure::Refused) => {
+                    usable_time.min(self.settings.delay_after_refusal)
+                }
             };
             let _ = timeout(wait, entry.wait_until(|| entry.is_given_up())).await;
         }

@@ -11,6 +11,7 @@
 mod keeper;
 mod settler;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,14 +73,26 @@ impl LeaseTable {
 
     /// Settles many different deliveries, and returns the result of each. Unlike concurrent calls
     /// of [`LeasedDelivery::settle`], it fills the batches and starts them in the given order.
+    ///
+    /// A release ends all their extensions immediately. An ack ends them only if it succeeds.
     pub async fn settle_all(
         &self,
         deliveries: &[&LeasedDelivery],
         action: Action,
     ) -> Vec<Result<(), Unsettled>> {
+        if action != Action::Ack {
+            deliveries.iter().for_each(|delivery| delivery.entry.give_up());
+        }
+
         let batches = deliveries.chunks(self.keeper.source.capabilities().settle_batch);
-        let requests: Vec<_> = batches.map(|batch| self.settle_batch(batch, action)).collect();
-        stream::iter(requests).buffered(MAX_CONCURRENT_BATCHES).concat().await
+        let mut requests = Vec::new();
+        for (number, batch) in batches.enumerate() {
+            requests.push(async move { (number, self.settle_batch(batch, action).await) });
+        }
+
+        // Unordered, so that one slow batch doesn't keep later ones from starting.
+        let answers = stream::iter(requests).buffer_unordered(MAX_CONCURRENT_BATCHES);
+        answers.collect::<BTreeMap<_, _>>().await.into_values().flatten().collect()
     }
 
     async fn settle_batch(
@@ -87,10 +100,13 @@ impl LeaseTable {
         batch: &[&LeasedDelivery],
         action: Action,
     ) -> Vec<Result<(), Unsettled>> {
-        let (mut locks, mut settlements) = (Vec::new(), Vec::new());
+        let mut settlements = Vec::new();
         for LeasedDelivery { entry, .. } in batch {
-            // Tokio would interrupt this loop even if all locks are free, and so reorder the batches.
-            locks.push(unconstrained(entry.request_lock.lock()).await);
+            // An extension that is under way could undo a release, so wait for it. `unconstrained`
+            // keeps Tokio from yielding at a free lock, which would reorder the batches.
+            if action != Action::Ack {
+                drop(unconstrained(entry.request_lock.lock()).await);
+            }
             let receipt = entry.delivery.receipt.clone();
             settlements.push((Settlement { receipt, action }, entry.lease_end()));
         }

@@ -13,6 +13,7 @@ mod effects;
 mod handover;
 mod health;
 mod holding;
+mod lease_table;
 mod leases;
 mod never_lost;
 mod pausing;
