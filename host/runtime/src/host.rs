@@ -186,8 +186,8 @@ impl Host {
     /// Aborts the running calls, so that [`stop`](Self::stop) needn't wait for them. Their messages
     /// are delivered again.
     pub fn abort(&self) {
-        for subscription in self.registry.all_with_retired() {
-            subscription.abort();
+        for pump in self.registry.all_with_retired().iter().filter_map(|it| it.pump()) {
+            pump.abort();
         }
         self.aborted.cancel();
     }

@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use pumphouse_admin::{HostReport, Hosts, Reports};
-use pumphouse_contract::store::{StoreError, StoreResult};
-use pumphouse_store::cluster::{Cluster, Heartbeat};
+use pumphouse_contract::ports::BoxFuture;
 
 use crate::services::Services;
 use crate::subscriptions::depths;
@@ -13,29 +12,40 @@ use crate::subscriptions::registry::Registry;
 
 /// The current status of this host.
 pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport {
-    HostReport::new(
+    let active = registry.active();
+    let mut report = HostReport::new(
         &services.host_name,
         env!("CARGO_PKG_VERSION"),
         &registry.config_digest(),
         registry,
         &services.sandbox,
-        &depths::of_embedded_sources(&registry.active()),
-    )
-    .with_tenants(registry.active().config.tenants.keys().cloned().collect())
-    .with_workers(&services.sandbox)
-    .with_pauses(|name| registry.is_paused(name))
-    .with_rates(&services.timeline.rates())
-    .with_failed_changes(&services.followers.failed_changes())
-    .with_finished_changes(&services.followers.finished_changes())
-    .with_canaries(services.followers.canaries(), services.followers.canary_errors())
+        &services.sandbox,
+    );
+    report.tenants = Some(active.config.tenants.keys().cloned().collect());
+
+    let (rates, depths) = (services.timeline.rates(), depths::of_embedded_sources(&active));
+    for (name, subscription) in &mut report.subscriptions {
+        subscription.is_paused = registry.is_paused(name);
+        subscription.messages_per_second = rates.get(name).copied().unwrap_or_default();
+        subscription.embedded_depth = depths.get(name).copied();
+    }
+    services.followers.add_to_report(&mut report);
+    report
 }
 
 /// The reports of this host, and of the others that share its store.
-pub(crate) async fn of_all_hosts(services: &Services, registry: &Arc<Registry>) -> Reports {
-    match hosts(services, registry) {
-        Some(hosts) => Reports::collect(&*hosts, false).await,
-        None => Reports::of_single_host(own_report(services, registry)),
-    }
+pub(crate) async fn of_all_hosts(services: &Services, registry: &Registry) -> Reports {
+    collect(services, registry, false).await
+}
+
+async fn collect(services: &Services, registry: &Registry, is_local: bool) -> Reports {
+    let own = || own_report(services, registry);
+    let Some(cluster) = &services.store.cluster else { return Reports::of_single_host(own()) };
+
+    let request = (!is_local).then(|| cluster.other_hosts());
+    let mut reports = Reports::collect(own, services.membership.store_error(), request).await;
+    reports.had_outage = services.membership.had_outage();
+    reports
 }
 
 /// The machine's name. The admin port distinguishes hosts on one machine.
@@ -50,32 +60,13 @@ pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
     }
 }
 
-/// The hosts for the admin API. `None` unless the store is shared.
-pub(crate) fn hosts(services: &Services, registry: &Arc<Registry>) -> Option<Arc<dyn Hosts>> {
-    let cluster = services.store.cluster.clone()?;
-    Some(Arc::new(ClusterHosts { cluster, services: services.clone(), registry: registry.clone() }))
+pub(crate) struct HostsApi {
+    pub(crate) services: Services,
+    pub(crate) registry: Arc<Registry>,
 }
 
-struct ClusterHosts {
-    cluster: Arc<dyn Cluster>,
-    services: Services,
-    registry: Arc<Registry>,
-}
-
-impl Hosts for ClusterHosts {
-    fn own_report(&self) -> HostReport {
-        own_report(&self.services, &self.registry)
-    }
-
-    fn store_error(&self) -> Option<StoreError> {
-        self.services.membership.store_error()
-    }
-
-    fn had_outage(&self) -> bool {
-        self.services.membership.had_outage()
-    }
-
-    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
-        self.cluster.other_hosts()
+impl Hosts for HostsApi {
+    fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
+        Box::pin(collect(&self.services, &self.registry, is_local))
     }
 }

@@ -11,20 +11,18 @@ use pumphouse_contract::ports::{
     BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
     TenantStatus, Tenants, UnreadQueue,
 };
-use pumphouse_contract::store::{StoreError, StoreResult};
-use pumphouse_store::cluster::Heartbeat;
+use pumphouse_contract::store::StoreResult;
 use pumphouse_store::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
     tenant_of_job,
 };
 
-use crate::hosts::{HostReport, Hosts};
+use crate::hosts::{Hosts, Reports};
 use crate::ports::{AdminPorts, TimelineChart, TimelinePort};
 
 /// It names every port, so that a new one can't be added without a decision.
 pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
     let view = Arc::new(TenantView { tenant: tenant.to_owned(), all: all.clone() });
-    let hosts = all.hosts.clone().map(|all| TenantHosts { tenant: tenant.to_owned(), all });
 
     AdminPorts {
         subscriptions: view.clone(),
@@ -32,10 +30,9 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         deliveries: view.clone(),
         dead_letters: view.clone(),
         handlers: view.clone(),
-        tenants: view,
-        hosts: hosts.map(|hosts| Arc::new(hosts) as _),
+        tenants: view.clone(),
+        hosts: view,
         readiness: all.readiness.clone(),
-        version: all.version,
 
         // These take a name, which endpoints get from the ports above or from `Caller::handler`.
         limits: all.limits.clone(),
@@ -62,12 +59,6 @@ struct TenantView {
 impl TenantView {
     fn subscription_names(&self) -> BTreeSet<String> {
         Subscriptions::list(self).into_iter().map(|status| status.name).collect()
-    }
-
-    fn retain_own<T>(&self, mut by_subscription: BTreeMap<String, T>) -> BTreeMap<String, T> {
-        let names = self.subscription_names();
-        by_subscription.retain(|name, _| names.contains(name));
-        by_subscription
     }
 
     fn restrict(&self, filter: Filter) -> Filter {
@@ -108,12 +99,11 @@ impl Subscriptions for TenantView {
 }
 
 impl TimelinePort for TenantView {
-    fn rates(&self) -> BTreeMap<String, f64> {
-        self.retain_own(self.all.timeline.rates())
-    }
-
     fn last_depths(&self) -> BTreeMap<String, u64> {
-        self.retain_own(self.all.timeline.last_depths())
+        let names = self.subscription_names();
+        let mut depths = self.all.timeline.last_depths();
+        depths.retain(|name, _| names.contains(name));
+        depths
     }
 
     fn chart<'a>(
@@ -209,32 +199,8 @@ impl DeadLetters for TenantView {
     }
 }
 
-struct TenantHosts {
-    tenant: String,
-    all: Arc<dyn Hosts>,
-}
-
-impl Hosts for TenantHosts {
-    fn own_report(&self) -> HostReport {
-        self.all.own_report().for_tenant(&self.tenant)
-    }
-
-    fn store_error(&self) -> Option<StoreError> {
-        self.all.store_error()
-    }
-
-    fn had_outage(&self) -> bool {
-        self.all.had_outage()
-    }
-
-    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
-        Box::pin(async {
-            let mut heartbeats = self.all.other_hosts().await?;
-            for Heartbeat { report, .. } in &mut heartbeats {
-                let own = HostReport::decode(report).map(|all| all.for_tenant(&self.tenant));
-                *report = own.map(HostReport::encode).unwrap_or_default();
-            }
-            Ok(heartbeats)
-        })
+impl Hosts for TenantView {
+    fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
+        Box::pin(async move { self.all.hosts.reports(is_local).await.for_tenant(&self.tenant) })
     }
 }

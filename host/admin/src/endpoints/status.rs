@@ -10,12 +10,9 @@ use serde_json::json;
 use utoipa::IntoParams;
 
 use crate::access::caller::Caller;
-use crate::hosts::{Reports, UnconfirmedPause, totals, wait_for_hosts};
+use crate::hosts::{UnconfirmedPause, totals, wait_for_hosts};
 use crate::http::response::{ApiError, ApiResult, json_response};
-use crate::json::{
-    Handler, Problem, Readiness, ReadinessStatus, Status, Subscription, UnreadQueue, WorkerReport,
-    last_error,
-};
+use crate::json::{Problem, Readiness, ReadinessStatus, Status, UnreadQueue};
 use crate::ports::{Metrics, ReadinessCheck};
 
 /// The media type that Prometheus expects.
@@ -70,48 +67,29 @@ pub(crate) async fn status(
     let Query(StatusQuery { waiting, local }) = query?;
     let depths =
         if waiting { ports.subscriptions.depths(None).await } else { ports.timeline.last_depths() };
-    let rates = ports.timeline.rates();
-    let subscriptions = ports.subscriptions.list();
-    let concurrency = ports.limits.concurrency();
+    let reports = ports.hosts.reports(local).await;
+    let living = reports.living();
 
-    let mut last_errors = last_error::by_handler(&subscriptions);
-    let handlers = ports.handlers.list().into_iter().map(|status| {
-        let last_error = last_errors.remove(&status.name);
-        Handler { last_error, ..status.into() }
-    });
+    let handlers = ports.handlers.list().into_iter().map(|it| totals::handler(it, &living));
     let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| UnreadQueue {
         name: queue.name,
         waiting: queue.messages,
         is_destination: queue.is_destination,
     });
-    let mut status = Status {
-        version: ports.version.to_owned(),
+    let status = Status {
         configuration_problem: ports.subscriptions.rejected_configuration(),
+        subscriptions: totals::subscriptions(&reports, &depths, &ports.limits.concurrency()),
         handlers: handlers.collect(),
-        workers: WorkerReport::new(&*ports.tenants),
-        subscriptions: subscriptions
-            .into_iter()
-            .map(|status| Subscription::new(status, &rates, &depths, &concurrency))
-            .collect(),
         unread_queues: unread_queues.collect(),
-        hosts: None,
-        store_problem: None,
+        hosts: reports.is_store_shared.then(|| reports.hosts()),
+        workers: if reports.is_store_shared {
+            totals::workers(&living)
+        } else {
+            reports.own.workers
+        },
+        version: reports.own.version,
+        store_problem: reports.store_problem,
     };
-
-    if let Some(hosts) = &ports.hosts {
-        let reports = Reports::collect(&**hosts, local).await;
-        let living = reports.living();
-
-        status.subscriptions = totals::subscriptions(&living, &depths, &concurrency);
-        status.handlers.iter_mut().for_each(|handler| totals::complete_handler(handler, &living));
-        status.handlers.iter_mut().for_each(|handler| totals::add_canary(handler, &living));
-        status.workers = totals::workers(&living);
-        status.hosts = Some(reports.hosts());
-        status.store_problem = reports.store_problem;
-    } else {
-        let own = ports.deployments.own_report();
-        status.handlers.iter_mut().for_each(|handler| totals::add_canary(handler, &[&own]));
-    }
     Ok(json_response(StatusCode::OK, status))
 }
 
@@ -147,9 +125,7 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
         ApiError(StatusCode::SERVICE_UNAVAILABLE, error)
     })?;
 
-    if let Some(hosts) = &ports.hosts
-        && let Some(unconfirmed) = wait_for_hosts(&**hosts, subscription, is_paused).await
-    {
+    if let Some(unconfirmed) = wait_for_hosts(&*ports.hosts, subscription, is_paused).await {
         return Ok(json_response(StatusCode::ACCEPTED, unconfirmed));
     }
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::access::caller::Caller;
-use crate::hosts::{Reports, Rollout};
+use crate::hosts::Rollout;
 use crate::http::body::JsonBody;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::http::stages::StageTracker;
@@ -135,10 +135,7 @@ pub(crate) async fn get_rollout(caller: Caller, Path(path): Path<(String, String
     let (ports, handler) = caller.handler(Role::Read, &path)?;
     let desired = ports.deployments.history(&handler).await?.desired;
 
-    let reports = match &ports.hosts {
-        Some(hosts) => Reports::collect(&**hosts, false).await,
-        None => Reports::of_single_host(ports.deployments.own_report()),
-    };
+    let reports = ports.hosts.reports(false).await;
     if let Some(problem) = reports.store_problem {
         return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, problem));
     }

@@ -8,6 +8,6 @@ pub(crate) mod totals;
 
 pub use pauses::UnconfirmedPause;
 pub(crate) use pauses::wait_for_hosts;
-pub use report::HostReport;
+pub use report::{HandlerReport, HostReport, SubscriptionReport};
 pub use reports::{Hosts, Reports};
 pub use rollout::{HostRollout, Rollout, RolloutState};

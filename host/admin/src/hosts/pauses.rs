@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use utoipa::ToSchema;
 
 use crate::hosts::report::HostReport;
-use crate::hosts::reports::{Hosts, Reports};
+use crate::hosts::reports::Hosts;
 
 /// A host needs two heartbeats. The answer must leave before the connection's timeout.
 const MAX_WAIT: Duration = Duration::from_secs(6);
@@ -33,10 +33,10 @@ pub(crate) async fn wait_for_hosts(
     };
 
     loop {
-        let reports = Reports::collect(hosts, false).await;
+        let reports = hosts.reports(false).await;
         let behind = reports.living().into_iter().chain(reports.silent()).filter(is_behind);
         let unconfirmed_hosts: BTreeSet<_> = behind.map(|host| host.name.clone()).collect();
-        if unconfirmed_hosts.is_empty() && reports.is_readable() {
+        if !reports.is_store_shared || (unconfirmed_hosts.is_empty() && reports.is_readable()) {
             return None;
         }
 

@@ -28,25 +28,28 @@ pub struct HostReport {
     pub(crate) is_configuration_rejected: bool,
     /// Whether this is the host's first report, which doesn't list its subscriptions yet.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) is_joining: bool,
+    pub is_joining: bool,
     /// The tenants in its configuration. `None` in the report of an older host.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) tenants: Option<BTreeSet<String>>,
-    pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
-    pub(crate) handlers: BTreeMap<String, HandlerReport>,
+    pub tenants: Option<BTreeSet<String>>,
+    /// By name.
+    pub subscriptions: BTreeMap<String, SubscriptionReport>,
+    /// By full name.
+    pub handlers: BTreeMap<String, HandlerReport>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) workers: WorkerReport,
 }
 
+/// A subscription on one host.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SubscriptionReport {
+pub struct SubscriptionReport {
     pub(crate) handler: String,
     pub(crate) condition: String,
     pub(crate) healthy: bool,
     /// Also true if the condition says something else, because the subscription hasn't started.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) is_paused: bool,
+    pub is_paused: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) problem: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -57,25 +60,27 @@ pub(crate) struct SubscriptionReport {
     pub(crate) failed: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) rejected: u64,
-    /// Empty if one handler gets all messages. Read it with [`Self::bindings`].
+    /// A heartbeat omits them if one handler gets all messages. See [`Self::bindings`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    bindings: Vec<BindingCounts>,
+    pub(crate) bindings: Vec<BindingCounts>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) unmatched: u64,
+    /// The outcomes per second.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) messages_per_second: f64,
+    pub messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
     /// The messages in its source, if that is embedded. No other host can count them.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) embedded_depth: Option<u64>,
+    pub embedded_depth: Option<u64>,
 }
 
+/// A handler on one host.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct HandlerReport {
+pub struct HandlerReport {
     /// The beginning of the digest. Empty if no version is in use.
     pub(crate) digest: String,
     #[serde(skip_serializing_if = "is_default")]
@@ -84,30 +89,30 @@ pub(crate) struct HandlerReport {
     pub(crate) last_error: Option<LastError>,
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) failed_change: Option<u64>,
+    pub failed_change: Option<u64>,
     /// The number of the latest change that the host has finished.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) finished_change: u64,
+    pub finished_change: u64,
     /// Whether the host runs a file from its configuration, and so ignores the history.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) has_file: bool,
+    /// The canary that the host runs.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) canary: Option<CanaryStatus>,
+    pub canary: Option<CanaryStatus>,
     /// Why the latest change has rolled a canary back. Every host reads that from the store.
     #[serde(skip)]
-    pub(crate) canary_error: Option<String>,
+    pub canary_error: Option<String>,
 }
 
 impl HostReport {
-    /// Describes this host. `embedded_depths` has the number of messages in each embedded source,
-    /// by subscription.
+    /// Describes this host, as far as these ports know it. The host fills in the public fields.
     pub fn new(
         name: &str,
         version: &str,
         configuration_digest: &str,
         subscriptions: &dyn Subscriptions,
         handlers: &dyn Handlers,
-        embedded_depths: &BTreeMap<String, u64>,
+        tenants: &dyn Tenants,
     ) -> Self {
         let statuses = subscriptions.list();
         let mut last_errors = last_error::by_handler(&statuses);
@@ -120,10 +125,7 @@ impl HostReport {
                 HandlerReport { digest, problem, last_error, has_file, ..HandlerReport::default() };
             (status.name, report)
         });
-        let reports = statuses.into_iter().map(|status| {
-            let embedded_depth = embedded_depths.get(&status.name).copied();
-            (status.name.clone(), SubscriptionReport::new(status, embedded_depth))
-        });
+        let reports = statuses.into_iter().map(|it| (it.name.clone(), SubscriptionReport::new(it)));
 
         Self {
             name: name.to_owned(),
@@ -134,77 +136,8 @@ impl HostReport {
             tenants: None,
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
-            workers: WorkerReport::default(),
+            workers: WorkerReport::new(tenants),
         }
-    }
-
-    /// Marks the report that a host sends before it starts its subscriptions.
-    #[must_use]
-    pub fn joining(self) -> Self {
-        Self { is_joining: true, ..self }
-    }
-
-    /// Adds the tenants in this host's configuration.
-    #[must_use]
-    pub fn with_tenants(self, tenants: BTreeSet<String>) -> Self {
-        Self { tenants: Some(tenants), ..self }
-    }
-
-    /// Adds the failed workers, and what is missing from their confinement.
-    #[must_use]
-    pub fn with_workers(self, tenants: &dyn Tenants) -> Self {
-        Self { workers: WorkerReport::new(tenants), ..self }
-    }
-
-    /// Adds which subscriptions are paused on this host.
-    #[must_use]
-    pub fn with_pauses(mut self, is_paused: impl Fn(&str) -> bool) -> Self {
-        for (name, report) in &mut self.subscriptions {
-            report.is_paused = is_paused(name);
-        }
-        self
-    }
-
-    /// Adds the outcomes per second, by subscription.
-    #[must_use]
-    pub fn with_rates(mut self, rates: &BTreeMap<String, f64>) -> Self {
-        for (name, report) in &mut self.subscriptions {
-            report.messages_per_second = rates.get(name).copied().unwrap_or_default();
-        }
-        self
-    }
-
-    /// Adds the number of the last change that this host couldn't follow, by handler.
-    #[must_use]
-    pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
-        for (name, report) in &mut self.handlers {
-            report.failed_change = numbers.get(name).copied();
-        }
-        self
-    }
-
-    /// Adds the number of the latest change that this host has finished, by handler.
-    #[must_use]
-    pub fn with_finished_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
-        for (name, report) in &mut self.handlers {
-            report.finished_change = numbers.get(name).copied().unwrap_or_default();
-        }
-        self
-    }
-
-    /// Adds the canaries that this host runs, and the errors of those that were rolled back, by
-    /// handler.
-    #[must_use]
-    pub fn with_canaries(
-        mut self,
-        mut running: BTreeMap<String, CanaryStatus>,
-        mut errors: BTreeMap<String, String>,
-    ) -> Self {
-        for (name, report) in &mut self.handlers {
-            report.canary = running.remove(name);
-            report.canary_error = errors.remove(name);
-        }
-        self
     }
 
     /// Removes what concerns other tenants, or only the operator.
@@ -219,7 +152,12 @@ impl HostReport {
     /// The text for a heartbeat. Long errors are truncated.
     #[must_use]
     pub fn encode(mut self) -> String {
-        self.subscriptions.values_mut().flat_map(|it| &mut it.problem).for_each(truncate);
+        for subscription in self.subscriptions.values_mut() {
+            subscription.problem.iter_mut().for_each(truncate);
+            if !is_all_handlers(&subscription.handler) {
+                subscription.bindings.clear();
+            }
+        }
         for handler in self.handlers.values_mut() {
             handler.problem.iter_mut().for_each(truncate);
             handler.last_error.iter_mut().for_each(|error| truncate(&mut error.detail));
@@ -227,21 +165,14 @@ impl HostReport {
 
         serde_json::to_string(&self).unwrap_or_default()
     }
-
-    /// `None` if the text isn't a report that this version understands.
-    pub(crate) fn decode(text: &str) -> Option<Self> {
-        serde_json::from_str(text).ok()
-    }
 }
 
 impl SubscriptionReport {
-    fn new(status: SubscriptionStatus, embedded_depth: Option<u64>) -> Self {
-        let bindings = status.bindings.iter().filter(|_| is_all_handlers(&status.handler));
+    fn new(status: SubscriptionStatus) -> Self {
         Self {
-            bindings: bindings.map(BindingCounts::from).collect(),
+            bindings: status.bindings.iter().map(BindingCounts::from).collect(),
             unmatched: status.unmatched,
             healthy: status.is_healthy(),
-            is_paused: false,
             handler: status.handler,
             condition: status.condition.label().to_owned(),
             problem: status.problem,
@@ -249,10 +180,9 @@ impl SubscriptionReport {
             deferred: status.activity.deferred,
             failed: status.activity.failed,
             rejected: status.activity.rejected,
-            messages_per_second: 0.0,
             in_flight: status.in_flight,
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
-            embedded_depth,
+            ..Self::default()
         }
     }
 

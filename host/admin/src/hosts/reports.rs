@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::Condition;
+use pumphouse_contract::ports::{BoxFuture, Condition};
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::{HOST_TIMEOUT, Heartbeat};
 use tokio::time::timeout;
@@ -15,57 +15,65 @@ use crate::json::{Host, HostProblem};
 /// Shorter than the store's own timeout, because operators need the status most during an outage.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The hosts that share a store, for the admin API.
+/// This host and the others that share its store, for the admin API.
 pub trait Hosts: Send + Sync {
-    /// The current status of this host.
-    fn own_report(&self) -> HostReport;
-
-    /// Why this host's last heartbeat failed, if it did.
-    fn store_error(&self) -> Option<StoreError>;
-
-    /// Whether the store has failed a moment ago. Other hosts then look dead until their next
-    /// heartbeat.
-    fn had_outage(&self) -> bool;
-
-    /// Asks the store for the last heartbeats of the other hosts.
-    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
+    /// Their current reports. With `is_local`, doesn't ask the store for those of the others.
+    fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports>;
 }
 
 /// The reports of this host and the others.
+#[derive(Default)]
 pub struct Reports {
-    own: HostReport,
+    pub(crate) own: HostReport,
+    pub(crate) is_store_shared: bool,
     /// With the age of each. `None` if it can't be read.
     others: Vec<(Option<HostReport>, Duration)>,
     /// Why the store can't be used. There are no other reports then.
     pub(crate) store_problem: Option<String>,
-    had_outage: bool,
+    /// Whether the store has failed a moment ago. Other hosts then look dead until their next
+    /// heartbeat.
+    pub had_outage: bool,
 }
 
 impl Reports {
     /// For a host that shares no store.
     #[must_use]
     pub fn of_single_host(own: HostReport) -> Self {
-        Self { own, others: Vec::new(), store_problem: None, had_outage: false }
+        Self { own, ..Self::default() }
     }
 
-    /// With `is_local`, doesn't ask the store.
-    pub async fn collect(hosts: &dyn Hosts, is_local: bool) -> Self {
-        let heartbeats = match hosts.store_error() {
-            Some(error) => Err(error.to_string()),
-            None if is_local => Ok(Vec::new()),
-            None => match timeout(STORE_TIMEOUT, hosts.other_hosts()).await {
+    /// For a host that shares its store. Waits for the `request` for the others' heartbeats, unless
+    /// this host's last one has failed with `store_error`.
+    pub async fn collect(
+        own: impl FnOnce() -> HostReport,
+        store_error: Option<StoreError>,
+        request: Option<StoreResult<'_, Vec<Heartbeat>>>,
+    ) -> Self {
+        let heartbeats = match (store_error, request) {
+            (Some(error), _) => Err(error.to_string()),
+            (None, None) => Ok(Vec::new()),
+            (None, Some(request)) => match timeout(STORE_TIMEOUT, request).await {
                 Ok(answer) => answer.map_err(|error| error.to_string()),
                 Err(_) => Err(format!("store: no answer within {STORE_TIMEOUT:?}")),
             },
         };
 
-        let others = heartbeats.iter().flatten().map(|it| (HostReport::decode(&it.report), it.age));
+        let decode = |it: &Heartbeat| (serde_json::from_str(&it.report).ok(), it.age);
         Self {
-            own: hosts.own_report(),
-            others: others.collect(),
+            own: own(),
+            is_store_shared: true,
+            others: heartbeats.iter().flatten().map(decode).collect(),
             store_problem: heartbeats.err(),
-            had_outage: hosts.had_outage(),
+            had_outage: false,
         }
+    }
+
+    /// Removes from each report what the tenant must not see.
+    pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
+        for (report, _) in &mut self.others {
+            *report = report.take().map(|all| all.for_tenant(tenant));
+        }
+        Self { own: self.own.for_tenant(tenant), ..self }
     }
 
     /// The readable reports of the living hosts. This host's comes first.

@@ -1,27 +1,34 @@
-//! Combines the reports of several hosts into one status.
+//! Combines the reports of one or several hosts into one status.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::canary::CanaryCounts;
-use pumphouse_contract::ports::{Condition, EffectiveConcurrency};
+use pumphouse_contract::ports::{Condition, EffectiveConcurrency, HandlerStatus};
 use pumphouse_contract::routing::is_all_handlers;
 
 use crate::hosts::report::{HostReport, SubscriptionReport};
-use crate::hosts::reports::is_paused;
+use crate::hosts::reports::{Reports, is_paused};
 use crate::json::{
     CanaryStatus, FailedWorker, Handler, Subscription, WorkerReport, bindings, last_error,
 };
 
 /// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
 pub(crate) fn subscriptions(
-    hosts: &[&HostReport],
+    all: &Reports,
     depths: &BTreeMap<String, u64>,
     concurrency: &BTreeMap<String, EffectiveConcurrency>,
 ) -> Vec<Subscription> {
+    let hosts = all.living();
     let names: BTreeSet<_> = hosts.iter().flat_map(|host| host.subscriptions.keys()).collect();
     let total = |name: &String| {
         let reports: Vec<_> = hosts.iter().filter_map(|it| it.subscriptions.get(name)).collect();
-        subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))
+        let mut total =
+            subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))?;
+        if !all.is_store_shared {
+            // Unlike a heartbeat, a host's own report has the counts of a single handler too.
+            total.bindings.clone_from(&reports.first()?.bindings);
+        }
+        Some(total)
     };
     names.into_iter().filter_map(total).collect()
 }
@@ -81,26 +88,26 @@ fn rank(report: &SubscriptionReport) -> u8 {
     }
 }
 
-/// Adds the other hosts' problems and errors to a handler of this host.
-pub(crate) fn complete_handler(handler: &mut Handler, hosts: &[&HostReport]) {
-    let name = &handler.name;
-    let reports = hosts.iter().filter_map(|host| host.handlers.get(name));
-
-    handler.problem = reports.clone().find_map(|it| it.problem.clone());
-    handler.last_error = last_error::combine(reports.filter_map(|it| it.last_error.as_ref()));
-}
-
-/// Adds the handler's latest canary that one of these hosts runs, with the counts of all of them.
-pub(crate) fn add_canary(handler: &mut Handler, hosts: &[&HostReport]) {
-    let name = &handler.name;
+/// A handler of this host, with the problems and errors of all hosts. Its canary is the latest one
+/// that any of them runs, with the counts of all.
+pub(crate) fn handler(status: HandlerStatus, hosts: &[&HostReport]) -> Handler {
+    let name = &status.name;
+    let reports = || hosts.iter().filter_map(|host| host.handlers.get(name));
     let latest = canaries(name, hosts).max_by_key(|canary| canary.number);
 
-    handler.canary = latest.map(|latest| CanaryStatus {
-        counts: canary_counts(name, latest.number, hosts),
-        ..latest.clone()
-    });
-    handler.canary_error =
-        hosts.iter().find_map(|host| host.handlers.get(name)?.canary_error.clone());
+    Handler {
+        name: name.clone(),
+        digest: status.digest,
+        compiling: status.compiling,
+        component: status.component,
+        problem: reports().find_map(|it| it.problem.clone()),
+        last_error: last_error::combine(reports().filter_map(|it| it.last_error.as_ref())),
+        canary: latest.map(|latest| CanaryStatus {
+            counts: canary_counts(name, latest.number, hosts),
+            ..latest.clone()
+        }),
+        canary_error: reports().find_map(|it| it.canary_error.clone()),
+    }
 }
 
 /// Adds up the counts of one canary. A host that lags may still report an earlier one.

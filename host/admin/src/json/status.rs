@@ -1,9 +1,6 @@
 //! The responses of `/readyz` and `/status`.
 
-use std::collections::BTreeMap;
-
 use pumphouse_contract::canary::CanaryCounts;
-use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -83,38 +80,6 @@ pub struct Subscription {
     pub unmatched: u64,
 }
 
-impl Subscription {
-    pub(crate) fn new(
-        status: SubscriptionStatus,
-        rates: &BTreeMap<String, f64>,
-        depths: &BTreeMap<String, u64>,
-        concurrency: &BTreeMap<String, EffectiveConcurrency>,
-    ) -> Self {
-        let concurrency = concurrency.get(&status.name);
-        Self {
-            healthy: status.is_healthy(),
-            messages_per_second: rates.get(&status.name).copied().unwrap_or_default(),
-            handled: status.activity.handled,
-            deferred: status.activity.deferred,
-            failed: status.activity.failed,
-            rejected: status.activity.rejected,
-            waiting: depths
-                .get(&status.name)
-                .map(|all| all.saturating_sub(status.in_flight as u64)),
-            name: status.name,
-            condition: status.condition.label().to_owned(),
-            problem: status.problem,
-            in_flight: status.in_flight,
-            concurrency: concurrency.map(|it| it.max_calls),
-            concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
-            oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
-            handler: status.handler,
-            bindings: status.bindings.iter().map(BindingCounts::from).collect(),
-            unmatched: status.unmatched,
-        }
-    }
-}
-
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = HandlerStatus)]
 pub struct Handler {
@@ -131,22 +96,6 @@ pub struct Handler {
     /// Why the last canary was rolled back, until the next deployment or rollback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary_error: Option<String>,
-}
-
-impl From<HandlerStatus> for Handler {
-    fn from(status: HandlerStatus) -> Self {
-        let HandlerStatus { name, digest, compiling, component, problem } = status;
-        Self {
-            name,
-            last_error: None,
-            digest,
-            compiling,
-            component,
-            problem,
-            canary: None,
-            canary_error: None,
-        }
-    }
 }
 
 /// A canary that is running.

@@ -5,7 +5,6 @@ use pumphouse_contract::ports::{BoxFuture, StoreError};
 use pumphouse_store::versions::{ChangeError, History, HistoryEntry};
 
 use super::upload::{Upload, UploadError};
-use crate::hosts::HostReport;
 
 /// The result of a request about a handler's versions.
 pub type DeploymentResult<'a, T> = BoxFuture<'a, Result<T, DeploymentError>>;
@@ -36,9 +35,6 @@ pub trait Deployments: Send + Sync {
         force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
-
-    /// The current status of this host.
-    fn own_report(&self) -> HostReport;
 }
 
 /// Who asks for a change.

@@ -37,7 +37,7 @@ pub type ReadinessCheck = Arc<dyn Fn() -> Readiness + Send + Sync>;
 pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
-    /// The rates, the last measured depths and the last hour.
+    /// The last measured depths and the last hour.
     pub timeline: Arc<dyn TimelinePort>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,
@@ -57,8 +57,8 @@ pub struct AdminPorts {
     pub values: Arc<dyn ValuesPort>,
     /// The last log lines of each handler.
     pub logs: Arc<dyn Logs>,
-    /// The hosts that share the store. `None` for a single host.
-    pub hosts: Option<Arc<dyn Hosts>>,
+    /// This host, and the others that share its store.
+    pub hosts: Arc<dyn Hosts>,
     /// The metrics.
     pub metrics: Metrics,
     /// Publishes to the sources of subscriptions.
@@ -73,6 +73,4 @@ pub struct AdminPorts {
     pub tokens: Arc<dyn Tokens>,
     /// The sign-in codes in the shared store. `None` for a single host.
     pub sign_in_codes: Option<Arc<dyn SignInCodes>>,
-    /// The host's version.
-    pub version: &'static str,
 }

@@ -12,9 +12,6 @@ use utoipa::ToSchema;
 
 /// What the subscriptions have done recently, for the admin API.
 pub trait TimelinePort: Send + Sync {
-    /// This host's outcomes per second, by subscription. Omits idle subscriptions.
-    fn rates(&self) -> BTreeMap<String, f64>;
-
     /// The last measured number of messages in each subscription's source. Asks no broker.
     fn last_depths(&self) -> BTreeMap<String, u64>;
 

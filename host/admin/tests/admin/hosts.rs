@@ -5,10 +5,12 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{HostReport, Hosts, TimelinePort};
+use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
-use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
+use pumphouse_contract::ports::{
+    Activity, BindingStatus, BoxFuture, Condition, SubscriptionStatus,
+};
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::Heartbeat;
 use serde_json::{Value, json};
@@ -25,18 +27,19 @@ struct FakeHosts {
 }
 
 impl Hosts for FakeHosts {
+    fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
+        let request = (!is_local).then(|| self.other_hosts());
+        Box::pin(Reports::collect(|| self.own_report(), self.error.clone(), request))
+    }
+}
+
+impl FakeHosts {
     fn own_report(&self) -> HostReport {
-        let host = fake_host(None);
-        HostReport::new("a", "1.2.3", "old", &host, &host, &self.embedded_depths)
-            .with_rates(&host.rates())
-    }
-
-    fn store_error(&self) -> Option<StoreError> {
-        self.error.clone()
-    }
-
-    fn had_outage(&self) -> bool {
-        false
+        let mut report = fake_host(None).report("a", "old");
+        for (name, subscription) in &mut report.subscriptions {
+            subscription.embedded_depth = self.embedded_depths.get(name).copied();
+        }
+        report
     }
 
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
@@ -131,10 +134,8 @@ async fn each_handlers_counts_add_up_while_hosts_have_different_handlers() {
         orders.handler = "t0000/*".into();
         orders.unmatched = 5;
     }
-    let updated = |name| Heartbeat {
-        report: HostReport::new(name, "1.2.3", "new", &host, &host, &BTreeMap::new()).encode(),
-        age: Duration::ZERO,
-    };
+    let updated =
+        |name| Heartbeat { report: host.report(name, "new").encode(), age: Duration::ZERO };
 
     let orders = &status_with([updated("b"), updated("c")]).await["subscriptions"][0];
     let expected = json!([
@@ -180,7 +181,7 @@ async fn a_problem_on_one_host_is_shown_with_its_name() {
 #[tokio::test]
 async fn a_rejected_configuration_is_shown_with_its_host() {
     let host = FakeHost { rejected: Some("unknown key".to_owned()).into(), ..fake_host(None) };
-    let report = HostReport::new("b", "1.2.3", "old", &host, &host, &BTreeMap::new()).encode();
+    let report = host.report("b", "old").encode();
 
     let status = status_with([Heartbeat { report, age: Duration::ZERO }]).await;
     let expected = "b: it has rejected its configuration file; `pumphouse status` there says why";
@@ -203,8 +204,8 @@ async fn a_handlers_last_error_comes_from_any_host() {
 async fn failed_workers_and_missing_confinement_are_shown_with_their_host() {
     let heartbeat = |name: &str, isolation, workers| {
         let host = FakeHost { isolation: Some(isolation), workers, ..fake_host(None) };
-        let report = HostReport::new(name, "1.2.3", "old", &host, &host, &BTreeMap::new());
-        Heartbeat { report: report.with_workers(&host).encode(), age: Duration::ZERO }
+        let report = host.report(name, "old");
+        Heartbeat { report: report.encode(), age: Duration::ZERO }
     };
     let missing = vec!["Landlock: refused".to_owned()];
     let failed = WorkerStatus {
@@ -281,6 +282,6 @@ async fn without_the_store_a_host_answers_for_itself() {
 #[test]
 fn a_long_error_does_not_make_a_long_report() {
     let host = fake_host(Some("€".repeat(100_000)));
-    let report = HostReport::new("a", "1.2.3", "old", &host, &host, &BTreeMap::new()).encode();
+    let report = host.report("a", "old").encode();
     assert!(report.len() < 1_000, "{report}");
 }

@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use pumphouse_admin::{
     AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Published,
-    Readiness, RemovalResult, RemovedTenants, TestMessageError, TestMessages, TimelineChart,
-    TimelinePort, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
+    Readiness, RemovalResult, RemovedTenants, Reports, TestMessageError, TestMessages,
+    TimelineChart, TimelinePort, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort,
+    serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::canary::CanaryPlan;
@@ -58,6 +59,22 @@ struct FakeHost {
     not_ready: Mutex<Option<Readiness>>,
 }
 
+impl FakeHost {
+    fn report(&self, name: &str, configuration_digest: &str) -> HostReport {
+        let mut report = HostReport::new(name, "1.2.3", configuration_digest, self, self, self);
+        if let Some(orders) = report.subscriptions.get_mut("orders") {
+            orders.messages_per_second = 0.1;
+        }
+        report
+    }
+}
+
+impl Hosts for FakeHost {
+    fn reports(&self, _: bool) -> BoxFuture<'_, Reports> {
+        Box::pin(async { Reports::of_single_host(self.report("a", "old")) })
+    }
+}
+
 impl Subscriptions for FakeHost {
     fn list(&self) -> Vec<SubscriptionStatus> {
         self.subscriptions.lock().unwrap().clone()
@@ -82,10 +99,6 @@ impl Subscriptions for FakeHost {
 
 /// The end-to-end tests use a real last hour.
 impl TimelinePort for FakeHost {
-    fn rates(&self) -> BTreeMap<String, f64> {
-        [("orders".to_owned(), 0.1)].into()
-    }
-
     fn last_depths(&self) -> BTreeMap<String, u64> {
         [("orders".to_owned(), 9)].into()
     }
@@ -323,10 +336,6 @@ impl Deployments for FakeHost {
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(pending())
     }
-
-    fn own_report(&self) -> HostReport {
-        HostReport::default()
-    }
 }
 
 struct Admin {
@@ -363,7 +372,7 @@ impl Admin {
             limits: host.clone(),
             values: host.clone(),
             logs: host.clone(),
-            hosts,
+            hosts: hosts.unwrap_or_else(|| host.clone()),
             metrics,
             test_messages: host.clone(),
             queues: None,
@@ -376,7 +385,6 @@ impl Admin {
             sign_in_codes: None,
             deployments: host.clone(),
             dead_letters: host.clone(),
-            version: "1.2.3",
         };
         let (stop, stopped) = oneshot::channel();
         let server = tokio::spawn(serve(listener, None, ports, async {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
+use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, Upload};
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
@@ -11,7 +11,6 @@ use pumphouse_store::versions::{ChangeError, Digest, History, HistoryEntry, Quot
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::limiter::DeploymentLimiter;
-use crate::report::own_report;
 use crate::rotation;
 use crate::services::Services;
 use crate::subscriptions::registry::Registry;
@@ -215,10 +214,6 @@ impl Deployments for Deployer {
                 Candidate { handler, component, expected, quota: None, _permit: permit };
             self.commit(candidate.check().await?, VersionChange::Rollback(digest), author).await
         })
-    }
-
-    fn own_report(&self) -> HostReport {
-        own_report(&self.services, &self.registry)
     }
 }
 

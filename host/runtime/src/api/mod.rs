@@ -25,7 +25,7 @@ use self::test_messages::TestPublisher;
 use self::values::ValuesApi;
 use crate::error::{Error, Result};
 use crate::log_flush::FlushedLogs;
-use crate::report;
+use crate::report::HostsApi;
 use crate::services::Services;
 use crate::state_folder::token::AdminToken;
 use crate::subscriptions::registry::Registry;
@@ -130,11 +130,10 @@ impl AdminListener {
                 stored: services.store.logs.clone(),
                 flush: services.log_flush.clone(),
             }),
-            hosts: report::hosts(services, &registry),
+            hosts: Arc::new(HostsApi { services: services.clone(), registry: registry.clone() }),
             metrics,
             test_messages: Arc::new(TestPublisher::new(registry.clone())),
             queues: Some(registry),
-            version: env!("CARGO_PKG_VERSION"),
         };
         if let Err(error) =
             pumphouse_admin::serve(self.listener, self.tls, ports, stop.cancelled()).await
@@ -153,14 +152,9 @@ fn metrics_encoder(services: &Services, registry: &Arc<Registry>) -> Metrics {
         // Usage that is applied after a newer snapshot would look like a reset, and be counted
         // twice.
         let _one_at_a_time = scraping.lock();
-        for subscription in registry.all() {
-            if let Some(source) = subscription.source() {
-                metrics.set_source_stats(
-                    subscription.name(),
-                    source.buffered(),
-                    source.duplicates(),
-                );
-            }
+        for pump in registry.all().iter().filter_map(|subscription| subscription.pump()) {
+            let pumphouse_pump::Subscription { name, source, .. } = pump.subscription();
+            metrics.set_source_stats(name, source.buffered(), source.duplicates());
         }
         metrics.encode(&HostStatus {
             subscriptions: registry.list(),

@@ -73,14 +73,14 @@ impl Catalog for Registry {
     fn target(&self, name: &str) -> Option<Target> {
         let active = self.active();
         let subscription = active.subscription(name)?;
-        let source = self.get(name).and_then(|subscription| subscription.source());
+        let pump = self.get(name).and_then(|subscription| subscription.pump());
         Some(Target {
             handlers: subscription.bindings.iter().map(|it| it.handler.clone()).collect(),
             source: subscription.source.endpoint.name.clone(),
-            topic: source.and_then(|source| source.topic().map(str::to_owned)),
+            topic: pump.as_ref().and_then(|it| it.subscription().source.topic().map(str::to_owned)),
             is_ordered: subscription.source.capabilities.ordering == Ordering::Key,
             publishing: publishing(subscription, &active),
-            pump: self.get(name).and_then(|subscription| subscription.pump()),
+            pump,
         })
     }
 

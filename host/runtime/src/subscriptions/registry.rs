@@ -130,7 +130,9 @@ impl Registry {
         let (shutdown_timeout, collect_counts) =
             (self.shutdown_timeout, self.collect_counts.clone());
         tokio::spawn(async move {
-            subscription.wait_until_finished().await;
+            if let Some(pump) = subscription.pump() {
+                pump.wait_until_finished().await;
+            }
             subscription.stop(shutdown_timeout).await;
             collect_counts(&subscription);
             retired.lock().retain(|other| !Arc::ptr_eq(other, &subscription));

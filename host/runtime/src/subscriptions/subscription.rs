@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pumphouse_config::Binding;
 use pumphouse_contract::outcome::Counts;
-use pumphouse_contract::ports::{BindingStatus, Condition, Source, SubscriptionStatus};
+use pumphouse_contract::ports::{BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +16,7 @@ enum Phase {
     Waiting(Option<String>),
     /// Not started yet, because none of its handlers has been deployed. That is no problem.
     Undeployed,
-    Running(Arc<Pump>, Arc<dyn Source>),
+    Running(Arc<Pump>),
     Stopped,
 }
 
@@ -104,7 +104,6 @@ impl SubscriptionState {
         let mut phase = self.phase.lock();
         if matches!(*phase, Phase::Waiting(_) | Phase::Undeployed) && !self.stopping.is_cancelled()
         {
-            let source = subscription.source.clone();
             let is_paused = self.is_paused.load(Ordering::Relaxed);
             let pump = match self.take_predecessor() {
                 Some(handover) => Pump::start_replacement(handover, subscription, is_paused),
@@ -112,7 +111,7 @@ impl SubscriptionState {
                 None => Pump::start(subscription),
             };
             self.apply_hold(&pump);
-            *phase = Phase::Running(Arc::new(pump), source);
+            *phase = Phase::Running(Arc::new(pump));
         }
     }
 
@@ -120,8 +119,8 @@ impl SubscriptionState {
         let phase = self.phase.lock();
         self.is_paused.store(is_paused, Ordering::Relaxed);
         match &*phase {
-            Phase::Running(pump, _) if is_paused => pump.pause(),
-            Phase::Running(pump, _) => pump.resume(),
+            Phase::Running(pump) if is_paused => pump.pause(),
+            Phase::Running(pump) => pump.resume(),
             Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => {}
         }
     }
@@ -143,7 +142,7 @@ impl SubscriptionState {
 
     pub(crate) fn pump(&self) -> Option<Arc<Pump>> {
         match &*self.phase.lock() {
-            Phase::Running(pump, _) => Some(pump.clone()),
+            Phase::Running(pump) => Some(pump.clone()),
             Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
     }
@@ -163,20 +162,6 @@ impl SubscriptionState {
         }
     }
 
-    /// Waits until a retired subscription has settled all its messages.
-    pub(crate) async fn wait_until_finished(&self) {
-        if let Some(pump) = self.pump() {
-            pump.wait_until_finished().await;
-        }
-    }
-
-    /// Aborts the calls in progress.
-    pub(crate) fn abort(&self) {
-        if let Some(pump) = self.pump() {
-            pump.abort();
-        }
-    }
-
     /// Stops the subscription within the timeout.
     pub(crate) async fn stop(&self, shutdown_timeout: Duration) -> Stopped {
         self.stopping.cancel();
@@ -186,14 +171,6 @@ impl SubscriptionState {
                 *self.phase.lock() = Phase::Stopped;
                 Stopped { clean: true }
             }
-        }
-    }
-
-    /// The source, if the pump was started.
-    pub(crate) fn source(&self) -> Option<Arc<dyn Source>> {
-        match &*self.phase.lock() {
-            Phase::Running(_, source) => Some(source.clone()),
-            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
     }
 
@@ -220,7 +197,7 @@ impl SubscriptionState {
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
         let (condition, problem) = match &*self.phase.lock() {
-            Phase::Running(pump, _) => {
+            Phase::Running(pump) => {
                 let mut status = pump.status();
                 status.problem = status.problem.or_else(|| self.broker_problem.lock().clone());
                 return status;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join as join_both;
-use pumphouse_admin::HostReport;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::cluster::Cluster;
 use tokio::time::{sleep, timeout};
@@ -20,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
 pub(crate) async fn join(services: &Services, registry: &Registry) {
     if let Some(cluster) = &services.store.cluster {
-        exchange(&**cluster, || own_report(services, registry).joining(), services, registry).await;
+        exchange(&**cluster, true, services, registry).await;
     }
 }
 
@@ -36,7 +35,7 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
     let exchanges = async {
         loop {
             sleep(INTERVAL).await;
-            exchange(cluster, || own_report(&services, &registry), &services, &registry).await;
+            exchange(cluster, false, &services, &registry).await;
         }
     };
 
@@ -47,11 +46,16 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 /// Two requests, because a store that is full or read-only can still report the pauses.
 async fn exchange(
     cluster: &dyn Cluster,
-    report: impl FnOnce() -> HostReport,
+    is_joining: bool,
     services: &Services,
     registry: &Registry,
 ) {
     let membership = &services.membership;
+    let report = || {
+        let mut report = own_report(services, registry);
+        report.is_joining = is_joining;
+        report
+    };
     let pauses = registry.refresh_pauses(cluster);
     let (hosts, pauses) = join_both(membership.heartbeat(cluster, report), pauses).await;
 

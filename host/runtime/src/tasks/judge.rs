@@ -23,7 +23,7 @@ const AUTHOR: &str = "automatic";
 pub(crate) async fn judge_canaries(services: Services, registry: Arc<Registry>) {
     loop {
         sleep(INTERVAL).await;
-        if !services.followers.canaries().is_empty() {
+        if services.followers.has_canary() {
             judge_all(&services, &registry).await;
         }
     }

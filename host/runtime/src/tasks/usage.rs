@@ -29,6 +29,26 @@ pub(crate) async fn log(sandbox: Sandbox, stop: CancellationToken) {
     }
 }
 
+/// A macro because `tracing` needs a constant level for each line.
+macro_rules! usage_line {
+    ($level:ident, $key:ident = $name:expr, $usage:ident, $text:literal) => {
+        tracing::$level!(
+            $key = $name,
+            messages = $usage.calls,
+            faults = $usage.all_faults(),
+            fault_kinds = fault_kinds(&$usage),
+            cpu_ms = millis($usage.cpu),
+            memory_peak = $usage.memory_recent_peak,
+            host_calls = $usage.host_calls,
+            bytes_in = $usage.bytes_in,
+            bytes_out = $usage.bytes_out,
+            log_dropped = $usage.log_dropped,
+            waited_ms = millis($usage.waited),
+            $text
+        )
+    };
+}
+
 /// The usage that was already logged, by the name of the tenant or handler.
 #[derive(Debug, Default)]
 struct Logged(BTreeMap<String, Usage>);
@@ -38,14 +58,14 @@ impl Logged {
         let with_handlers = tracing::enabled!(tracing::Level::DEBUG);
         for tenant in tenants {
             if let Some(new) = self.new_usage(&tenant.name, &tenant.usage) {
-                log_tenant(&tenant.name, &new);
+                usage_line!(info, tenant = tenant.name, new, "tenant usage");
             }
             if !with_handlers {
                 continue;
             }
             for handler in &tenant.handlers {
                 if let Some(new) = self.new_usage(&handler.name, &handler.usage) {
-                    log_handler(&handler.name, &new);
+                    usage_line!(debug, handler = handler.name, new, "handler usage");
                 }
             }
         }
@@ -62,34 +82,6 @@ impl Logged {
         };
         (new.calls > 0 || new.dropped > 0 || new.log_dropped > 0).then_some(new)
     }
-}
-
-/// A macro because `tracing` needs a constant level for each line.
-macro_rules! usage_line {
-    ($level:ident, $name:ident, $usage:ident, $text:literal) => {
-        tracing::$level!(
-            $name,
-            messages = $usage.calls,
-            faults = $usage.all_faults(),
-            fault_kinds = fault_kinds($usage),
-            cpu_ms = millis($usage.cpu),
-            memory_peak = $usage.memory_recent_peak,
-            host_calls = $usage.host_calls,
-            bytes_in = $usage.bytes_in,
-            bytes_out = $usage.bytes_out,
-            log_dropped = $usage.log_dropped,
-            waited_ms = millis($usage.waited),
-            $text
-        )
-    };
-}
-
-fn log_tenant(tenant: &str, usage: &Usage) {
-    usage_line!(info, tenant, usage, "tenant usage");
-}
-
-fn log_handler(handler: &str, usage: &Usage) {
-    usage_line!(debug, handler, usage, "handler usage");
 }
 
 /// For example `memory=3 trap=1`.

@@ -191,10 +191,6 @@ impl TimelineApi {
 }
 
 impl TimelinePort for TimelineApi {
-    fn rates(&self) -> BTreeMap<String, f64> {
-        self.timeline.rates()
-    }
-
     fn last_depths(&self) -> BTreeMap<String, u64> {
         self.registry.last_depths()
     }

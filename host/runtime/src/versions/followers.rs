@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_admin::CanaryStatus;
+use pumphouse_admin::HostReport;
 use pumphouse_contract::store::StoreError;
 use pumphouse_sandbox::LoadedHandler;
 use pumphouse_store::versions::{DesiredState, Versions};
@@ -79,21 +79,18 @@ impl Followers {
         }
     }
 
-    /// The number of the last change that this host couldn't follow, by handler.
-    pub(crate) fn failed_changes(&self) -> BTreeMap<String, u64> {
-        self.changes(|progress| &progress.failed)
-    }
+    /// Adds how far this host has followed each handler's history, and its canaries.
+    pub(crate) fn add_to_report(&self, report: &mut HostReport) {
+        for (name, task) in &*self.tasks.lock() {
+            let Some(handler) = report.handlers.get_mut(name) else { continue };
+            let failed = task.progress.failed.load(Ordering::Relaxed);
+            handler.failed_change = (failed > 0).then_some(failed);
+            handler.finished_change = task.progress.finished.load(Ordering::Relaxed);
 
-    /// The number of the latest change that this host has finished, by handler.
-    pub(crate) fn finished_changes(&self) -> BTreeMap<String, u64> {
-        self.changes(|progress| &progress.finished)
-    }
-
-    fn changes(&self, field: fn(&Progress) -> &AtomicU64) -> BTreeMap<String, u64> {
-        let tasks = self.tasks.lock();
-        let all =
-            tasks.iter().map(|(name, it)| (name, field(&it.progress).load(Ordering::Relaxed)));
-        all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
+            let Some(wanted) = task.wanted.borrow().clone() else { continue };
+            handler.canary = wanted.canary_status(&task.handler);
+            handler.canary_error.clone_from(&wanted.desired.canary_error);
+        }
     }
 
     /// Whether the store has answered that this handler has no version.
@@ -111,26 +108,10 @@ impl Followers {
         self.tasks.lock().get(handler).and_then(|task| task.wanted.borrow().clone())
     }
 
-    /// The canaries that this host runs, by handler.
-    pub(crate) fn canaries(&self) -> BTreeMap<String, CanaryStatus> {
-        self.collect(|wanted, handler| wanted.canary_status(handler))
-    }
-
-    /// Why the latest change has rolled a canary back, by handler.
-    pub(crate) fn canary_errors(&self) -> BTreeMap<String, String> {
-        self.collect(|wanted, _| wanted.desired.canary_error.clone())
-    }
-
-    fn collect<T>(
-        &self,
-        read: impl Fn(&Wanted, &LoadedHandler) -> Option<T>,
-    ) -> BTreeMap<String, T> {
-        let tasks = self.tasks.lock();
-        let values = tasks.iter().filter_map(|(name, task)| {
-            let wanted = task.wanted.borrow().clone()?;
-            read(&wanted, &task.handler).map(|value| (name.clone(), value))
-        });
-        values.collect()
+    /// Whether this host runs the canary of any handler.
+    pub(crate) fn has_canary(&self) -> bool {
+        let canary = |task: &Task| task.wanted.borrow().as_ref()?.canary_status(&task.handler);
+        self.tasks.lock().values().any(|task| canary(task).is_some())
     }
 
     pub(crate) fn folder(&self, handler: &str) -> Arc<Folder> {
