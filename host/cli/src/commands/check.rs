@@ -1,9 +1,9 @@
 //! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
 use anyhow::Result;
-use pumphouse_config::{Config, Diagnostic, EffectiveSubscription, HandlerConfig};
+use pumphouse_config::{Config, EffectiveSubscription, HandlerConfig};
 use pumphouse_contract::TextError;
-use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
+use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant};
 use serde_json::{Value, json};
 
 use crate::args::Check;
@@ -33,7 +33,7 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let settings = config.as_ref().map(EffectiveSettings::new);
     let settings = settings.unwrap_or_default();
     if arguments.json {
-        print(settings.to_json(findings.iter().map(diagnostic_to_json).collect()));
+        print(settings.to_json(findings.iter().map(|it| Value::from_iter(it.fields())).collect()));
         return Ok(exit);
     }
 
@@ -95,7 +95,8 @@ impl<'a> EffectiveSettings<'a> {
 }
 
 fn tenant_to_json(tenant: &EffectiveTenant) -> Value {
-    json!({ "tenant": tenant.name, "handlers": tenant.handlers, "limits": limits_to_json(&tenant.limits) })
+    let limits = Value::from_iter(tenant.limits.clone());
+    json!({ "tenant": tenant.name, "handlers": tenant.handlers, "limits": limits })
 }
 
 fn handler_to_json(handler: &EffectiveHandler) -> Value {
@@ -103,28 +104,12 @@ fn handler_to_json(handler: &EffectiveHandler) -> Value {
         "handler": handler.name,
         "component": handler.component,
         "instances": handler.instances,
-        "limits": limits_to_json(&handler.limits),
+        "limits": Value::from_iter(handler.limits.clone()),
         "grants": handler.grants,
     })
 }
 
-fn limits_to_json(limits: &[Limit]) -> Value {
-    Value::Object(limits.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect())
-}
-
-fn diagnostic_to_json(diagnostic: &Diagnostic) -> Value {
-    Value::Object(
-        diagnostic
-            .fields()
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), json!(value)))
-            .collect(),
-    )
-}
-
 fn subscription_to_json(effective: &EffectiveSubscription<'_>) -> Value {
-    let mut fields: serde_json::Map<String, Value> =
-        effective.rows().into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
-    fields.insert("subscription".to_owned(), effective.subscription.name.clone().into());
-    Value::Object(fields)
+    let name = ("subscription", effective.subscription.name.clone());
+    effective.rows().into_iter().chain([name]).collect()
 }
