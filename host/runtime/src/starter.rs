@@ -269,7 +269,7 @@ impl Starter {
         let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
         let labels = Labels { name, tenant, handler, system, source };
         let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
-        let observer = services.metrics.subscription_with_native_limit(labels, native_limit);
+        let observer = services.metrics.subscription(labels, native_limit);
 
         let mut bindings = Vec::new();
         for (binding, sinks) in subscription.bindings.iter().zip(&endpoints.publishes_to) {

@@ -12,14 +12,14 @@
 //! use pumphouse_telemetry::{HostStatus, Metrics, Subscription};
 //!
 //! let metrics = Metrics::new();
-//! let observer = metrics.subscription(Subscription {
+//! let labels = Subscription {
 //!     name: "orders",
 //!     tenant: "acme",
 //!     handler: "acme/orders",
 //!     system: "aws_sqs",
 //!     source: "orders",
-//! });
-//! observer.record(Event::Duplicate);
+//! };
+//! metrics.subscription(labels, None).record(Event::Duplicate);
 //!
 //! let text = metrics.encode(&HostStatus::default());
 //! assert!(text.lines().any(|line| line.contains("duplicate") && line.ends_with(" 1")));

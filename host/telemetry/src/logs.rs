@@ -1,23 +1,22 @@
 //! Sets up logging.
 
+mod fields;
 mod json;
+mod layer;
 mod limit;
 mod text;
 
 use std::io::IsTerminal;
 
 pub use pumphouse_contract::settings::LogFormat;
-use tracing::Subscriber;
 use tracing_subscriber::filter::ParseError;
-use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, Registry};
+use tracing_subscriber::{EnvFilter, Layer};
 
-use limit::LimitedWriter;
+use layer::{LineLayer, Style};
 pub use limit::MAX_LINE_BYTES;
 pub use text::{Escaped, escape_invisible};
-use text::{Style, TextLayer};
 
 /// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,10 +67,7 @@ pub enum LogError {
 pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
     let is_terminal = std::io::stderr().is_terminal();
     let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    install(
-        settings,
-        layer(settings.format, is_terminal, is_terminal && !no_color, std::io::stderr),
-    )
+    install(settings, style(settings.format, is_terminal, is_terminal && !no_color))
 }
 
 /// Like [`init_logs`], for a command that a person runs: lines have no time and no context, and a
@@ -80,20 +76,17 @@ pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
 /// # Errors
 /// Fails like [`init_logs`].
 pub fn init_command_logs() -> Result<(), LogError> {
-    let layer = TextLayer { writer: LimitedWriter(std::io::stderr), style: Style::Brief };
-    install(&LogSettings::default(), layer.boxed())
+    install(&LogSettings::default(), Style::Brief)
 }
 
-fn install(
-    settings: &LogSettings,
-    layer: Box<dyn Layer<Registry> + Send + Sync>,
-) -> Result<(), LogError> {
+fn install(settings: &LogSettings, style: Style) -> Result<(), LogError> {
     let from_env = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
     let (text, origin) = from_env
         .map_or_else(|| (settings.filter.clone(), "the configuration"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
-    subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)?;
+    let layer = LineLayer { writer: std::io::stderr, style }.with_filter(filter);
+    tracing_subscriber::registry().with(layer).try_init().map_err(LogError::AlreadyInitialized)?;
     limit::limit_panics();
     Ok(())
 }
@@ -104,28 +97,10 @@ fn parse_filter(library_filter: &str, filter: &str) -> Result<EnvFilter, ParseEr
     EnvFilter::builder().with_regex(false).parse(parts.join(","))
 }
 
-fn subscriber(
-    filter: EnvFilter,
-    layer: Box<dyn Layer<Registry> + Send + Sync>,
-) -> impl Subscriber + Send + Sync {
-    tracing_subscriber::registry().with(layer.with_filter(filter))
-}
-
-fn layer<W>(
-    format: LogFormat,
-    is_terminal: bool,
-    colors: bool,
-    writer: W,
-) -> Box<dyn Layer<Registry> + Send + Sync>
-where
-    W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
-{
-    let writer = LimitedWriter(writer);
+fn style(format: LogFormat, is_terminal: bool, colors: bool) -> Style {
     match (format, is_terminal) {
-        (LogFormat::Text, _) | (LogFormat::Auto, true) => {
-            TextLayer { writer, style: Style::Full { colors } }.boxed()
-        }
-        (LogFormat::Json, _) | (LogFormat::Auto, false) => json::JsonLayer { writer }.boxed(),
+        (LogFormat::Text, _) | (LogFormat::Auto, true) => Style::Full { colors },
+        (LogFormat::Json, _) | (LogFormat::Auto, false) => Style::Json,
     }
 }
 

@@ -63,16 +63,11 @@ impl Metrics {
     ///
     /// The counters start at 0 immediately, so that alerts notice the first event. The same labels
     /// return the same counters, even after a reload.
+    ///
+    /// If the broker moves a message after `native_limit` deliveries, a deferral of the last one
+    /// counts as a dead letter, because no broker reports the move (S-7).
     #[must_use]
-    pub fn subscription(&self, subscription: Subscription<'_>) -> Arc<dyn Observer> {
-        self.subscription_with_native_limit(subscription, None)
-    }
-
-    /// Like [`subscription`](Self::subscription), for a source whose broker moves a message after
-    /// `native_limit` deliveries. A deferral of the last one counts as a dead letter, because no
-    /// broker reports the move (S-7).
-    #[must_use]
-    pub fn subscription_with_native_limit(
+    pub fn subscription(
         &self,
         subscription: Subscription<'_>,
         native_limit: Option<u32>,

@@ -104,13 +104,14 @@ struct AckCountdown {
 
 impl AckCountdown {
     fn new(messages: usize, source: &dyn Source) -> Arc<Self> {
-        let metrics = Metrics::new().subscription(pumphouse_telemetry::Subscription {
+        let labels = pumphouse_telemetry::Subscription {
             name: "bench",
             tenant: "bench",
             handler: "bench/handler",
             system: source.capabilities().system,
             source: "bench",
-        });
+        };
+        let metrics = Metrics::new().subscription(labels, None);
         Arc::new(Self { metrics, remaining: AtomicUsize::new(messages), done: Notify::new() })
     }
 }

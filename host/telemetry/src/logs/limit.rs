@@ -4,40 +4,19 @@ use std::io::{self, Write};
 
 use pumphouse_contract::copy::shorten;
 use serde_json::Value;
-use tracing_subscriber::fmt::MakeWriter;
 
 use super::escape_invisible;
 
 /// Maximum length of a log line with its line break. Docker splits lines at 16 KiB.
 pub const MAX_LINE_BYTES: usize = 16_000;
 
-/// Shortens lines that are too long. Each call of `write` must pass one whole line.
-#[derive(Debug)]
-pub(crate) struct LimitedWriter<W>(pub(crate) W);
-
-impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for LimitedWriter<W> {
-    type Writer = LimitedWriter<W::Writer>;
-
-    fn make_writer(&'a self) -> Self::Writer {
-        LimitedWriter(self.0.make_writer())
+/// Writes a line with its line break in one call, and shortens it if it is too long.
+pub(super) fn write_line(mut writer: impl Write, mut line: String) {
+    if line.len() > MAX_LINE_BYTES {
+        line = shorten_json(&line).unwrap_or_else(|| shorten(&line, MAX_LINE_BYTES - 1)) + "\n";
     }
-}
-
-impl<W: Write> Write for LimitedWriter<W> {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if line.len() <= MAX_LINE_BYTES {
-            self.0.write_all(line)?;
-        } else {
-            let as_text = || shorten(&String::from_utf8_lossy(line), MAX_LINE_BYTES - 1);
-            let short = shorten_json(line).unwrap_or_else(as_text) + "\n";
-            self.0.write_all(short.as_bytes())?;
-        }
-        Ok(line.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
-    }
+    // If standard error is closed, there is no other place to report the error.
+    let _ = writer.write_all(line.as_bytes());
 }
 
 /// Shortens the message of a panic, which the runtime writes directly to standard error.
@@ -47,13 +26,13 @@ pub(crate) fn limit_panics() {
         if panic.payload_as_str().is_none_or(|text| text.len() < MAX_LINE_BYTES) {
             return default_hook(panic);
         }
-        let _ = LimitedWriter(io::stderr()).write_all(format!("{panic}\n").as_bytes());
+        write_line(io::stderr(), format!("{panic}\n"));
     }));
 }
 
 /// Shortens the longest texts of a flat object until it fits, so that all fields stay.
-fn shorten_json(line: &[u8]) -> Option<String> {
-    let mut object: Value = serde_json::from_slice(line).ok()?;
+fn shorten_json(line: &str) -> Option<String> {
+    let mut object: Value = serde_json::from_str(line).ok()?;
 
     let mut max_text_bytes = MAX_LINE_BYTES;
     while max_text_bytes > 0 {

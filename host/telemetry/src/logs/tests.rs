@@ -23,9 +23,11 @@ impl Write for Buffer {
 fn capture(format: LogFormat, is_terminal: bool, filter: &str, log: impl FnOnce()) -> Vec<String> {
     let buffer = Buffer::default();
     let writer = buffer.clone();
-    let layer = layer(format, is_terminal, false, move || writer.clone());
+    let layer =
+        LineLayer { writer: move || writer.clone(), style: style(format, is_terminal, false) };
     let filter = parse_filter("client=error", filter).unwrap();
-    tracing::subscriber::with_default(subscriber(filter, layer), log);
+    let subscriber = tracing_subscriber::registry().with(layer.with_filter(filter));
+    tracing::subscriber::with_default(subscriber, log);
     let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "{text:?}");
     text.lines().map(ToOwned::to_owned).collect()

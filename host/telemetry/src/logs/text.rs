@@ -1,77 +1,15 @@
 //! Formats fields as text so that no value can forge a line or another field.
 
 use std::borrow::Cow;
-use std::error::Error;
 use std::fmt::{self, Write};
-use std::io::Write as _;
 
-use pumphouse_contract::with_causes;
-use tracing::field::{Field, Visit};
-use tracing::span::{Attributes, Id, Record};
+use serde_json::Value;
 use tracing::{Event, Level};
-use tracing_subscriber::fmt::MakeWriter;
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
-use tracing_subscriber::layer::Context;
-use tracing_subscriber::{Layer, Registry};
 
-/// Writes each event as its message and `name=value` pairs. The default formatter repeats the fields
-/// of spans, and doesn't escape line breaks and control sequences in `Display` values.
-pub(crate) struct TextLayer<W> {
-    pub(crate) writer: W,
-    pub(crate) style: Style,
-}
+use super::fields::Fields;
 
-#[derive(Clone, Copy)]
-pub(crate) enum Style {
-    /// For a host's log.
-    Full { colors: bool },
-    /// Without the time and the fields of spans. Of a handler's line, it shows only the text.
-    Brief,
-}
-
-impl<W: for<'w> MakeWriter<'w> + 'static> Layer<Registry> for TextLayer<W> {
-    fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, Registry>) {
-        if let Some(span) = context.span(id) {
-            let mut fields = Fields::default();
-            attributes.record(&mut fields);
-            span.extensions_mut().insert(fields);
-        }
-    }
-
-    fn on_record(&self, id: &Id, values: &Record<'_>, context: Context<'_, Registry>) {
-        if let Some(span) = context.span(id)
-            && let Some(fields) = span.extensions_mut().get_mut::<Fields>()
-        {
-            values.record(fields);
-        }
-    }
-
-    fn on_event(&self, event: &Event<'_>, context: Context<'_, Registry>) {
-        let mut fields = Fields::default();
-        event.record(&mut fields);
-
-        let line = match self.style {
-            Style::Full { colors } => {
-                for span in context.event_scope(event).into_iter().flatten() {
-                    if let Some(outer) = span.extensions().get::<Fields>() {
-                        fields.add_missing(outer);
-                    }
-                }
-                full_line(event, &fields, colors)
-            }
-            Style::Brief => brief_line(event, &fields),
-        };
-        // If standard error is closed, there is no other place to report the error.
-        let _ = self.writer.make_writer_for(event.metadata()).write_all(line.as_bytes());
-    }
-}
-
-fn full_line(event: &Event<'_>, fields: &Fields, colors: bool) -> String {
-    let mut time = String::new();
-    // If the clock can't be read, only the time is missing.
-    let _ = SystemTime.format_time(&mut Writer::new(&mut time));
-
+/// The event's time, level and message, and `name=value` pairs.
+pub(super) fn full_line(time: &str, event: &Event<'_>, fields: &Fields, colors: bool) -> String {
     let level = *event.metadata().level();
     let start = if colors {
         format!("\x1b[2m{time}\x1b[0m \x1b[{}m{level:>5}\x1b[0m", ansi_color(level))
@@ -80,7 +18,7 @@ fn full_line(event: &Event<'_>, fields: &Fields, colors: bool) -> String {
     };
 
     // The names of our modules appear only in lines for debugging.
-    let target = fields.get("log.target").unwrap_or(event.metadata().target());
+    let target = fields.text("log.target").unwrap_or(event.metadata().target());
     if level > Level::INFO || !target.starts_with("pumphouse_") {
         format!("{start} {}: {fields}\n", Escaped(target))
     } else {
@@ -97,10 +35,10 @@ fn ansi_color(level: Level) -> u8 {
     }
 }
 
-fn brief_line(event: &Event<'_>, fields: &Fields) -> String {
+pub(super) fn brief_line(event: &Event<'_>, fields: &Fields) -> String {
     let level = *event.metadata().level();
     let start = if level == Level::INFO { String::new() } else { format!("{level} ") };
-    match fields.get("text") {
+    match fields.text("text") {
         Some(text) if event.metadata().target() == "pumphouse::handler" => {
             format!("{start}{}\n", Escaped(text))
         }
@@ -108,28 +46,14 @@ fn brief_line(event: &Event<'_>, fields: &Fields) -> String {
     }
 }
 
-/// The fields of an event or a span, in their order.
-#[derive(Default)]
-struct Fields(Vec<(&'static str, String)>);
-
-impl Fields {
-    fn get(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|(other, _)| *other == name).map(|(_, value)| value.as_str())
-    }
-
-    fn add_missing(&mut self, outer: &Self) {
-        for (name, value) in &outer.0 {
-            if self.get(name).is_none() {
-                self.0.push((name, value.clone()));
-            }
-        }
-    }
-}
-
 impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut separator = "";
         for (name, value) in &self.0 {
+            let value = match value {
+                Value::String(text) => text,
+                other => &other.to_string(),
+            };
             // Records from the `log` crate have their origin in fields. The whole digest next to a
             // `version` is for programs, which read JSON.
             if value.is_empty() || name.starts_with("log.") || *name == "digest" {
@@ -144,20 +68,6 @@ impl fmt::Display for Fields {
             separator = " ";
         }
         Ok(())
-    }
-}
-
-impl Visit for Fields {
-    fn record_str(&mut self, field: &Field, value: &str) {
-        self.0.push((field.name(), value.to_owned()));
-    }
-
-    fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
-        self.0.push((field.name(), with_causes(value)));
-    }
-
-    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.0.push((field.name(), format!("{value:?}")));
     }
 }
 

@@ -25,7 +25,7 @@ fn call(fault: Option<FaultKind>) -> Event<'static> {
 
 fn healthy_host() -> String {
     let metrics = Metrics::new();
-    let recorder = metrics.subscription(ORDERS);
+    let recorder = metrics.subscription(ORDERS, None);
     recorder.record(Event::Received { messages: 1, took: TOOK });
     recorder.record(call(None));
     recorder.record(Event::Redriven { result: DeadLetterResult::Handled });
@@ -44,7 +44,7 @@ fn healthy_host() -> String {
 fn host_with_every_problem() -> String {
     let metrics = Metrics::new();
     let (subscription, binding) =
-        (metrics.subscription(ALL_HANDLERS), metrics.binding(ORDERS, None));
+        (metrics.subscription(ALL_HANDLERS, None), metrics.binding(ORDERS, None));
     let (took, reason) = (TOOK, Reason::Unacceptable);
     for event in [
         Event::Received { messages: 1, took },

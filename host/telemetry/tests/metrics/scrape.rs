@@ -124,7 +124,7 @@ pub(crate) fn tenant() -> TenantStatus {
 /// A scrape in which every metric has a sample.
 pub(crate) fn encode_all_metrics() -> String {
     let metrics = Metrics::new();
-    let recorder = metrics.subscription(ORDERS);
+    let recorder = metrics.subscription(ORDERS, None);
     let took = Duration::from_millis(3);
     let usage =
         CallUsage { cpu: took, memory_peak: 1 << 17, instantiation: took, ..CallUsage::default() };
@@ -138,7 +138,7 @@ pub(crate) fn encode_all_metrics() -> String {
     ] {
         recorder.record(event);
     }
-    metrics.subscription(ALL_HANDLERS).record(Event::Unmatched);
+    metrics.subscription(ALL_HANDLERS, None).record(Event::Unmatched);
     let depth = Depth { messages: Some(1), oldest_age: Some(took) };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
     metrics.set_source_stats(ORDERS.name, 7, 1);

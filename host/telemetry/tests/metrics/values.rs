@@ -43,7 +43,7 @@ fn every_metric_is_declared_once_and_has_a_sample() {
 #[test]
 fn counters_exist_before_the_first_event() {
     let metrics = Metrics::new();
-    let _recorder = metrics.subscription(ORDERS);
+    let _recorder = metrics.subscription(ORDERS, None);
     let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
     for (name, labels) in [
         (DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#),
@@ -174,7 +174,7 @@ fn each_event_increments_its_metrics() {
     ];
     for (event, expected) in table {
         let metrics = Metrics::new();
-        metrics.subscription(ORDERS).record(event.clone());
+        metrics.subscription(ORDERS, None).record(event.clone());
         let text = metrics.encode(&HostStatus::default());
         assert!(!text.contains("secret") && !text.contains("never heard"), "{text}");
         let scrape = Scrape::parse(&text);
@@ -191,7 +191,7 @@ fn each_event_increments_its_metrics() {
 #[test]
 fn with_several_handlers_only_the_subscription_receives_and_only_handlers_are_called() {
     let metrics = Metrics::new();
-    metrics.subscription(ALL_HANDLERS).record(Event::Unmatched);
+    metrics.subscription(ALL_HANDLERS, None).record(Event::Unmatched);
     metrics.binding(ORDERS, None).record(call_ended(&Decision::Ack, 0, None));
 
     let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
@@ -211,7 +211,7 @@ fn with_several_handlers_only_the_subscription_receives_and_only_handlers_are_ca
 #[test]
 fn a_batch_counts_each_of_its_messages() {
     let metrics = Metrics::new();
-    let recorder = metrics.subscription(ORDERS);
+    let recorder = metrics.subscription(ORDERS, None);
     for messages in [10, 0, 7] {
         recorder.record(Event::Received { messages, took: SECOND });
     }
@@ -223,7 +223,7 @@ fn a_batch_counts_each_of_its_messages() {
 #[test]
 fn unmeasured_usage_is_not_recorded() {
     let metrics = Metrics::new();
-    let recorder = metrics.subscription(ORDERS);
+    let recorder = metrics.subscription(ORDERS, None);
     recorder.record(call_ended(&Decision::Ack, 0, None));
     let usage = CallUsage {
         cpu: Duration::from_micros(30),
@@ -256,7 +256,7 @@ fn recorders_on_many_threads_lose_nothing() {
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
-                let recorder = metrics.subscription(ORDERS);
+                let recorder = metrics.subscription(ORDERS, None);
                 for count in 0..10_000 {
                     recorder.record(call_ended(&Decision::Ack, count % 3, None));
                 }
@@ -340,7 +340,7 @@ fn each_scrape_shows_the_current_status() {
 fn counters_continue_after_a_reload() {
     let metrics = Metrics::new();
     for _ in 0..2 {
-        metrics.subscription(ORDERS).record(Event::Duplicate);
+        metrics.subscription(ORDERS, None).record(Event::Duplicate);
     }
     let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
     assert_eq!(scrape.value("pumphouse_dedup_hits_total", ""), Some(2.0));
@@ -349,7 +349,7 @@ fn counters_continue_after_a_reload() {
 #[test]
 fn s_7_a_deferral_at_the_native_limit_counts_as_a_dead_letter() {
     let metrics = Metrics::new();
-    let observer = metrics.subscription_with_native_limit(ORDERS, Some(5));
+    let observer = metrics.subscription(ORDERS, Some(5));
     let deferral = Decision::Release { delay: SECOND, is_shortened: false };
     for (decision, count) in [(&deferral, 3), (&Decision::Ack, 4), (&deferral, 4)] {
         observer.record(call_ended(decision, count, None));
@@ -369,7 +369,7 @@ fn s_7_a_deferral_at_the_native_limit_counts_as_a_dead_letter() {
 fn label_values_are_escaped() {
     let metrics = Metrics::new();
     let name = "or\"ders\\\nforged 1";
-    let _recorder = metrics.subscription(Subscription { name, ..ORDERS });
+    let _recorder = metrics.subscription(Subscription { name, ..ORDERS }, None);
     let subscriptions = vec![status(name, Condition::Running)];
     let host = HostStatus { subscriptions, ..HostStatus::default() };
     let text = metrics.encode(&host);
