@@ -157,14 +157,14 @@ impl<'a> Incoming<'a> {
     }
 
     /// Finds out how much of `retry.window` has passed.
-    pub(crate) async fn load_window(&mut self) {
+    pub(crate) async fn load_retry_window(&mut self) {
         if self.has_window_in_store() && !self.is_first_delivery() {
             let window = Box::pin(Window::load_or_start(self.subscription, self.message)).await;
             self.window = window.map(Box::new);
         }
     }
 
-    pub(crate) fn forget_window(&self) {
+    pub(crate) fn forget_retry_window(&self) {
         if let Some(window) = &self.window {
             window.forget(self.subscription);
         }

@@ -11,20 +11,20 @@ use tokio::sync::oneshot;
 
 /// Passed from each turn to the next: a message of this lane that has gone back to its source. If
 /// the key is an ordering key, the messages behind it must not overtake it.
-type Requeued = Option<Arc<Message>>;
+type NotRemoved = Option<Arc<Message>>;
 
 /// A key is in the map while a message has its turn. The senders wake those that wait behind it.
 #[derive(Default, Clone)]
-pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<oneshot::Sender<Requeued>>>>>);
+pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<oneshot::Sender<NotRemoved>>>>>);
 
 /// A message's place in a lane. Dropping it ends its turn, or gives up waiting.
 pub(crate) struct Place {
     lanes: Lanes,
     key: String,
     /// `None` once it is this message's turn.
-    turn: Option<oneshot::Receiver<Requeued>>,
+    turn: Option<oneshot::Receiver<NotRemoved>>,
     /// What the previous turn has passed on, and what the next one will get.
-    pub(crate) requeued: Requeued,
+    pub(crate) not_removed: NotRemoved,
 }
 
 impl Lanes {
@@ -41,7 +41,7 @@ impl Lanes {
             lanes.insert(key.to_owned(), VecDeque::new());
             None
         };
-        Place { lanes: self.clone(), key: key.to_owned(), turn, requeued: None }
+        Place { lanes: self.clone(), key: key.to_owned(), turn, not_removed: None }
     }
 }
 
@@ -53,7 +53,7 @@ impl Place {
     /// Cancel-safe.
     pub(crate) async fn wait_for_turn(&mut self) {
         if let Some(turn) = &mut self.turn {
-            self.requeued = turn.await.unwrap_or_default();
+            self.not_removed = turn.await.unwrap_or_default();
             self.turn = None;
         }
     }
@@ -64,12 +64,12 @@ impl Drop for Place {
         let mut lanes = self.lanes.0.lock();
         if let Some(mut turn) = self.turn.take() {
             // The turn may have come unnoticed. If it hasn't, there is nothing to pass on.
-            let Ok(requeued) = turn.try_recv() else { return };
-            self.requeued = requeued;
+            let Ok(not_removed) = turn.try_recv() else { return };
+            self.not_removed = not_removed;
         }
 
         while let Some(next) = lanes.get_mut(&self.key).and_then(VecDeque::pop_front) {
-            if next.send(self.requeued.clone()).is_ok() {
+            if next.send(self.not_removed.clone()).is_ok() {
                 return;
             }
         }
@@ -87,14 +87,14 @@ mod tests {
     fn a_message_that_gives_up_neither_blocks_its_lane_nor_lets_others_overtake() {
         let lanes = Lanes::default();
         let [mut first, second, third, mut last] = ["key"; 4].map(|key| lanes.enter(key));
-        first.requeued = Some(Arc::default());
+        first.not_removed = Some(Arc::default());
 
         for place in [second, first, third] {
             assert!(last.wait_for_turn().now_or_never().is_none());
             drop(place);
         }
         assert!(last.wait_for_turn().now_or_never().is_some());
-        assert!(last.requeued.is_some());
+        assert!(last.not_removed.is_some());
 
         drop(last);
         assert!(lanes.0.lock().is_empty());

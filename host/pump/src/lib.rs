@@ -33,14 +33,16 @@
 //!
 //! - A **binding** is one handler of a subscription, with its limits and grants.
 //! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
-//! - A **slot** is a message's share of the concurrency limits. A waiting message **lends** it.
+//! - A **slot** is a message's share of the concurrency limits. While the message waits, it **lends**
+//!   the shared permits to other subscriptions.
 //! - A **lane** is the queue of the messages with one key.
 //! - A **hold** is a time without calls that a handler has asked for.
-//! - The pump **recalls** a message from its binding if it is paused, stops or loses the lease.
+//! - When the pump pauses, stops or loses a lease, it **recalls** the message: it cancels the
+//!   binding's work.
 //!
 //! # Layers
 //!
-//! From the top down. No files import each other.
+//! From the top down. There are no import cycles between files.
 //!
 //! - `pump`, `handover`, `status`: starting, stopping and watching a pump.
 //! - `receive`, `process`, `redrive`: the three activities, which share `router` and `context`.

@@ -31,7 +31,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that the retired one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
-/// How often a pump that its tenant's limit holds back checks whether the limit was raised.
+/// How often to check whether the tenant's limit was raised.
 const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Receives until shutdown. Asks only for as many messages as the handler can start now, so that
@@ -41,20 +41,20 @@ const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
     let mut failures = 0;
 
-    while let Some(mut batch) = receiver.acquire_batch().await {
-        match receiver.receive(&mut batch).await {
+    while let Some(mut permit) = receiver.acquire_permit().await {
+        match receiver.receive(&mut permit).await {
             Ok(deliveries) if deliveries.is_empty() => {
                 failures = 0;
-                drop(batch); // the tenant's other subscriptions can use the slots meanwhile
+                drop(permit); // the tenant's other subscriptions can use the slots meanwhile
                 receiver.wait_until_needed().await;
             }
             Ok(deliveries) => {
                 failures = 0;
-                dispatch(&context, deliveries, batch.take_slots());
-                receiver.finish(batch);
+                dispatch(&context, deliveries, permit.take_slots());
+                receiver.finish(permit);
             }
             Err(error) => {
-                receiver.back_off(batch, error, failures).await;
+                receiver.back_off(permit, error, failures).await;
                 failures = failures.saturating_add(1);
             }
         }
@@ -66,11 +66,11 @@ async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
 async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>) {
     let mut loops = 0;
     loop {
-        while loops < receiver.concurrency() {
+        while loops < receiver.loops_needed() {
             context.tasks.spawn(run(context.clone(), receiver.clone()));
             loops += 1;
         }
-        if loops >= receiver.max_concurrency() {
+        if loops >= receiver.max_loops() {
             return;
         }
 
@@ -83,11 +83,12 @@ async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>) {
 
 /// The pump of one subscription. Dropping it doesn't stop it.
 ///
-/// There are three ways to end a pump. Each does more than the one before:
+/// There are four ways to end a pump. Each does more than the one before:
 ///
 /// - [`Pump::retire`] starts no more receives, but handles the messages that it has received.
 /// - [`Pump::drain`] also releases the messages that wait for a call. Running calls continue.
-/// - [`Pump::stop`] also aborts the calls that exceed its timeout, and closes the source.
+/// - [`Pump::abort`] also aborts the running calls.
+/// - [`Pump::stop`] drains, aborts the calls that exceed its timeout, and closes the source.
 pub struct Pump {
     context: Arc<Context>,
     receiver: Arc<Receiver>,
@@ -190,14 +191,14 @@ impl Pump {
     /// only the rest. Not cancel-safe.
     ///
     /// # Errors
-    /// Unless there is a recipient, and each acknowledges the message (D-4).
+    /// No handler matches, or one doesn't acknowledge the message (D-4).
     pub async fn redrive(&self, message: Message, to: Recipients<'_>) -> Result<(), RedriveError> {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether a redrive would find the message's own mark in its handler's database, and so
-    /// repeat no transaction (T-7). Finding a mark delays its removal. `None` if the database
-    /// doesn't answer.
+    /// Whether a redrive would find the message's own mark in its handler's database, and so repeat
+    /// no transaction (T-7). The lookup extends the mark's lifetime. `None` if the database doesn't
+    /// answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }
@@ -220,9 +221,9 @@ impl Pump {
         status::current(&self.context)
     }
 
-    /// The outcomes since the last call, of each handler that has any. Unmatched messages count for
-    /// `TENANT/*`. A pump and its replacement share their counters, so each outcome is returned
-    /// once. Doesn't reset the counts in the status.
+    /// Each handler's outcomes since the last `take_counts`, if it has any. Unmatched messages
+    /// count for `TENANT/*`. A pump and its replacement share their counters, so each outcome is
+    /// returned once. Doesn't reset the counts in the status.
     #[must_use]
     pub fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
         self.context.carryover.take_counts()

@@ -1,8 +1,8 @@
 //! How a message waits. Each wait answers two questions:
 //!
 //! - Does the message need its [`Slot`] meanwhile? If not, other subscriptions can use it.
-//! - What ends the wait early? The pump *recalls* a message, which means that it takes the message
-//!   away from its binding, if it is paused or stops, or if the lease is lost.
+//! - What ends the wait early? When the pump pauses, stops or loses the lease, it *recalls* the
+//!   message: the wait fails, and the pump releases the message.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(crate) struct Recalled;
 /// Which of the pump's [`Signals`] ends a wait. A lost lease ends all waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// For the wait for limits and an instance. A redrive ignores the pause.
+    /// Used while waiting for limits and an instance. A redrive ignores the pause.
     PauseOrDrain,
     /// For other waits that needn't finish before a shutdown.
     Drain,
@@ -59,8 +59,8 @@ impl<'a> Recall<'a> {
 
     /// Runs a future, unless the message is recalled first.
     ///
-    /// The future stands still while the lease has nearly ended and the broker doesn't extend it.
-    /// Otherwise, a call could start or commit when another host already has the message.
+    /// Near the end of the lease, the future isn't polled until an extension succeeds. Otherwise, a
+    /// call could go on when another host already has the message.
     pub(crate) async fn run<F: Future>(
         &self,
         until: Until,

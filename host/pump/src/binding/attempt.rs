@@ -22,7 +22,7 @@ pub(crate) struct Attempt<'a> {
     pub(super) key_lock: Option<KeyLock>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
     pub(super) key_turn: Option<Place>,
-    /// The lock of the crash guard's counter, while that includes the call of this attempt.
+    /// The crash guard keeps this lock from increasing its counter until resetting it.
     pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
@@ -51,8 +51,9 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Lets the next duplicate begin its transaction, because this one won't be repeated now.
-    pub(super) fn leave_database(&mut self) {
+    /// Lets the next duplicate begin its transaction, and clears this attempt's problem in the
+    /// status.
+    pub(super) fn end_key_turn(&mut self) {
         (self.key_turn, self.transaction_problem) = (None, None);
     }
 }

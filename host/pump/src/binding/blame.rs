@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use pumphouse_contract::store::IdHash;
 
-/// How often one delivery is tried again after an outage interrupted its transaction.
+/// How many times one delivery is tried again after an outage interrupted its transaction.
 pub(super) const MAX_OUTAGES: u8 = 6;
 /// How many failures of one message don't count, although the database works right afterwards. A
 /// failover can cause two: the old server turns read-only, and then closes its connections.
@@ -26,7 +26,7 @@ pub(super) struct FailureHistory {
 /// The interrupted transactions of one message.
 struct Failures {
     id: IdHash,
-    /// How many of them were followed by a successful check.
+    /// How many of them were followed by a successful health check of the database.
     before_check: u8,
     /// How many of them came after another message had committed.
     after_commit: u8,
@@ -46,8 +46,9 @@ impl FailureHistory {
         let none = Failures { id, before_check: 0, after_commit: 0, commits: self.commits };
         let old = position.and_then(|at| self.messages.remove(at)).unwrap_or(none);
 
-        // Commits expose a message that crashes the server or fills its disk. They prove less than
-        // a check, because a server that keeps restarting also commits in between.
+        // If a message crashes the server or fills its disk, the check afterwards proves nothing.
+        // So also blame a message if others commit between its failures. That needs more failures,
+        // because it is weaker evidence: a server that keeps restarting also commits in between.
         let has_committed = self.commits > old.commits;
         let before_check = old.before_check.saturating_add(has_passed_check.into());
         let after_commit = old.after_commit.saturating_add(has_committed.into());

@@ -109,7 +109,8 @@ impl Caller {
         }
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
-        // While a canary can't publish, each further commit may end as a dead letter.
+        // Send the canary no more messages while it can't publish. Each would commit its
+        // transaction, and might then be rejected.
         if canary.accepts(record.incoming.message) && !self.committer.is_canary_waiting() {
             Role::Canary(canary)
         } else {

@@ -15,7 +15,7 @@ use crate::record::log::short_id;
 const MAX_ERROR_BYTES: usize = 700;
 const MAX_BACKTRACE_LINES: usize = 6;
 
-/// How often a canary's message is sent again to a destination that has never worked.
+/// How many times a canary's message is sent again to a destination that has never worked.
 pub(super) const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
 
 /// Precedes a canary's messages in a mark. A destination that only a canary uses must never stop

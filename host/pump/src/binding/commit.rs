@@ -195,7 +195,7 @@ impl Committer {
     ) -> Result<Result<(), TextError>, Recalled> {
         if self.database.is_some() {
             // The transaction has ended, so the next message can have its key and its connection.
-            attempt.leave_database();
+            attempt.end_key_turn();
             attempt.waiter.slot.end_call();
         }
 
@@ -238,8 +238,8 @@ impl Committer {
 
     /// `first` is the id of the message that began the work: this one, or an earlier duplicate.
     fn new_outbox(&self, incoming: &Incoming<'_>, first: IdHash) -> CallOutbox {
-        // A key in a header stands for new work if it returns after its `ttl`. Adding the id gives
-        // the messages of that work new identities (P-3).
+        // A sender may reuse a key after its mark has expired. Add the message id, so that readers
+        // don't drop the new outgoing messages as duplicates (P-3).
         let key = deduplicate::identity(&self.settings, incoming);
         let is_id = IdHash::of(&key) == first;
         let identity = if is_id { key } else { format!("{key} {}", first.0).into() };

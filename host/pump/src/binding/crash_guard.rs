@@ -21,8 +21,8 @@ pub(super) fn is_suspect(subscription: &Subscription, incoming: &Incoming<'_>) -
 
 /// Calls the handler with a suspect message, unless it has killed the host too often.
 ///
-/// After [`CallEnd::Finished`], the caller must decide and then call [`reset_counter`]. The reset
-/// can take as long as an outage of the store, which must not change the decision or hide a fault.
+/// After [`CallEnd::Finished`], the binding must call [`reset_counter`]. It decides and records the
+/// call first, because the reset blocks while the store is down.
 pub(super) async fn call_suspect(
     guard: &CrashGuard,
     client: &StoreClient,

@@ -31,8 +31,8 @@ pub(super) struct HandlerDatabase {
     /// Makes duplicates wait in the host. In the database, each of them would occupy a connection,
     /// and leave none for other messages.
     pub(super) lanes: Lanes,
-    /// Why transactions fail although they can begin, for example on a full disk. The messages that
-    /// wait own the text, so it disappears with the last of them.
+    /// Why transactions fail although they can begin, for example on a full disk. Each waiting
+    /// message has an `Arc` of the text, so the status clears when the last one ends.
     transaction_problem: parking_lot::Mutex<Weak<String>>,
     failures: parking_lot::Mutex<FailureHistory>,
 }

@@ -24,8 +24,8 @@ pub(super) fn missing_header<'a>(
     (name != names::FIRST_MESSAGE_ID && key_in_header(settings, message).is_none()).then_some(name)
 }
 
-/// The key in the store that a message shares with its duplicates. It outlives the message,
-/// so its sender must not choose its size.
+/// The key in the store that a message shares with its duplicates. Long keys are shortened, so that
+/// senders can't fill the store.
 pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
     let name = abbreviate(key_in_header(settings, message).as_deref().unwrap_or(&message.id));
     Key { kind: KeyKind::Deduplication, scope: settings.scope.clone(), name }
@@ -51,7 +51,8 @@ pub(super) fn id_hash(incoming: &Incoming<'_>) -> IdHash {
 
 fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
     // A redrive sets this header to the id that the source delivered. On other messages, a sender
-    // could have forged it. So could `firstMessageId`, which a redrive passes on.
+    // could have forged it. `firstMessageId` is never trusted: a sender can set it, and a redrive
+    // keeps it.
     let message = incoming.message;
     let old_id = incoming.is_redriven().then(|| message.headers.text(names::REDRIVEN_FROM));
     old_id.flatten().unwrap_or(&message.id)

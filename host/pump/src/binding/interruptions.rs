@@ -12,13 +12,13 @@ use crate::health::OUTAGE_RETRY_DELAY;
 use crate::incoming::random_jitter;
 use crate::waiter::{Recalled, Until};
 
-/// How often one delivery is tried again after a conflict.
+/// How many times one delivery is tried again after a conflict.
 const MAX_CONFLICTS: u8 = 10;
 
 const CONFLICT_BACKOFF: Backoff =
     Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
-/// A waiting message keeps its place in the subscription. So few are received, and few deliveries
-/// are used up, if every transaction fails.
+/// A message counts towards `concurrency` during this backoff. That limits receives while every
+/// transaction fails.
 const OUTAGE_BACKOFF: Backoff =
     Backoff { base: OUTAGE_RETRY_DELAY, max: Duration::from_secs(15), jitter: Jitter::None };
 

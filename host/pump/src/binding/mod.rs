@@ -57,6 +57,20 @@ use crate::waiter::{Recalled, Until, Waiter};
 /// Another host may have handled a duplicate while this one couldn't reach the store.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
+/// The result of one try.
+#[derive(PartialEq, Eq)]
+enum Step {
+    Decided(Decision),
+    /// The message stays in the host, so the next try doesn't count as a delivery.
+    TryAgain,
+}
+
+#[derive(PartialEq, Eq)]
+enum KeyStatus {
+    Locked,
+    AlreadyHandled,
+}
+
 /// One handler of a subscription, with its limits, deduplication, crash guard and effects.
 pub(crate) struct Binding {
     settings: BindingSettings,
@@ -74,29 +88,31 @@ impl Binding {
 
         let result = loop {
             match self.try_once(attempt).await {
-                Ok(Some(decision)) => break Ok(decision),
-                Ok(None) => attempt.key_lock = None, // the next try locks the key again
+                Ok(Step::Decided(decision)) => break Ok(decision),
+                Ok(Step::TryAgain) => attempt.key_lock = None, // the next try locks the key again
                 Err(Recalled) => break Err(Recalled),
             }
         };
-        attempt.leave_database();
+        attempt.end_key_turn();
         result
     }
 
-    /// Goes through all steps. Here and below, `None` means that the message needs another try,
-    /// which doesn't count as a delivery.
-    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Option<Decision>, Recalled> {
-        // 1. Reject a message that couldn't be decoded.
-        let unfinished_calls = 0; // only the crash guard looks them up
+    /// Takes the message through the five steps of a binding.
+    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Step, Recalled> {
+        // 1. Reject a message that couldn't be decoded. `admit` also rejects one whose calls have
+        // crashed the host. Counting those needs the store, so the crash guard asks again in step 3.
+        let known_crashes = 0;
         if let Admission::Reject(reason, cause) =
-            admit(attempt.incoming.decode_error(), unfinished_calls)
+            admit(attempt.incoming.decode_error(), known_crashes)
         {
-            return Ok(Some(Decision::Reject(reason, cause)));
+            return Ok(Step::Decided(Decision::Reject(reason, cause)));
         }
 
         // 2. Wait for duplicates in progress, and skip the message if the store has its mark.
-        if self.settings.deduplicate.is_some() && !Box::pin(self.lock_key(attempt)).await? {
-            return Ok(Some(Decision::Ack));
+        if self.settings.deduplicate.is_some()
+            && Box::pin(self.lock_key(attempt)).await? == KeyStatus::AlreadyHandled
+        {
+            return Ok(Step::Decided(Decision::Ack));
         }
 
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
@@ -111,31 +127,31 @@ impl Binding {
         };
 
         // 4. Decide.
-        let decision = match end {
+        let step = match end {
             CallEnd::Finished(call) => {
-                let decision = self.decide_after_call(call, attempt);
+                let step = self.decide_after_call(call, attempt);
                 if let Some(guard) = guard {
                     Box::pin(crash_guard::reset_counter(guard, &self.store, attempt)).await;
                 }
-                decision?
+                step?
             }
             CallEnd::Interrupted(call, cause) => {
                 Box::pin(self.decide_interrupted(call, cause, attempt)).await?
             }
-            CallEnd::Unpublished(why) => Some(self.decide_unpublished(&why, attempt)),
+            CallEnd::Unpublished(why) => Step::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
 
         // 5. Write the mark, if it belongs in the store.
-        if decision == Some(Decision::Ack) && attempt.key_lock.is_some() {
+        if step == Step::Decided(Decision::Ack) && attempt.key_lock.is_some() {
             Box::pin(self.mark_in_store(attempt)).await?;
         }
-        Ok(decision)
+        Ok(step)
     }
 
-    /// Waits until no duplicate is in progress (S-5). Returns false if the store has a mark for the
-    /// key. A mark in the handler's database is found later, when the transaction begins.
-    async fn lock_key(&self, attempt: &mut Attempt<'_>) -> Result<bool, Recalled> {
+    /// Waits until no duplicate is in progress (S-5), and looks for a mark in the store. A mark in
+    /// the handler's database is found later, when the transaction begins.
+    async fn lock_key(&self, attempt: &mut Attempt<'_>) -> Result<KeyStatus, Recalled> {
         let incoming = attempt.incoming;
 
         if let Some(settings) = self.settings.deduplication_in_store() {
@@ -145,14 +161,14 @@ impl Binding {
 
             if attempt.key_lock.is_none() {
                 attempt.record.is_duplicate_of_other = key.name != incoming.message.id;
-                return Ok(false);
+                return Ok(KeyStatus::AlreadyHandled);
             }
         } else if let Some(database) = self.database() {
             let enter = || database.lanes.enter(&deduplicate::identity(&self.settings, incoming));
             let place = attempt.key_turn.get_or_insert_with(enter);
             attempt.waiter.idle(Until::Drain, place.wait_for_turn()).await?;
         }
-        Ok(true)
+        Ok(KeyStatus::Locked)
     }
 
     /// Waits for the limits, a transaction and an instance, and calls the handler.
@@ -178,27 +194,27 @@ impl Binding {
         &self,
         call: TimedReport,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Option<Decision>, Recalled> {
+    ) -> Result<Step, Recalled> {
         let (incoming, policy) = (attempt.incoming, &self.subscription.settings.policy);
         let allows_retry = |hold: &Duration| {
             retries_after_hold(&call.report.result, *hold, &incoming.info(), policy)
         };
         let Some(hold) = call.report.hold.filter(allows_retry) else {
-            return Ok(Some(self.apply_policy(call, attempt)));
+            return Ok(Step::Decided(self.apply_policy(call, attempt)));
         };
 
         let deferral = Decision::Release { delay: hold, is_shortened: false };
         self.recorder.call_ended(&mut attempt.record, call, &deferral);
         if incoming.is_redriven() {
-            return Ok(Some(deferral)); // the dead letter waits in its destination instead
+            return Ok(Step::Decided(deferral)); // the dead letter waits in its destination instead
         }
 
         self.recorder.retry_after_hold(&mut attempt.record, &deferral);
         // The message keeps no lock during the hold.
         attempt.key_lock = None;
-        attempt.leave_database();
+        attempt.end_key_turn();
         attempt.waiter.recall.check()?;
-        Ok(None)
+        Ok(Step::TryAgain)
     }
 
     /// Applies the subscription's retry policy to the result of a call.
@@ -219,16 +235,16 @@ impl Binding {
         mut call: TimedReport,
         cause: Interruption,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Option<Decision>, Recalled> {
+    ) -> Result<Step, Recalled> {
         match count_interruption(&cause, self.database(), attempt).await? {
             AfterInterruption::RetryIn(delay) => {
                 self.recorder.retry_after_interruption(&mut attempt.record, call, cause, delay);
                 attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
-                Ok(None)
+                Ok(Step::TryAgain)
             }
             AfterInterruption::Fail(fault) => {
                 call.report.result = Err(fault);
-                Ok(Some(self.apply_policy(call, attempt)))
+                Ok(Step::Decided(self.apply_policy(call, attempt)))
             }
         }
     }
@@ -237,21 +253,21 @@ impl Binding {
         &self,
         why: NoCall,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Option<Decision>, Recalled> {
+    ) -> Result<Step, Recalled> {
         match why {
             // The earlier call may have ended between its commit and its last publish (T-2).
             NoCall::Marked(mark) => {
                 match self.caller.committer.publish_stored(mark, attempt).await? {
-                    Ok(()) => Ok(Some(Decision::Ack)),
-                    Err(why) => Ok(Some(self.decide_unpublished(&why, attempt))),
+                    Ok(()) => Ok(Step::Decided(Decision::Ack)),
+                    Err(why) => Ok(Step::Decided(self.decide_unpublished(&why, attempt))),
                 }
             }
             NoCall::DatabaseUnavailable => {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
-                Ok(None)
+                Ok(Step::TryAgain)
             }
-            NoCall::StoreFailed => Ok(None),
-            NoCall::KillsHost(reason, cause) => Ok(Some(Decision::Reject(reason, cause))),
+            NoCall::StoreFailed => Ok(Step::TryAgain),
+            NoCall::KillsHost(reason, cause) => Ok(Step::Decided(Decision::Reject(reason, cause))),
         }
     }
 
@@ -343,8 +359,7 @@ impl Binding {
         Some(database.find_mark(incoming).await? == FoundMark::Own)
     }
 
-    /// Waits until the store, the database and the destinations work, as far as messages need them.
-    /// Cancel-safe.
+    /// Waits until every required store, database and destination is available. Cancel-safe.
     pub(crate) async fn wait_for_dependencies(&self) {
         self.store.wait_until_working().await;
         if let Some(database) = self.database() {

@@ -89,9 +89,9 @@ impl Publisher {
 
     /// Waits until all destinations are available. Cancel-safe.
     ///
-    /// Only a publish shows that a destination works again. If the delivery that published a failed
-    /// message has been released, this function resends the message. That is safe, because the
-    /// handler has acknowledged, and a repeat has the same identity.
+    /// Only a publish shows that a destination works again. So if no task retries a failed outgoing
+    /// message any more, this function resends it. That is safe, because the handler has
+    /// acknowledged, and a repeat has the same identity.
     pub(super) async fn wait_until_working(&self) {
         while !self.failed.lock().is_empty() {
             sleep(OUTAGE_RETRY_DELAY).await;

@@ -35,7 +35,8 @@ pub(super) struct StoreClient {
     required: Option<Arc<dyn KeyStore>>,
     health: Arc<Health>,
     set_aside: Arc<Semaphore>,
-    /// Why suspect messages wait. They own the text, so it disappears with the last of them.
+    /// Why suspect messages wait. Each of them has an `Arc` of the text, so the status clears when
+    /// the last one ends.
     suspect_problem: Mutex<Weak<String>>,
 }
 
@@ -194,7 +195,7 @@ impl StoreClient {
         if self.required.is_none()
             && let Ok(permit) = self.set_aside.clone().try_acquire_owned()
         {
-            waiter.slot.exchange_for(permit);
+            waiter.slot.set_aside(permit);
         }
     }
 

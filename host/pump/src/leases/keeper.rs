@@ -31,7 +31,7 @@ pub struct LeaseSettings {
     pub request_timeout: Duration,
     /// When a refused extension is tried again, unless the reserve begins earlier.
     pub delay_after_refusal: Duration,
-    /// How often a settlement is tried.
+    /// How many times a settlement is tried.
     pub settle_tries: u32,
     /// The maximum number of concurrent requests to extend.
     pub max_concurrent_extensions: usize,
@@ -45,8 +45,8 @@ pub(super) struct Entry {
     pub(super) request_lock: tokio::sync::Mutex<()>,
     lease_end: Mutex<Mono>,
     /// Whether the lease gets no more extensions, because they fail or are no longer needed.
-    is_given_up: AtomicBool,
-    /// Signals a change of `lease_end` or `is_given_up`.
+    is_extending_stopped: AtomicBool,
+    /// Signals a change of `lease_end` or `is_extending_stopped`.
     changed: Notify,
 }
 
@@ -56,7 +56,7 @@ impl Entry {
             lease_end: Mutex::new(delivery.lease.until),
             delivery,
             request_lock: tokio::sync::Mutex::new(()),
-            is_given_up: AtomicBool::new(false),
+            is_extending_stopped: AtomicBool::new(false),
             changed: Notify::new(),
         }
     }
@@ -65,12 +65,12 @@ impl Entry {
         *self.lease_end.lock()
     }
 
-    pub(super) fn is_given_up(&self) -> bool {
-        self.is_given_up.load(Ordering::SeqCst)
+    pub(super) fn is_extending_stopped(&self) -> bool {
+        self.is_extending_stopped.load(Ordering::SeqCst)
     }
 
-    pub(super) fn give_up(&self) {
-        if !self.is_given_up.swap(true, Ordering::SeqCst) {
+    pub(super) fn stop_extending(&self) {
+        if !self.is_extending_stopped.swap(true, Ordering::SeqCst) {
             self.changed.notify_waiters();
         }
     }
@@ -172,20 +172,20 @@ impl Keeper {
 
     /// Extends one lease repeatedly, until that is no longer needed or possible.
     async fn keep(self: Arc<Self>, entry: Arc<Entry>) {
-        while !entry.is_given_up() {
+        while !entry.is_extending_stopped() {
             let result = self.extend(&entry).await;
 
             let usable_time = self.usable_time(&entry);
             let wait = match result {
                 Ok(()) => self.time_until_extension(self.time_left(&entry)),
                 Err(SettleFailure::Retry) => RETRY_DELAY,
-                Err(_) if usable_time.is_zero() => return entry.give_up(),
+                Err(_) if usable_time.is_zero() => return entry.stop_extending(),
                 // The work may still end in time. If it doesn't, ask the broker again.
                 Err(SettleFailure::Gone | SettleFailure::Refused) => {
                     usable_time.min(self.settings.delay_after_refusal)
                 }
             };
-            let _ = timeout(wait, entry.wait_until(|| entry.is_given_up())).await;
+            let _ = timeout(wait, entry.wait_until(|| entry.is_extending_stopped())).await;
         }
     }
 
@@ -194,7 +194,7 @@ impl Keeper {
         let _no_settlement = entry.request_lock.lock().await;
 
         let time_left = self.time_left(entry);
-        if entry.is_given_up() || time_left.is_zero() {
+        if entry.is_extending_stopped() || time_left.is_zero() {
             return Err(SettleFailure::Gone);
         }
 

@@ -81,7 +81,7 @@ impl LeaseTable {
         action: Action,
     ) -> Vec<Result<(), Unsettled>> {
         if action != Action::Ack {
-            deliveries.iter().for_each(|delivery| delivery.entry.give_up());
+            deliveries.iter().for_each(|delivery| delivery.entry.stop_extending());
         }
 
         let batches = deliveries.chunks(self.keeper.source.capabilities().settle_batch);
@@ -114,7 +114,7 @@ impl LeaseTable {
         let results = self.settle_queue.settle_now(settlements).await;
         for (delivery, result) in batch.iter().zip(&results) {
             if result.is_ok() {
-                delivery.entry.give_up();
+                delivery.entry.stop_extending();
             }
         }
         results
@@ -178,10 +178,10 @@ impl LeasedDelivery {
         }
 
         if self.usable_time().is_zero() {
-            let is_known = || self.entry.is_given_up() || !self.usable_time().is_zero();
+            let is_known = || self.entry.is_extending_stopped() || !self.usable_time().is_zero();
             Box::pin(self.entry.wait_until(is_known)).await;
         }
-        !self.entry.is_given_up()
+        !self.entry.is_extending_stopped()
     }
 
     /// Waits until it is time to ask [`Self::covers`] again: the lease as it is now has run out, or
@@ -211,7 +211,7 @@ impl LeasedDelivery {
 
         let settlement = Settlement { receipt: self.delivery().receipt.clone(), action };
         self.table.settle_queue.settle(settlement, self.entry.lease_end(), on_queued).await?;
-        self.entry.give_up();
+        self.entry.stop_extending();
         Ok(())
     }
 
@@ -230,7 +230,7 @@ impl LeasedDelivery {
 
 impl Drop for LeasedDelivery {
     fn drop(&mut self) {
-        self.entry.give_up();
+        self.entry.stop_extending();
         if let Some(key) = self.queue_key {
             self.table.keeper.remove(key);
         }

@@ -62,13 +62,14 @@ impl Slot {
         self.is_call_expected = false;
     }
 
-    /// Lets another message start its call. This binding makes no further call for this one.
+    /// Returns the permits of the call, so that another message can start its call.
     pub(crate) fn end_call(&mut self) {
         (self.call, self.handler) = (None, None);
     }
 
-    /// Lets the pump receive another message. `permit` limits the number of such messages.
-    pub(crate) fn exchange_for(&mut self, permit: OwnedSemaphorePermit) {
+    /// Swaps the permit of `concurrency` for one from a separate pool for long waits, so that the
+    /// pump can receive another message.
+    pub(crate) fn set_aside(&mut self, permit: OwnedSemaphorePermit) {
         self.own = Some(permit);
     }
 }
@@ -90,8 +91,8 @@ pub(crate) struct BindingLimits {
     /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
     /// them all.
     calls: Arc<SharedLimit>,
-    /// The handler's limit, if the subscription has several. A receive can't know which of them
-    /// its messages will need.
+    /// The handler's limit, if the subscription has several handlers. A receive can't reserve it,
+    /// because it doesn't know which handlers its messages will need.
     handler: Option<Arc<SharedLimit>>,
 }
 
@@ -155,8 +156,9 @@ impl BindingLimits {
 
 impl Limits {
     pub(crate) fn new(subscription: &Subscription) -> Self {
-        // A handler with a condition doesn't limit the messages of the others, unless its own
-        // messages can't wait because their leases can't be extended.
+        // A handler's limit caps the whole subscription if it is the only handler, or gets every
+        // message. So does any handler's limit if leases are fixed, because messages then can't
+        // wait.
         let can_wait = subscription.source.capabilities().extends_lease;
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =

@@ -41,7 +41,8 @@ const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 
 /// Starts a task for each message of a receive.
 pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
-    // Count the whole batch first, so that the first settlement waits for the others.
+    // A settlement waits briefly for undecided messages, so that they can share one request to the
+    // broker. So count all of them before any task starts.
     let undecided: Vec<_> = deliveries.iter().map(|_| context.progress.add_undecided()).collect();
 
     for ((delivery, slot), undecided) in deliveries.into_iter().zip(slots).zip(undecided) {
@@ -100,24 +101,25 @@ impl Processor<'_> {
         // If an earlier message has returned to the source, this one must follow it. The exception
         // is that message's own next delivery, which overtakes nothing.
         let message = self.leased.message();
-        if place.requeued.as_ref().is_some_and(|earlier| earlier.id != message.id) {
+        if place.not_removed.as_ref().is_some_and(|earlier| earlier.id != message.id) {
             return Box::pin(self.release_without_call(Duration::ZERO, waiter)).await;
         }
 
-        place.requeued = Some(message.clone()); // until its removal is confirmed
+        // Assume that this message returns to the source, until its removal is confirmed.
+        place.not_removed = Some(message.clone());
         if self.process(waiter).await {
-            place.requeued = None;
+            place.not_removed = None;
         }
     }
 
     /// Checks the message, lets its bindings decide, and settles it.
     async fn process(&mut self, waiter: &mut Waiter<'_>) -> bool {
-        if let Some(delay) = self.check(waiter).await {
+        if let Some(delay) = self.early_release_delay(waiter).await {
             Box::pin(self.release_without_call(delay, waiter)).await;
             return false;
         }
         self.context.recorder.received(&self.incoming);
-        self.incoming.load_window().await;
+        self.incoming.load_retry_window().await;
 
         match route(self.context, &self.incoming) {
             Route::One(binding) => self.process_with_one(binding, waiter).await,
@@ -131,7 +133,7 @@ impl Processor<'_> {
     }
 
     /// Returns a delay if the message must go back to its source before a binding sees it.
-    async fn check(&self, waiter: &mut Waiter<'_>) -> Option<Duration> {
+    async fn early_release_delay(&self, waiter: &mut Waiter<'_>) -> Option<Duration> {
         // A receive that began before a pause or a shutdown can still return messages.
         if self.must_release(waiter).await {
             return Some(Duration::ZERO);
@@ -235,7 +237,7 @@ impl Processor<'_> {
         }
 
         if action == Action::Ack {
-            self.incoming.forget_window();
+            self.incoming.forget_retry_window();
         }
         action == Action::Ack
     }
@@ -247,8 +249,8 @@ impl Processor<'_> {
         self.settle(Action::Release(delay), None, waiter).await;
     }
 
-    /// Whether no call may start, because the pump is paused or drains. Before it answers yes, it
-    /// waits until the message can be released. A pause may end meanwhile.
+    /// During a pause or a drain, waits for the open receives. Returns whether the message must
+    /// still be released after that.
     async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
         if self.context.signals.is_releasing() {
             Box::pin(self.wait_for_open_receives(waiter)).await;
@@ -328,7 +330,7 @@ impl Processor<'_> {
     /// on, so that a crash repeats only the call that it interrupts.
     ///
     /// The result of the last binding to finish isn't saved, because the message is then removed.
-    /// Returns that binding with its decision, which only the removal confirms.
+    /// Returns that binding and its decision, to be counted after the removal.
     async fn call_due_bindings<'a>(
         &self,
         bindings: &[&'a Binding],

@@ -32,7 +32,7 @@ pub(super) struct Rejected<'a> {
     pub(super) context: &'a Context,
     pub(super) leased: &'a LeasedDelivery,
     pub(super) incoming: &'a Incoming<'a>,
-    /// That of the binding that has rejected the message, or that of unmatched messages.
+    /// The rejecting binding's recorder, or the one for unmatched messages.
     pub(super) recorder: &'a Recorder,
     pub(super) reason: Reason,
     pub(super) cause: &'a RejectionCause,

@@ -31,9 +31,11 @@ pub(crate) struct Schedule<'a> {
 /// cost the others a delivery.
 struct SharedBackoff {
     delay: Duration,
-    /// When these bindings are due: `delay` after the first failure.
+    /// The time that is saved for each of these bindings: `delay` after the first failure. They all
+    /// have the same one, so the next delivery calls them all.
     due: Instant,
-    /// When the message returns for them: `delay` after the last failure.
+    /// When the broker should deliver the message again: `delay` after the last failure, so that
+    /// the last binding gets its full backoff too.
     returns: Instant,
 }
 

@@ -56,8 +56,8 @@ impl Capacity {
         Self {
             own: Arc::new(Semaphore::new(context.limits.concurrency())),
             context,
-            // A deferral releases later messages with its key, which counts against their
-            // `max_deliveries` (C-18).
+            // Receive one message at a time if a batch can repeat a key. Otherwise, deferring the
+            // first would release the others too, and cost each of them a delivery (C-18).
             max_batch: if capabilities.batch_may_share_key {
                 1
             } else {
@@ -107,8 +107,9 @@ impl Capacity {
         !self.context.health.is_connected()
     }
 
-    /// Waits until the tenant can run more calls, and returns how many. If that number is limited,
-    /// also returns a lock, so that no other receive uses the same room.
+    /// Waits for *room*: the number of further calls that the sandbox can run for this tenant
+    /// without making them queue. Unlike a slot, room can't be reserved. So if it is limited, this
+    /// function also returns a lock that keeps other receives from counting on the same room.
     async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
         if self.handler_room().await.is_none() {
             return (usize::MAX, None);
@@ -120,7 +121,7 @@ impl Capacity {
         (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))
     }
 
-    /// How many more calls each of the handlers can start. `None` means any number.
+    /// The smallest room that any of the handlers reports. `None` means that there is no limit.
     async fn handler_room(&self) -> Option<NonZeroUsize> {
         let mut least = None;
         for BindingSettings { handler, .. } in &self.context.subscription.bindings {

@@ -24,13 +24,13 @@ use crate::settings::Subscription;
 
 /// This many concurrent receives usually keep the handlers busy while other receives wait for
 /// messages.
-const USUAL_POLLS: usize = 8;
+const USUAL_LOOPS: usize = 8;
 /// With many slots or small batches, a pump runs more receives, so that together they ask for a
 /// tenth of its slots. That is enough if a call takes at least ten times as long as a receive.
 const SLOTS_PER_REQUESTED_MESSAGE: usize = 10;
-const MAX_POLLS: usize = 64;
+const MAX_LOOPS: usize = 64;
 /// A rate limit allows one concurrent receive for each call that may start within this time.
-const TIME_PER_POLL: Duration = Duration::from_millis(100);
+const TIME_PER_LOOP: Duration = Duration::from_millis(100);
 /// Lets the removal of one probe fail before the next probe is received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -38,12 +38,12 @@ const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 type Probe<'a> = MutexGuard<'a, ()>;
 
 /// The permission for one receive, with a slot for each message that it may return.
-pub(crate) struct Batch<'a> {
+pub(crate) struct ReceivePermit<'a> {
     reservation: Reservation,
     probe: Option<Probe<'a>>,
 }
 
-impl Batch<'_> {
+impl ReceivePermit<'_> {
     pub(crate) fn take_slots(&mut self) -> Vec<Slot> {
         mem::take(&mut self.reservation.slots)
     }
@@ -63,21 +63,21 @@ impl Receiver {
     }
 
     /// The number of concurrent receives that the current limits need.
-    pub(crate) fn concurrency(&self) -> usize {
-        self.polls_for(self.context.limits.max_calls())
+    pub(crate) fn loops_needed(&self) -> usize {
+        self.loops_for(self.context.limits.max_calls())
     }
 
     /// The number of concurrent receives if a reload raises the tenant's limit far enough.
-    pub(crate) fn max_concurrency(&self) -> usize {
-        self.polls_for(self.context.limits.concurrency())
+    pub(crate) fn max_loops(&self) -> usize {
+        self.loops_for(self.context.limits.concurrency())
     }
 
-    /// A low rate limit needs fewer receives, because concurrent ones can all spend the same
-    /// allowance.
-    fn polls_for(&self, slots: usize) -> usize {
+    /// Uses fewer concurrent receives under a low rate limit. Each of them sees the same allowance,
+    /// so together they would fetch too much.
+    fn loops_for(&self, slots: usize) -> usize {
         let batches = slots.div_ceil(self.capacity.max_batch());
-        let max = (batches / SLOTS_PER_REQUESTED_MESSAGE).clamp(USUAL_POLLS, MAX_POLLS);
-        batches.clamp(1, max.min(self.context.limits.calls_within(TIME_PER_POLL)))
+        let max = (batches / SLOTS_PER_REQUESTED_MESSAGE).clamp(USUAL_LOOPS, MAX_LOOPS);
+        batches.clamp(1, max.min(self.context.limits.calls_within(TIME_PER_LOOP)))
     }
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.
@@ -87,15 +87,15 @@ impl Receiver {
 
     /// Waits until the handler can start messages, and reserves slots for them. Returns `None` at
     /// shutdown.
-    pub(crate) async fn acquire_batch(&self) -> Option<Batch<'_>> {
+    pub(crate) async fn acquire_permit(&self) -> Option<ReceivePermit<'_>> {
         tokio::select! {
             biased;
             () = self.context.signals.stop_receiving.cancelled() => None,
-            batch = self.wait_for_batch() => Some(batch),
+            permit = self.wait_for_permit() => Some(permit),
         }
     }
 
-    async fn wait_for_batch(&self) -> Batch<'_> {
+    async fn wait_for_permit(&self) -> ReceivePermit<'_> {
         let Context { signals, health, .. } = &*self.context;
         let (pause, hold) = (&signals.pause, self.context.hold());
         loop {
@@ -113,7 +113,7 @@ impl Receiver {
             // down.
             let may_receive = !pause.is_paused() && !hold.is_active() && !health.has_outage();
             if may_receive && (probe.is_some() || !self.is_slowed_down()) {
-                return Batch { reservation, probe };
+                return ReceivePermit { reservation, probe };
             }
         }
     }
@@ -131,12 +131,12 @@ impl Receiver {
     /// leased.
     pub(crate) async fn receive(
         &self,
-        batch: &mut Batch<'_>,
+        permit: &mut ReceivePermit<'_>,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         let Context { subscription, limits, receives, health, .. } = &*self.context;
         let Subscription { name, source, source_name, settings, observer, clock, .. } =
             &**subscription;
-        let slots = &mut batch.reservation.slots;
+        let slots = &mut permit.reservation.slots;
         let wait = self.receive_wait();
         let request = ReceiveRequest { max: slots.len(), wait, lease: self.lease_length() };
 
@@ -161,8 +161,8 @@ impl Receiver {
 
     /// Ends a receive whose messages are dispatched. Wakes the idle receives, because the source
     /// may have more.
-    pub(crate) fn finish(&self, batch: Batch<'_>) {
-        drop(batch.reservation);
+    pub(crate) fn finish(&self, permit: ReceivePermit<'_>) {
+        drop(permit.reservation);
         self.context.receives.notify_found_messages();
     }
 
@@ -176,8 +176,13 @@ impl Receiver {
 
     /// Reports a failed receive, and waits before the next one. Frees the slots first, but lets no
     /// other probe start meanwhile.
-    pub(crate) async fn back_off(&self, batch: Batch<'_>, error: ReceiveError, failures: u32) {
-        drop(batch.reservation);
+    pub(crate) async fn back_off(
+        &self,
+        permit: ReceivePermit<'_>,
+        error: ReceiveError,
+        failures: u32,
+    ) {
+        drop(permit.reservation);
         self.context.health.receive_failed(self.context.name(), error);
 
         self.context
@@ -185,16 +190,16 @@ impl Receiver {
             .stop_receiving
             .run_until_cancelled(sleep(receive_backoff(failures)))
             .await;
-        drop(batch.probe);
+        drop(permit.probe);
     }
 
     /// Whether the pump receives only single messages, because its removals fail.
     fn is_slowed_down(&self) -> bool {
-        self.removal_delay().is_some()
+        self.time_until_probe().is_some()
     }
 
     /// While removals keep failing, the time until the pump may receive one more message.
-    fn removal_delay(&self) -> Option<Duration> {
+    fn time_until_probe(&self) -> Option<Duration> {
         self.context.stalls().receive_delay(self.context.now())
     }
 
@@ -208,7 +213,7 @@ impl Receiver {
         let probe = self.probe_lock.lock().await;
         if self.is_slowed_down() {
             sleep(MIN_PROBE_INTERVAL).await;
-            sleep(self.removal_delay().unwrap_or_default()).await;
+            sleep(self.time_until_probe().unwrap_or_default()).await;
         }
         self.is_slowed_down().then_some(probe)
     }

@@ -41,8 +41,8 @@ pub(crate) struct AttemptRecord<'a> {
     pub(crate) has_committed: bool,
     /// The handler's messages that their destinations have confirmed.
     pub(crate) published: Vec<PublishedMessage>,
-    /// Whether a mark was found that may be that of another message with the same key, rather than
-    /// that of an earlier delivery of this one.
+    /// Whether the attempt found a mark that a different message with the same key may have
+    /// written.
     pub(crate) is_duplicate_of_other: bool,
 }
 

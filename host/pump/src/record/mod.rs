@@ -1,14 +1,15 @@
 //! Tells operators what has happened to messages.
 //!
-//! Each attempt has one [`AttemptRecord`], and the [`Recorder`] derives everything from it: metrics,
-//! the log, the trace, `tail`, the stall detector, and the counts of `status` and of tenants. It
-//! does that at three moments, because an outage can put hours between them:
+//! Each attempt has one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the
+//! metrics, the log, the trace, `tail`, the stall detector, and the counts of `status` and of
+//! tenants. It does that at three moments, because an outage can put hours between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
 //! 2. [`Recorder::attempt_ended`]: the decision stands, and a dead letter is published.
 //! 3. [`Recorder::confirmed`]: the broker or the store has made the decision final.
 //!
-//! `subscription.rs` records what concerns no single handler, such as settlements.
+//! `subscription.rs` records what concerns no single handler, such as settlements. Single requests,
+//! such as a commit or the publishing of a dead letter, are reported where they are made.
 
 pub(crate) mod activity;
 pub(crate) mod attempt;
@@ -129,8 +130,8 @@ impl Recorder {
         self.activity.record_done(decision);
     }
 
-    /// Shows the call in the record, which will be repeated after its hold, and then forgets it. A
-    /// hold can be long, so the next call gets a new span.
+    /// Sends the recorded call to `tail` and the trace, and then clears it for the retry. A hold
+    /// can be long, so the next call gets a new span.
     pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
         self.end_span(record, decision);
         self.show_in_tail(record, || Outcome::Defer(None));
@@ -140,7 +141,7 @@ impl Recorder {
         record.published.clear();
     }
 
-    /// Shows a call that will be repeated after `delay`. It doesn't count as a failure.
+    /// Reports a call that will be repeated after `delay`. It doesn't count as a failure.
     pub(crate) fn retry_after_interruption(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -162,7 +163,7 @@ impl Recorder {
         record.call = None;
     }
 
-    /// Shows a canary's call that the current version will repeat.
+    /// Reports a canary's call that the current version will repeat.
     pub(crate) fn retry_after_canary(
         &self,
         record: &AttemptRecord<'_>,

@@ -91,7 +91,8 @@ async fn a_call_is_aborted_as_soon_as_its_source_loses_the_message() {
 /// On SQS, the extension would replace the delay of the release.
 #[tokio::test(start_paused = true)]
 async fn no_extension_overlaps_or_follows_a_release() {
-    let setup = long_call(CAPABILITIES);
+    let mut setup = long_call(CAPABILITIES);
+    setup.subscription.settings.concurrency = 1; // so that no open receive takes the message again
     *setup.source.extend_delay.lock().unwrap() = Duration::from_secs(1);
     let pump = setup.start();
     sleep(Duration::from_millis(30_300)).await;
