@@ -46,7 +46,7 @@
 //! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
 //! 4. `pass/checklist.rs` decides what happens to each, and in which order. It does no I/O.
 //! 5. `redrive.rs` checks where a dead letter belongs, and calls the handler or publishes it.
-//! 6. The pass marks it as resolved in the index, removes it, and reports its result.
+//! 6. The pass records it as resolved in the index, removes it, and reports its result.
 //! 7. At the end, the pass releases the other messages.
 //!
 //! A discard skips step 5. A scan selects nothing, so it only updates the index.

@@ -160,9 +160,9 @@ impl<'a> Redriver<'a> {
             )));
         }
 
-        let is_confirmed =
+        let is_named_by_operator =
             self.options.to.as_deref() == Some(name) && self.request.filter.ids.is_some();
-        if !is_confirmed && owners.is_unknown(letter).await {
+        if !is_named_by_operator && owners.is_unknown(letter).await {
             return Err(Failed(format!(
                 "it may belong to another tenant; if not, redrive it by its id with --to {name}"
             )));
@@ -216,7 +216,8 @@ impl<'a> Redriver<'a> {
             })
         };
 
-        // If several handlers were renamed, a wider selection would mix up their dead letters.
+        // A rename needs a filter by handler, group or id. Without one, the dead letters of all
+        // renamed handlers would go to the same new handler.
         let (named, filter) = (&self.options.to_handlers, &self.request.filter);
         let is_one_rename = named.len() == 1
             && (filter.handler.is_some() || filter.group.is_some() || filter.ids.is_some());

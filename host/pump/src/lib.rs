@@ -33,8 +33,9 @@
 //!
 //! - A **binding** is one handler of a subscription, with its limits and grants.
 //! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
-//! - A **slot** is a message's share of the concurrency limits. While the message waits, it **lends**
-//!   the shared permits to other subscriptions.
+//! - A **slot** is a message's share of the concurrency limits. A waiting message **lends** its
+//!   slot: it stops counting towards the limits that other subscriptions share, such as the
+//!   tenant's.
 //! - A **lane** is the queue of the messages with one key.
 //! - A **hold** is a time without calls that a handler has asked for.
 //! - When the pump pauses, stops or loses a lease, it **recalls** the message: it cancels the

@@ -26,8 +26,8 @@ use crate::status;
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for closing the source.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a retired pump may start calls, with its old settings and secrets. Longer than an open
-/// receive waits.
+/// How long a retired pump may start calls, with its old settings and secrets. This is longer than
+/// a long poll, so the messages of the last poll still get their calls.
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that the retired one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);

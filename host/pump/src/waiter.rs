@@ -43,8 +43,8 @@ pub(crate) struct Recall<'a> {
     signals: &'a Signals,
     /// `None` for a redriven message, whose lease belongs to its dead-letter job.
     leased: Option<&'a LeasedDelivery>,
-    /// The deadline of the call that the message waits for. If the lease can't be extended, the
-    /// wait must end while this much is left.
+    /// How long the message's call may take. If the lease can't be extended, waits before the call
+    /// must leave this much of the lease.
     deadline: Duration,
 }
 

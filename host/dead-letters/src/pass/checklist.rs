@@ -10,7 +10,7 @@
 //! |------------------------------------|----------------|---------------------------------------|
 //! | delivers it                        | `Batch::ready` | processes it immediately              |
 //! | delivers it, perhaps out of order  | `remaining()`  | sorts it, and processes it at the end |
-//! | blocks it behind a leased message    | `remaining()`  | processes the index's copy at the end |
+//! | blocks it behind a leased message  | `remaining()`  | processes the index's copy at the end |
 //! | doesn't deliver it                 | `missing()`    | reports it as not found               |
 
 use std::collections::{HashMap, HashSet};
@@ -22,7 +22,7 @@ use super::coverage::Coverage;
 use super::gap::{Gap, InitialDepth};
 use crate::selection::Selection;
 
-/// The most dead letters that run concurrently. After a crash, so many may be handled twice.
+/// The maximum number of dead letters that run concurrently, and that a crash can thus repeat.
 const MAX_ROUND_SIZE: usize = 32;
 
 pub(super) struct Checklist<'a> {
@@ -82,7 +82,7 @@ pub(super) struct Received {
     pub(super) has_ordering_key: bool,
 }
 
-/// What to do with the messages of one receive. The pass only leases those that aren't listed.
+/// What to do with the messages of one receive. Those in neither list just stay leased.
 #[derive(Default)]
 pub(super) struct Batch {
     /// Remove these. An earlier job has redriven or discarded them.
@@ -271,8 +271,8 @@ impl<'a> Checklist<'a> {
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
         let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
-        // A leased one has had its turn before this one, whatever the hosts' clocks say. For any
-        // other, the times of the rejections are all that is known.
+        // If `failed` is leased, this pass has tried it before `entry`, whatever the hosts' clocks
+        // say. Otherwise, only the times of their rejections show the order.
         let is_earlier =
             self.coverage.has_leased(&failed.id) || failed.rejected_at <= entry.rejected_at;
         is_earlier.then_some(&failed.id)
@@ -366,7 +366,8 @@ impl<'a> Checklist<'a> {
     }
 
     /// Protects `export && discard`. Every exported dead letter is in the index, so keep one that
-    /// wasn't listed there. The export may have missed it, and can't notice that without a count.
+    /// wasn't listed there. If the broker can't count its messages, an export can miss some without
+    /// failing.
     fn must_spare_unlisted(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()

@@ -19,7 +19,7 @@
 //!
 //! | state in the index | meaning                                    | the pass…                      |
 //! |--------------------|--------------------------------------------|--------------------------------|
-//! | `Waiting`          | It hasn't been redriven or discarded.      | does that, if it is selected   |
+//! | `Waiting`          | It hasn't been redriven or discarded.      | processes it, if selected      |
 //! | `Resolved`         | A *leftover*: only its removal is missing. | removes it                     |
 //! | `Removed`          | The broker has confirmed the removal.      | removes it again if it arrives |
 //! | `Missing`          | An earlier pass has waited for it in vain. | doesn't wait for it            |
@@ -287,8 +287,8 @@ impl<'a> Pass<'a> {
 
     /// Adds received dead letters to the index, and learns what earlier jobs have done with them.
     ///
-    /// A redrive or an export reads the message from the index. A full index stores only the entry,
-    /// or nothing, so a message that matches the filter then waits in memory, in `overflow`.
+    /// A redrive or an export reads the message from the index. If the index has no room for a
+    /// message that matches the filter, `overflow` keeps the message in memory.
     async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> JobResult<Vec<Received>> {
         let Context { index, overflow, .. } = self.context;
         let tenant = self.context.tenant_of(self.destination);
@@ -462,6 +462,7 @@ impl<'a> Pass<'a> {
             EntryState::Waiting | EntryState::Missing => {
                 Resolution::new(DeadLetterResult::Discarded, format!("from {place}"))
             }
+            // A leftover: an earlier job took it off the list of waiting dead letters.
             EntryState::Resolved | EntryState::Removed => {
                 Resolution::new(DeadLetterResult::Removed, "from the list earlier")
             }

@@ -143,9 +143,10 @@ impl<'a> Reader<'a> {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
         }
 
-        // On some brokers, other senders can reuse a message id, so identify their messages by all
-        // fields. A host's messages have unique ids. We recognize them by their rejection metadata
-        // or, if there was no room for that, by their entry in the index.
+        // A delivery has a `position` only if senders choose message ids, as on RocketMQ. Other
+        // senders can then reuse an id, so identify their messages by all fields. A host's messages
+        // have unique ids. We recognize them by their rejection metadata or, if there was no room
+        // for that, by their entry in the index.
         let senders_choose_ids = delivery.position.is_some();
         let may_share_id = senders_choose_ids && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {

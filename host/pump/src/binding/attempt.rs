@@ -22,7 +22,7 @@ pub(crate) struct Attempt<'a> {
     pub(super) key_lock: Option<KeyLock>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
     pub(super) key_turn: Option<Place>,
-    /// The crash guard keeps this lock from increasing its counter until resetting it.
+    /// Locks the crash guard's counter during the call, until the counter is reset.
     pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,

@@ -27,9 +27,9 @@ pub(super) struct FailureHistory {
 struct Failures {
     id: IdHash,
     /// How many of them were followed by a successful health check of the database.
-    before_check: u8,
+    while_healthy: u8,
     /// How many of them came after another message had committed.
-    after_commit: u8,
+    while_others_commit: u8,
     /// The binding's number of commits at the last of them.
     commits: u64,
 }
@@ -43,24 +43,24 @@ impl FailureHistory {
     /// worked right after this failure.
     pub(super) fn record_failure(&mut self, id: IdHash, has_passed_check: bool) -> bool {
         let position = self.messages.iter().position(|it| it.id == id);
-        let none = Failures { id, before_check: 0, after_commit: 0, commits: self.commits };
+        let none = Failures { id, while_healthy: 0, while_others_commit: 0, commits: self.commits };
         let old = position.and_then(|at| self.messages.remove(at)).unwrap_or(none);
 
         // If a message crashes the server or fills its disk, the check afterwards proves nothing.
         // So also blame a message if others commit between its failures. That needs more failures,
         // because it is weaker evidence: a server that keeps restarting also commits in between.
         let has_committed = self.commits > old.commits;
-        let before_check = old.before_check.saturating_add(has_passed_check.into());
-        let after_commit = old.after_commit.saturating_add(has_committed.into());
+        let while_healthy = old.while_healthy.saturating_add(has_passed_check.into());
+        let while_others_commit = old.while_others_commit.saturating_add(has_committed.into());
         self.messages.push_front(Failures {
             id,
-            before_check,
-            after_commit,
+            while_healthy,
+            while_others_commit,
             commits: self.commits,
         });
         self.messages.truncate(MAX_REMEMBERED);
 
-        (has_passed_check && before_check > MAX_EXCUSED)
-            || (has_committed && after_commit >= MAX_OUTAGES)
+        (has_passed_check && while_healthy > MAX_EXCUSED)
+            || (has_committed && while_others_commit >= MAX_OUTAGES)
     }
 }

@@ -89,7 +89,8 @@ impl Caller {
             effects = Some(Box::new(Box::pin(self.committer.begin(record.incoming)).await?));
         }
 
-        // Not earlier: the handler or its secrets may be replaced while the message waits.
+        // Choose the version this late, because the handler or its secrets may be replaced while
+        // the message waits.
         let role = self.choose_role(record);
         let version = record.version.insert(match &role {
             Role::Canary(canary) => canary.version.clone(),
@@ -193,8 +194,8 @@ impl Caller {
         }
     }
 
-    /// Calls a canary and scores it. Unless it acknowledges, the current version gets the message
-    /// too, and its answer counts.
+    /// Calls a canary and scores it. If the canary doesn't acknowledge, calls the current version
+    /// too, and returns that second result.
     async fn run_canary(
         &self,
         canary: &RunningCanary,

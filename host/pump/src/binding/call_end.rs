@@ -24,7 +24,7 @@ pub(super) enum NoCall {
     /// No transaction could begin.
     DatabaseUnavailable,
     /// The store didn't confirm that the message still has its lock.
-    StoreFailed,
+    LockUnconfirmed,
     /// The crash guard rejects the message.
     KillsHost(Reason, RejectionCause),
 }

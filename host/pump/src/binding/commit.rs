@@ -1,5 +1,5 @@
-//! Commits a call's transaction, and then publishes its messages. If the transaction has a mark,
-//! the messages are stored in it, so that the next delivery can publish them after a crash.
+//! Commits a call's transaction, and then publishes its messages. If the transaction writes a mark,
+//! that mark contains the messages, so that the next delivery can publish them after a crash.
 //! `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
 
 use std::sync::Arc;
@@ -134,8 +134,9 @@ impl Committer {
     /// Takes the handler's messages out of its outbox.
     ///
     /// If the marks are in the store, a duplicate may have published the same messages, and its
-    /// host may have died before it wrote the mark. The messages then get the identities that they
-    /// had the first time, so that their readers recognize them as repeats (P-3).
+    /// host may have died before it wrote the mark. The messages then get the identities
+    /// (`idempotency-key` headers) that they had the first time, so that their readers recognize
+    /// them as repeats (P-3).
     async fn take_messages(
         &self,
         outbox: &CallOutbox,

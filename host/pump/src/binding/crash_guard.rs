@@ -1,8 +1,9 @@
 //! Stops messages that keep killing the host (C-17).
 //!
-//! A message is *suspect* if it is delivered more often than `max_deliveries`, because it would have
-//! been rejected if its last call had ended. Before each call of a suspect, the guard increases a
-//! counter in the store, and afterwards resets it. So the counter says how many calls never ended.
+//! A message is *suspect* if it is delivered more often than `max_deliveries`. Its last allowed
+//! call should have ended in an ack or a rejection, so the host may have died during that call.
+//! Before each call of a suspect, the guard increases a counter in the store, and afterwards resets
+//! it. So the counter says how many calls never ended.
 
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{Admission, admit};
@@ -72,7 +73,7 @@ pub(super) async fn call_suspect(
             client.wait_and_check(store).await;
         };
         client.before_call(&mut attempt.waiter, undo).await?;
-        return Ok(CallEnd::NoCall(NoCall::StoreFailed));
+        return Ok(CallEnd::NoCall(NoCall::LockUnconfirmed));
     }
 
     attempt.suspect_lock = suspect_lock; // so that a long wait for a destination can unlock it

@@ -99,8 +99,8 @@ impl Binding {
 
     /// Takes the message through the five steps of a binding.
     async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Step, Recalled> {
-        // 1. Reject a message that couldn't be decoded. `admit` also rejects one whose calls have
-        // crashed the host. Counting those needs the store, so the crash guard asks again in step 3.
+        // 1. Reject a message that couldn't be decoded. Assume no crashes here: in step 3, the
+        // crash guard reads their number from the store, and calls `admit` again.
         let known_crashes = 0;
         if let Admission::Reject(reason, cause) =
             admit(attempt.incoming.decode_error(), known_crashes)
@@ -183,7 +183,7 @@ impl Binding {
             && locked_at.elapsed() > MAX_UNCONFIRMED_WAIT
             && !Box::pin(self.store.confirm(lock)).await
         {
-            return Ok(CallEnd::NoCall(NoCall::StoreFailed));
+            return Ok(CallEnd::NoCall(NoCall::LockUnconfirmed));
         }
         self.caller.call(prepared, attempt).await
     }
@@ -266,7 +266,7 @@ impl Binding {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
                 Ok(Step::TryAgain)
             }
-            NoCall::StoreFailed => Ok(Step::TryAgain),
+            NoCall::LockUnconfirmed => Ok(Step::TryAgain),
             NoCall::KillsHost(reason, cause) => Ok(Step::Decided(Decision::Reject(reason, cause))),
         }
     }

@@ -35,7 +35,7 @@ pub(super) struct Publisher {
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
-    /// The destinations that have confirmed no message, and that the active version hasn't used.
+    /// The destinations that have confirmed no message, and that the current version hasn't used.
     new_destinations: Mutex<BTreeSet<Arc<str>>>,
 }
 
@@ -66,7 +66,7 @@ impl Publisher {
         CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
     }
 
-    /// Records that the active version needs the destinations of these messages.
+    /// Records that the current version needs the destinations of these messages.
     pub(super) fn require_destinations(&self, pending: &PendingMessages) {
         self.new_destinations.lock().retain(|name| !pending.has_destination(name));
     }

@@ -1,5 +1,6 @@
 //! Retries a binding's requests to the store. While the store fails, a subscription that keeps its
-//! marks there receives nothing. In others, only the suspect messages of `crash_guard.rs` wait.
+//! marks there receives nothing. Other subscriptions continue, and only the suspect messages of
+//! `crash_guard.rs` wait.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};

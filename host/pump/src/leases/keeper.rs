@@ -29,7 +29,7 @@ pub struct LeaseSettings {
     pub reserve: Duration,
     /// The timeout of a request to extend or to settle.
     pub request_timeout: Duration,
-    /// When a refused extension is tried again, unless the reserve begins earlier.
+    /// The delay before retrying a refused extension. It ends early when `reserve` begins.
     pub delay_after_refusal: Duration,
     /// How many times a settlement is tried.
     pub settle_tries: u32,

@@ -120,7 +120,7 @@ impl LeaseTable {
         results
     }
 
-    /// Makes all queued settlements fail that aren't sent yet, so that the source can be closed.
+    /// Fails the settlements that are still in the queue, so that the source can be closed.
     pub fn stop_settling(&self) {
         self.settle_queue.stop();
     }
@@ -184,8 +184,8 @@ impl LeasedDelivery {
         !self.entry.is_extending_stopped()
     }
 
-    /// Waits until it is time to ask [`Self::covers`] again: the lease as it is now has run out, or
-    /// the source has lost the message. Cancel-safe.
+    /// Waits until it is time to ask [`Self::covers`] again: the lease is about to end, or the
+    /// source has lost the message. Ignores extensions during the wait. Cancel-safe.
     pub async fn wait_until_in_doubt(&self, work: Duration) {
         let needed = if self.is_extendable() { Duration::ZERO } else { work };
         let _ = timeout(self.usable_time().saturating_sub(needed), self.lost_by_source()).await;

@@ -156,9 +156,8 @@ impl BindingLimits {
 
 impl Limits {
     pub(crate) fn new(subscription: &Subscription) -> Self {
-        // A handler's limit caps the whole subscription if it is the only handler, or gets every
-        // message. So does any handler's limit if leases are fixed, because messages then can't
-        // wait.
+        // The only handler, or one without a filter, caps the whole subscription at its limit. If
+        // leases can't be extended, every handler does, because messages can't wait for a busy one.
         let can_wait = subscription.source.capabilities().extends_lease;
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =

@@ -35,8 +35,9 @@ use crate::waiter::{Recall, Recalled, Until, Waiter};
 /// The delay of a message whose delivery count can't be read (C-6).
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
-/// A message waits this long for a binding that is nearly due. Releasing it would cost a delivery,
-/// and a broker's clock never agrees exactly with the store's.
+/// If a message with several bindings returns up to this long before a binding's retry is due, it
+/// waits in the host. Releasing it would cost a delivery, and a broker's clock never agrees exactly
+/// with the store's.
 const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 
 /// Starts a task for each message of a receive.
@@ -98,8 +99,8 @@ impl Processor<'_> {
             self.undecided = self.context.progress.add_undecided();
         }
 
-        // If an earlier message has returned to the source, this one must follow it. The exception
-        // is that message's own next delivery, which overtakes nothing.
+        // If an earlier message has returned to the source, release this one too, to keep their
+        // order. But if the ids are equal, this is the earlier message again, and it may run.
         let message = self.leased.message();
         if place.not_removed.as_ref().is_some_and(|earlier| earlier.id != message.id) {
             return Box::pin(self.release_without_call(Duration::ZERO, waiter)).await;

@@ -27,8 +27,8 @@ pub(crate) struct Schedule<'a> {
     backoff: Option<SharedBackoff>,
 }
 
-/// The backoff of all bindings that fail in one delivery. With separate ones, each binding would
-/// cost the others a delivery.
+/// The backoff of all bindings that fail in one delivery. With separate backoffs, the message would
+/// return once for each binding, and use up its deliveries sooner.
 struct SharedBackoff {
     delay: Duration,
     /// The time that is saved for each of these bindings: `delay` after the first failure. They all

@@ -30,8 +30,9 @@ const DISPATCH_DELAY: Duration = Duration::from_millis(5);
 #[derive(Debug)]
 pub(crate) struct Reservation {
     pub(crate) slots: Vec<Slot>,
-    /// Held until the messages are dispatched, if the tenant's capacity is short.
-    _receive_lock: Option<OwnedMutexGuard<()>>,
+    /// Held until the messages are dispatched, if the sandbox has limited room for the tenant's
+    /// calls. See [`Capacity::wait_for_room`].
+    _room_lock: Option<OwnedMutexGuard<()>>,
 }
 
 /// Reserves slots for receives, within the subscription's limits.
@@ -44,7 +45,7 @@ pub(crate) struct Capacity {
     linger: Duration,
     /// Whether received messages can wait for a slot, because their leases can be extended.
     extends_lease: bool,
-    receive_lock: Arc<Mutex<()>>,
+    room_lock: Arc<Mutex<()>>,
     /// Held by the receive that collects slots. If several did, each would get only a few, and
     /// the broker would see a request for nearly every message.
     collect_lock: Mutex<()>,
@@ -65,7 +66,7 @@ impl Capacity {
             },
             linger: capabilities.receive_linger,
             extends_lease: capabilities.extends_lease,
-            receive_lock: Arc::default(),
+            room_lock: Arc::default(),
             collect_lock: Mutex::default(),
         }
     }
@@ -87,7 +88,7 @@ impl Capacity {
         let _collecting = if may_linger { Some(self.collect_lock.lock().await) } else { None };
 
         let own = acquire(&self.own).await;
-        let (room, receive_lock) = self.wait_for_room().await;
+        let (room, room_lock) = self.wait_for_room().await;
         let allowed = self.limits().wait_for_rate().await;
 
         let shared = if self.is_connecting() && self.extends_lease {
@@ -98,7 +99,7 @@ impl Capacity {
 
         let mut slots = vec![Slot::new(own, shared)];
         self.fill(&mut slots, self.max_batch.min(room).min(allowed)).await;
-        Reservation { slots, _receive_lock: receive_lock }
+        Reservation { slots, _room_lock: room_lock }
     }
 
     /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for
@@ -115,7 +116,7 @@ impl Capacity {
             return (usize::MAX, None);
         }
 
-        let lock = self.receive_lock.clone().lock_owned().await;
+        let lock = self.room_lock.clone().lock_owned().await;
         sleep(DISPATCH_DELAY).await;
         let room = self.handler_room().await;
         (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))

@@ -22,15 +22,14 @@ use crate::limits::Slot;
 use crate::process::schedule;
 use crate::settings::Subscription;
 
-/// This many concurrent receives usually keep the handlers busy while other receives wait for
-/// messages.
+/// The usual maximum of concurrent receives. It is enough to hide the broker's latency.
 const USUAL_LOOPS: usize = 8;
-/// With many slots or small batches, a pump runs more receives, so that together they ask for a
-/// tenth of its slots. That is enough if a call takes at least ten times as long as a receive.
-const SLOTS_PER_REQUESTED_MESSAGE: usize = 10;
+/// With many slots or small batches, a pump runs more loops: one for every ten batches that fit
+/// into its slots. That is enough if a call takes at least ten times as long as a receive.
+const BATCHES_PER_LOOP: usize = 10;
 const MAX_LOOPS: usize = 64;
 /// A rate limit allows one concurrent receive for each call that may start within this time.
-const TIME_PER_LOOP: Duration = Duration::from_millis(100);
+const RATE_WINDOW: Duration = Duration::from_millis(100);
 /// Lets the removal of one probe fail before the next probe is received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -72,12 +71,12 @@ impl Receiver {
         self.loops_for(self.context.limits.concurrency())
     }
 
-    /// Uses fewer concurrent receives under a low rate limit. Each of them sees the same allowance,
-    /// so together they would fetch too much.
+    /// Uses fewer concurrent receives under a low rate limit. A receive doesn't reserve its share
+    /// of the rate, so many concurrent ones would fetch too much.
     fn loops_for(&self, slots: usize) -> usize {
         let batches = slots.div_ceil(self.capacity.max_batch());
-        let max = (batches / SLOTS_PER_REQUESTED_MESSAGE).clamp(USUAL_LOOPS, MAX_LOOPS);
-        batches.clamp(1, max.min(self.context.limits.calls_within(TIME_PER_LOOP)))
+        let max = (batches / BATCHES_PER_LOOP).clamp(USUAL_LOOPS, MAX_LOOPS);
+        batches.clamp(1, max.min(self.context.limits.calls_within(RATE_WINDOW)))
     }
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.

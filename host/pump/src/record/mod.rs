@@ -5,7 +5,7 @@
 //! tenants. It does that at three moments, because an outage can put hours between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
-//! 2. [`Recorder::attempt_ended`]: the decision stands, and a dead letter is published.
+//! 2. [`Recorder::attempt_ended`]: the binding has decided, and any dead letter has been sent.
 //! 3. [`Recorder::confirmed`]: the broker or the store has made the decision final.
 //!
 //! `subscription.rs` records what concerns no single handler, such as settlements. Single requests,
