@@ -214,6 +214,10 @@ impl Source for RecordingSource {
         self.inner.extend(receipt, lease)
     }
 
+    fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        self.inner.wait_until_lost(receipt)
+    }
+
     fn decode_again(&self, message: &Message) -> Option<Result<Message, TextError>> {
         self.inner.decode_again(message)
     }

@@ -51,7 +51,7 @@ pub struct Status {
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Subscription {
     pub name: String,
-    /// Whether it is running, paused or held, and has no problem.
+    /// Whether it is running, paused, held or undeployed, and has no problem.
     pub healthy: bool,
     pub condition: String,
     pub problem: Option<String>,

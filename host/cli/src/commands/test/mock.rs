@@ -17,10 +17,10 @@ const MAX_PROBLEMS: usize = 20;
 
 /// Answers with the responses of the current case, each of them once.
 #[derive(Debug, Default)]
-pub(super) struct PreparedResponses(Mutex<State>);
+pub(super) struct PreparedResponses(Mutex<CurrentCase>);
 
 #[derive(Debug, Default)]
-struct State {
+struct CurrentCase {
     unused: Vec<Exchange>,
     used: Vec<Exchange>,
     problems: Vec<String>,
@@ -28,12 +28,12 @@ struct State {
 
 impl PreparedResponses {
     pub(super) fn start_case(&self, exchanges: Vec<Exchange>) {
-        *self.0.lock() = State { unused: exchanges, ..State::default() };
+        *self.0.lock() = CurrentCase { unused: exchanges, ..CurrentCase::default() };
     }
 
     /// Returns what was wrong with the requests of the case.
     pub(super) fn finish_case(&self) -> Vec<String> {
-        let State { unused, mut problems, .. } = std::mem::take(&mut *self.0.lock());
+        let CurrentCase { unused, mut problems, .. } = std::mem::take(&mut *self.0.lock());
         problems.extend(unused.iter().map(|Exchange { method, url, .. }| {
             format!("the response for {method} {url} was never used")
         }));
@@ -73,7 +73,7 @@ impl HttpMock for PreparedResponses {
     }
 }
 
-impl State {
+impl CurrentCase {
     fn add_problem(&mut self, problem: String) {
         if self.problems.len() < MAX_PROBLEMS && !self.problems.contains(&problem) {
             self.problems.push(problem);
