@@ -67,12 +67,6 @@ impl LeaseBudget {
         if source.extends_lease { self.renewable_length() } else { self.length() }
     }
 
-    /// The time that must remain when a call starts, if the lease can't be extended.
-    #[must_use]
-    pub fn needed_to_start(&self) -> Duration {
-        self.deadline.saturating_add(self.needed_to_settle())
-    }
-
     /// The time that must remain to publish a dead letter and to settle: half of the margin.
     #[must_use]
     pub fn needed_to_settle(&self) -> Duration {
@@ -95,7 +89,6 @@ mod tests {
             settle_tries: 3,
         };
         assert_eq!(budget(S(30)).length(), S(40));
-        assert_eq!(budget(S(30)).needed_to_start(), S(35));
         assert_eq!(budget(S(30)).needed_to_settle(), S(5));
         assert_eq!(budget(S(30)).renewable_length(), S(40));
         assert_eq!(budget(S(7_200)).renewable_length(), S(60));

@@ -48,7 +48,8 @@ pub(crate) async fn connect(
 pub(crate) async fn publish(sinks: &NamedSinks, messages: &[AddressedMessage]) -> Result<()> {
     let pending = PendingMessages::new(messages.to_vec());
     pending.publish_to(sinks).await.with_context(|| {
-        format!("published only {} of {} messages", pending.confirmed().len(), messages.len())
+        let (confirmed, all) = (pending.confirmed().len(), messages.len());
+        format!("published only {confirmed} of {all} messages, not necessarily the first ones")
     })
 }
 

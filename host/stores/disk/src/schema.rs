@@ -17,18 +17,18 @@ pub struct Schema {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaMismatch {
     /// It has tables that Pumphouse didn't create.
-    #[error("the file belongs to another program; use another state folder")]
+    #[error("the file belongs to another program; move it away")]
     Foreign,
     /// It has this version, which is too low.
     #[error(
         "an older pumphouse wrote the file (schema version {0}), and this one can't convert it; \
-         use another state folder"
+         move the file away to start without its data"
     )]
     Older(i32),
     /// It has this version, which is too high.
     #[error(
-        "a newer pumphouse wrote the file (schema version {0}); upgrade pumphouse, or use another \
-         state folder"
+        "a newer pumphouse wrote the file (schema version {0}); upgrade pumphouse, or move the \
+         file away to start without its data"
     )]
     Newer(i32),
 }
