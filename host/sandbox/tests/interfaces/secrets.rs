@@ -61,7 +61,8 @@ async fn a_missing_grant_is_denied_and_logged_once() {
     let (secrets, greeter) = (load("secrets").await, load("greeter").await);
     for _ in 0..2 {
         let detail = fault(&secrets, "length").await.detail;
-        let line = r#"add `grants.secrets.token = { env = "VARIABLE" }` (secrets/src/lib.rs:"#;
+        let line =
+            r#"add `grants.secrets.token = { env = "VARIABLE" }` (testing/secrets/src/lib.rs:"#;
         assert!(detail.contains(line), "{detail}");
         assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
     }
@@ -94,7 +95,7 @@ async fn secrets_are_removed_from_logs_rejections_and_faults() {
     let failed = fault(&handler, "error").await;
     assert_eq!(failed.kind, FaultKind::Error);
     assert!(
-        failed.detail.starts_with("failed with [secret token] (secrets/src/lib.rs:"),
+        failed.detail.starts_with("failed with [secret token] (testing/secrets/src/lib.rs:"),
         "{failed:?}"
     );
     assert!(failed.detail.ends_with("x[secret token]"), "{failed:?}");

@@ -73,7 +73,7 @@ fn assert_fails(output: &Output, text: &str) {
 }
 
 fn a_bad_canary_is_rolled_back_with_its_error_and_makes_no_dead_letter() {
-    const ERROR: &str = "failed with [secret token] (secrets/src/lib.rs:";
+    const ERROR: &str = "failed with [secret token] (testing/secrets/src/lib.rs:";
     let (env, host) = start();
     let _ = deploy(&env, ONE, "").ok();
 

@@ -195,7 +195,7 @@ dead_letter = { embedded.queue = "dead" }
         copies.iter().any(|copy| header(copy, "rejectionMessage") == SECRET.len().to_string()),
         "{copies:#?}"
     );
-    let error = "failed with [secret token] (secrets/src/lib.rs:";
+    let error = "failed with [secret token] (testing/secrets/src/lib.rs:";
     assert!(
         copies.iter().any(|copy| header(copy, "rejectionMessage").contains(error)),
         "{copies:#?}"
