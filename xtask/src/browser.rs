@@ -6,8 +6,8 @@ use std::{env, fs};
 
 use anyhow::{Context, Result};
 
+use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
-use crate::install::{add_to_search_path, cache, search_path};
 use crate::run::{cargo, check, root, run};
 use crate::{guests, languages, tools};
 

@@ -9,7 +9,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, bail};
 
-use crate::install::cache;
+use crate::cache::cache;
 use crate::run::{check, join, root, run};
 use crate::tools::{self, Missing, Tool};
 

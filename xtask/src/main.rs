@@ -4,6 +4,7 @@
 mod backends;
 mod bench;
 mod browser;
+mod cache;
 mod debian;
 mod guests;
 mod install;

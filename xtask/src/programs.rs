@@ -1,6 +1,5 @@
 //! Builds and runs the test programs. Prints the output of each when it ends.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
@@ -8,11 +7,12 @@ use std::process::{Command, ExitStatus, Stdio};
 use anyhow::{Context, Result};
 use serde_json::Value;
 
+use crate::cache::search_path;
+use crate::guests;
 use crate::run::{cargo, output, root, target};
-use crate::summary::{Counts, Report};
+use crate::summary::{Counts, Report, TestNames};
 use crate::times::Times;
 use crate::tools::{Missing, Tool};
-use crate::{guests, install};
 
 /// This package marks the trials of missing brokers as ignored.
 const CONFORMANCE: &str = "pumphouse-conformance/";
@@ -21,9 +21,6 @@ const CONFORMANCE: &str = "pumphouse-conformance/";
 /// threads than processors help.
 const BROKER_SUITE: &str = "/suite";
 const BROKER_SUITE_THREADS: &str = "6";
-
-/// The names of tests, by the name of their program.
-pub(crate) type TestNames = BTreeMap<String, Vec<String>>;
 
 /// A command that runs tests, and takes the arguments of Rust's test harness.
 pub(crate) struct Program {
@@ -159,7 +156,7 @@ impl Program {
             .and_then(|()| File::create(log))
             .with_context(|| format!("can't create {}", log.display()))?;
 
-        self.command.env("PATH", install::search_path()?);
+        self.command.env("PATH", search_path()?);
         self.command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
         Times::measure(&mut self.command).context("it could not be started")
     }

@@ -1,11 +1,11 @@
 //! Says what took long, what passed, what failed, what wasn't run, and how to get what is missing.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use crate::programs::TestNames;
 use crate::times::Times;
 use crate::tools::{Missing, Tests, Tool};
 
@@ -14,6 +14,9 @@ const MAX_CAUSE_LINES: usize = 3;
 
 /// Quicker programs are left out of the table of times.
 const MIN_SHOWN_TIME: Duration = Duration::from_secs(1);
+
+/// The names of tests, by the name of their program.
+pub(crate) type TestNames = BTreeMap<String, Vec<String>>;
 
 /// Numbers of tests.
 #[derive(Debug, Default, PartialEq)]

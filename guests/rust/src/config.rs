@@ -62,7 +62,25 @@ pub fn all() -> Result<Vec<(String, String)>, Error> {
 }
 
 #[cfg(target_family = "wasm")]
-use crate::wit::config as imp;
+mod imp {
+    use super::Error;
+    use crate::wit::bindings::wasi::config::store;
+
+    pub(super) fn get(key: &str) -> Result<Option<String>, Error> {
+        store::get(key).map_err(error)
+    }
+
+    pub(super) fn all() -> Result<Vec<(String, String)>, Error> {
+        store::get_all().map_err(error)
+    }
+
+    fn error(error: store::Error) -> Error {
+        match error {
+            store::Error::Upstream(text) => Error::Upstream(text),
+            store::Error::Io(text) => Error::Io(text),
+        }
+    }
+}
 
 #[cfg(not(target_family = "wasm"))]
 pub use imp::set_for_test;

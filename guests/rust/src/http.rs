@@ -159,7 +159,16 @@ impl Response {
 }
 
 #[cfg(target_family = "wasm")]
-use crate::wit as imp;
+mod imp {
+    use super::{Request, Response};
+    use crate::wit::bindings::pumphouse::handler::http;
+
+    pub(super) fn fetch(request: Request) -> Result<Response, String> {
+        let Request { method, url, headers, body } = request;
+        let response = http::fetch(&http::Request { method, url, headers, body })?;
+        Ok(Response { status: response.status, headers: response.headers, body: response.body })
+    }
+}
 
 #[cfg(not(target_family = "wasm"))]
 pub use imp::set_for_test;

@@ -53,7 +53,17 @@ pub fn critical(text: impl AsRef<str>) {
 /// Writes a line. `context` names the part of the handler that writes it; it may be empty.
 #[cfg(target_family = "wasm")]
 pub fn line(level: Level, context: &str, text: &str) {
-    crate::wit::log(level, context, text);
+    use crate::wit::bindings::wasi::logging::logging;
+
+    let level = match level {
+        Level::Trace => logging::Level::Trace,
+        Level::Debug => logging::Level::Debug,
+        Level::Info => logging::Level::Info,
+        Level::Warn => logging::Level::Warn,
+        Level::Error => logging::Level::Error,
+        Level::Critical => logging::Level::Critical,
+    };
+    logging::log(level, context, text);
 }
 
 /// Writes a line. `context` names the part of the handler that writes it; it may be empty.

@@ -97,7 +97,19 @@ impl<Body: Into<Vec<u8>>> From<Body> for OutgoingMessage {
 }
 
 #[cfg(target_family = "wasm")]
-use crate::wit as imp;
+mod imp {
+    use super::OutgoingMessage;
+    use crate::wit::bindings::pumphouse::handler::publisher;
+    use crate::wit::millis;
+
+    pub(super) fn publish(destination: &str, message: OutgoingMessage) -> Result<(), String> {
+        let OutgoingMessage { body, headers, content_type, ordering_key, delay } = message;
+        let delay = delay.map(millis);
+        let message =
+            publisher::OutgoingMessage { body, headers, content_type, ordering_key, delay };
+        publisher::publish(destination, &message)
+    }
+}
 
 #[cfg(not(target_family = "wasm"))]
 pub use imp::take_for_test;

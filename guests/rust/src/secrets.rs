@@ -28,7 +28,7 @@ pub fn get(key: &str) -> Option<String> {
 }
 
 #[cfg(target_family = "wasm")]
-use crate::wit::secrets as imp;
+use crate::wit::bindings::pumphouse::handler::secrets as imp;
 
 #[cfg(not(target_family = "wasm"))]
 pub use imp::set_for_test;

@@ -14,7 +14,16 @@ pub fn hold(time: Duration) {
 }
 
 #[cfg(target_family = "wasm")]
-use crate::wit as imp;
+mod imp {
+    use std::time::Duration;
+
+    use crate::wit::bindings::pumphouse::handler::subscription;
+    use crate::wit::millis;
+
+    pub(super) fn hold(time: Duration) {
+        subscription::hold(millis(time));
+    }
+}
 
 #[cfg(not(target_family = "wasm"))]
 pub use imp::take_hold_for_test;

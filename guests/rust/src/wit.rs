@@ -1,11 +1,11 @@
-//! Converts between the generated bindings and the SDK's types. Not a public API: only the
-//! `handler!` macro uses it.
+//! The generated bindings, and the conversion of a handler's message and outcome. Not a public API:
+//! outside the SDK, only the `handler!` macro uses it.
 
 #![allow(missing_docs, unreachable_pub)]
 
 use std::time::{Duration, SystemTime};
 
-use crate::{Reason, log::Level};
+use crate::Reason;
 
 #[allow(unsafe_code, clippy::all, clippy::restriction)]
 pub mod bindings {
@@ -25,8 +25,6 @@ pub use bindings::pumphouse::handler::types::{Message, Outcome};
 pub use wit_bindgen::rt as runtime;
 
 use bindings::pumphouse::handler::types::{Rejection, RejectionReason};
-use bindings::pumphouse::handler::{http, publisher};
-use bindings::wasi::{config::store, logging::logging};
 
 pub type Answer = Result<Outcome, String>;
 
@@ -62,7 +60,7 @@ impl From<crate::Outcome> for Outcome {
 }
 
 /// Rounds up, so that a message never comes back too early.
-fn millis(delay: Duration) -> u64 {
+pub(crate) fn millis(delay: Duration) -> u64 {
     delay.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)
 }
 
@@ -72,82 +70,6 @@ impl From<Reason> for RejectionReason {
             Reason::Unacceptable => Self::Unacceptable,
             Reason::DeliveryError => Self::DeliveryError,
             Reason::None => Self::None,
-        }
-    }
-}
-
-pub(crate) fn log(level: Level, context: &str, text: &str) {
-    let level = match level {
-        Level::Trace => logging::Level::Trace,
-        Level::Debug => logging::Level::Debug,
-        Level::Info => logging::Level::Info,
-        Level::Warn => logging::Level::Warn,
-        Level::Error => logging::Level::Error,
-        Level::Critical => logging::Level::Critical,
-    };
-    logging::log(level, context, text);
-}
-
-pub(crate) fn fetch(request: crate::Request) -> Result<crate::Response, String> {
-    let crate::Request { method, url, headers, body } = request;
-    let response = http::fetch(&http::Request { method, url, headers, body })?;
-    Ok(crate::Response { status: response.status, headers: response.headers, body: response.body })
-}
-
-pub(crate) fn publish(destination: &str, message: crate::OutgoingMessage) -> Result<(), String> {
-    let crate::OutgoingMessage { body, headers, content_type, ordering_key, delay } = message;
-    let delay = delay.map(millis);
-    let message = publisher::OutgoingMessage { body, headers, content_type, ordering_key, delay };
-    publisher::publish(destination, &message)
-}
-
-pub(crate) fn hold(time: Duration) {
-    bindings::pumphouse::handler::subscription::hold(millis(time));
-}
-
-pub(crate) use bindings::pumphouse::handler::secrets;
-
-pub(crate) mod sql {
-    use std::sync::Arc;
-
-    use super::bindings::pumphouse::handler::sql;
-    use crate::sql::{Error, Row, Value};
-
-    pub(crate) fn query(statement: &str, parameters: Vec<Value>) -> Result<(Vec<Row>, u64), Error> {
-        let parameters: Vec<_> = parameters.into_iter().map(parameter).collect();
-        let result = sql::query(statement, &parameters).map_err(error)?;
-
-        let columns: Arc<[String]> = result.columns.into_iter().map(|column| column.name).collect();
-        let rows = result.rows.into_iter().map(|values| Row { columns: columns.clone(), values });
-        Ok((rows.collect(), result.row_count))
-    }
-
-    fn parameter(value: Value) -> sql::Parameter {
-        sql::Parameter { type_oid: value.type_oid(), value: value.into_text() }
-    }
-
-    fn error(error: sql::QueryError) -> Error {
-        let sql::QueryError { code, message, detail, hint, constraint } = error;
-        Error { code, message, detail, hint, constraint }
-    }
-}
-
-pub(crate) mod config {
-    use super::store;
-    use crate::config::Error;
-
-    pub(crate) fn get(name: &str) -> Result<Option<String>, Error> {
-        store::get(name).map_err(error)
-    }
-
-    pub(crate) fn all() -> Result<Vec<(String, String)>, Error> {
-        store::get_all().map_err(error)
-    }
-
-    fn error(error: store::Error) -> Error {
-        match error {
-            store::Error::Upstream(text) => Error::Upstream(text),
-            store::Error::Io(text) => Error::Io(text),
         }
     }
 }

@@ -23,6 +23,8 @@
 mod array;
 mod error;
 mod from_sql;
+#[cfg(target_family = "wasm")]
+mod host;
 mod row;
 #[cfg(not(target_family = "wasm"))]
 mod testing;
@@ -36,7 +38,7 @@ pub use testing::set_for_test;
 pub use to_sql::{ToSql, Value};
 
 #[cfg(target_family = "wasm")]
-use crate::wit::sql as imp;
+use host as imp;
 #[cfg(not(target_family = "wasm"))]
 use testing as imp;
 
