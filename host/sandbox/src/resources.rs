@@ -182,12 +182,6 @@ impl Resources {
     }
 }
 
-impl Drop for Resources {
-    fn drop(&mut self) {
-        self.stop();
-    }
-}
-
 impl fmt::Debug for Resources {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Resources").finish_non_exhaustive()

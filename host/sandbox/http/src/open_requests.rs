@@ -1,6 +1,5 @@
 //! The open requests of one instance. The guest's call runs them, so they count as its time.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
@@ -50,12 +49,6 @@ impl OpenRequests {
 
     pub(crate) fn end_all(&self) {
         *self.running.lock() = None;
-    }
-}
-
-impl fmt::Debug for OpenRequests {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("OpenRequests").field("memory", &self.memory()).finish_non_exhaustive()
     }
 }
 

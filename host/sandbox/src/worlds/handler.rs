@@ -1,11 +1,12 @@
 //! Runs components that export `pumphouse:handler`.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::{HeaderValue, Message, Outcome, Reason, Rejection};
+use pumphouse_contract::{HeaderValue, Headers, Outcome, Reason, Rejection};
 use wasmtime::Store;
 use wasmtime::component::Func;
 
@@ -22,8 +23,8 @@ pub(super) async fn call(
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
     let message = &*invocation.message;
-    let binary = encode_binary_headers(message);
-    let headers = header_pairs(message, &binary);
+    let texts: Vec<_> = headers_as_text(&message.headers).collect();
+    let headers: Vec<(&str, &str)> = texts.iter().map(|(name, text)| (*name, &**text)).collect();
     let message = wit::Message {
         id: &message.id,
         source: &invocation.source,
@@ -39,22 +40,12 @@ pub(super) async fn call(
     Ok(answer.map(to_outcome))
 }
 
-/// Encodes binary header values as base64, in order. Most messages have none.
-fn encode_binary_headers(message: &Message) -> Vec<String> {
-    let binary = message.headers.iter().filter_map(|(_, value)| match value {
-        HeaderValue::Binary(bytes) => Some(BASE64.encode(bytes)),
-        HeaderValue::Text(_) | HeaderValue::Number(_) => None,
-    });
-    binary.collect()
-}
-
-fn header_pairs<'a>(message: &'a Message, binary: &'a [String]) -> Vec<(&'a str, &'a str)> {
-    let mut binary = binary.iter();
-    let pairs = message.headers.iter().map(|(name, value)| {
-        let value = value.as_str().or_else(|| binary.next().map(String::as_str));
-        (name, value.unwrap_or_default())
-    });
-    pairs.collect()
+/// The names and values that a guest sees. Binary values are encoded as base64.
+pub(super) fn headers_as_text(headers: &Headers) -> impl Iterator<Item = (&str, Cow<'_, str>)> {
+    headers.iter().map(|(name, value)| match value {
+        HeaderValue::Binary(bytes) => (name, Cow::Owned(BASE64.encode(bytes))),
+        HeaderValue::Text(text) | HeaderValue::Number(text) => (name, Cow::Borrowed(text.as_str())),
+    })
 }
 
 fn to_outcome(outcome: wit::Outcome) -> Outcome {
@@ -76,7 +67,6 @@ fn to_outcome(outcome: wit::Outcome) -> Outcome {
 mod tests {
     use super::*;
     use bytes::Bytes;
-    use pumphouse_contract::Headers;
 
     #[test]
     fn a_guest_sees_numbers_in_digits_and_bytes_in_base64() {
@@ -88,10 +78,9 @@ mod tests {
         ]
         .into_iter()
         .collect();
-        let message = Message { headers, ..Message::default() };
-        let binary = encode_binary_headers(&message);
+        let texts: Vec<_> = headers_as_text(&headers).collect();
         assert_eq!(
-            header_pairs(&message, &binary),
+            texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>(),
             [("text", "a"), ("raw", "//4="), ("number", "7"), ("more", "eA==")]
         );
     }

@@ -1,13 +1,12 @@
 //! Runs components that export the handler of `wasi:messaging`.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::{HeaderValue, Outcome};
 use wasmtime::Store;
 use wasmtime::component::{Func, Resource};
 
+use super::handler::headers_as_text;
 use crate::guest::Guest;
 
 pub(super) type Handle = Resource<MessageResource>;
@@ -89,8 +88,9 @@ pub enum Client {}
 
 fn metadata(invocation: &Invocation) -> Metadata {
     let message = &*invocation.message;
-    let from_sender = message.headers.iter().filter(|(name, _)| !HOST_METADATA.contains(name));
-    let from_sender = from_sender.map(|(name, value)| (name.to_owned(), header_text(value)));
+    let from_sender =
+        headers_as_text(&message.headers).filter(|(name, _)| !HOST_METADATA.contains(name));
+    let from_sender = from_sender.map(|(name, text)| (name.to_owned(), text.into_owned()));
     let from_host = [
         (ID, Some(message.id.clone())),
         (DELIVERY_COUNT, Some(invocation.count.0.to_string())),
@@ -101,13 +101,6 @@ fn metadata(invocation: &Invocation) -> Metadata {
     let from_host =
         from_host.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     from_sender.chain(from_host).collect()
-}
-
-fn header_text(value: &HeaderValue) -> String {
-    match value {
-        HeaderValue::Binary(bytes) => BASE64.encode(bytes),
-        HeaderValue::Text(text) | HeaderValue::Number(text) => text.clone(),
-    }
 }
 
 /// Passes one message to the guest and returns its answer, or the text of its error.
@@ -235,7 +228,7 @@ mod tests {
     use super::*;
     use std::sync::Arc;
 
-    use pumphouse_contract::{Count, Headers, Message};
+    use pumphouse_contract::{Count, HeaderValue, Headers, Message};
 
     #[test]
     fn the_hosts_metadata_cannot_be_forged_by_a_sender() {
