@@ -10,8 +10,6 @@ use pumphouse_telemetry::{LogSettings, init_logs};
 
 use crate::exit::InvalidConfig;
 
-pub(crate) use pumphouse_runtime::{grants, to_spec};
-
 /// The interface that handlers implement.
 pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
 

@@ -187,6 +187,7 @@ impl Builder {
             Arc::new(Followers::new(store.versions.clone(), values.clone(), &config.host.state));
         let known_tenants = Arc::new(KnownTenants::load(&config.host.state).into());
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
+        let host_name = report::host_name(config.host.admin_listen);
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
 
         let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
@@ -199,6 +200,7 @@ impl Builder {
 
         let indexed_depths = IndexedDepths::new(store.dead_letters.clone(), clock.clone());
         let services = Services {
+            registry,
             clock,
             sandbox,
             watcher,
@@ -208,7 +210,7 @@ impl Builder {
             membership,
             followers,
             known_tenants,
-            host_name: report::host_name(registry.active().config.host.admin_listen),
+            host_name,
             metrics: Metrics::new(),
             tracer: self.tracer,
             indexed_depths: Arc::new(indexed_depths),
@@ -216,16 +218,15 @@ impl Builder {
             log_flush: Arc::default(),
             tail: Arc::default(),
             customize: self.customize,
-            shutdown_timeout: registry.active().config.host.shutdown_timeout,
             suspect_lock: Arc::default(),
             warned_uncounted: Arc::default(),
         };
-        cluster::join(&services, &registry).await;
-        TenantRemoval::new(&services, &registry).apply_configuration().await;
-        starter::start_all(attempts, &services, &registry);
-        registry.warn_about_unread_queues();
+        cluster::join(&services).await;
+        TenantRemoval::new(&services).apply_configuration().await;
+        starter::start_all(attempts, &services);
+        services.registry.warn_about_unread_queues();
 
-        Ok(Host::new(services, registry, lock, listeners))
+        Ok(Host::new(services, lock, listeners))
     }
 }
 

@@ -20,7 +20,6 @@ use crate::api::Listeners;
 use crate::error::{Error, Result};
 use crate::services::Services;
 use crate::state_folder::lock::StateLock;
-use crate::subscriptions::registry::Registry;
 use crate::tasks::removal::TenantRemoval;
 use crate::tasks::{cluster, judge, logs, usage};
 use crate::{reload, rotation, timeline, versions};
@@ -36,7 +35,6 @@ const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// doesn't wait for running calls. The state directory is locked until the drop.
 pub struct Host {
     services: Services,
-    registry: Arc<Registry>,
     dead_letters: Arc<DeadLetterService>,
     lock: StateLock,
     /// Locked during a reload, and while the host stops.
@@ -49,35 +47,25 @@ pub struct Host {
 }
 
 impl Host {
-    pub(crate) fn new(
-        services: Services,
-        registry: Arc<Registry>,
-        lock: StateLock,
-        listeners: Listeners,
-    ) -> Self {
-        let (store, clock) = (&services.store, services.clock.clone());
-        let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock));
+    pub(crate) fn new(services: Services, lock: StateLock, listeners: Listeners) -> Self {
+        let Services { registry, store, clock, .. } = &services;
+        let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone()));
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
-        tasks.spawn(listeners.serve(
-            services.clone(),
-            registry.clone(),
-            dead_letters.clone(),
-            stopped.clone(),
-        ));
+        tasks.spawn(listeners.serve(services.clone(), dead_letters.clone(), stopped.clone()));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
         tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
-        tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
+        tasks.spawn(cluster::run(services.clone(), stopped.clone()));
         let followers = services.followers.clone();
         tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
-        tasks.spawn(until(&stopped, judge::judge_canaries(services.clone(), registry.clone())));
+        tasks.spawn(until(&stopped, judge::judge_canaries(services.clone())));
 
         // The tasks above go on until the last message is settled. These end when the stop begins.
         let closing = &registry.closing;
         tasks.spawn(until(closing, services.values.clone().poll()));
         tasks.spawn(until(closing, rotation::run(registry.clone(), services.values.clone())));
-        tasks.spawn(until(closing, TenantRemoval::new(&services, &registry).run()));
+        tasks.spawn(until(closing, TenantRemoval::new(&services).run()));
         tasks.close();
 
         tracing::info!(
@@ -89,7 +77,6 @@ impl Host {
         );
         Self {
             services,
-            registry,
             dead_letters,
             lock,
             changing: Mutex::default(),
@@ -101,12 +88,12 @@ impl Host {
 
     /// Shows, pauses and resumes the subscriptions.
     pub fn subscriptions(&self) -> &dyn Subscriptions {
-        &*self.registry
+        &*self.services.registry
     }
 
     /// Publishes to the embedded queues, and shows their messages.
     pub fn queues(&self) -> &dyn Queues {
-        &*self.registry
+        &*self.services.registry
     }
 
     /// Lists, redrives and discards dead letters.
@@ -124,9 +111,10 @@ impl Host {
     /// configuration, logs the error, and shows it in its status.
     pub async fn reload(&self, path: &Path) -> Result<()> {
         let _changing = self.changing.lock().await;
+        let registry = &self.services.registry;
         let old_tenants = self.tenant_names();
-        let reload = reload::reload(path, &self.services, &self.registry);
-        let Some(result) = self.registry.closing.run_until_cancelled(reload).await else {
+        let reload = reload::reload(path, &self.services);
+        let Some(result) = registry.closing.run_until_cancelled(reload).await else {
             return Err(Error::Stopping);
         };
 
@@ -134,17 +122,17 @@ impl Host {
         if let Some(problem) = &problem {
             tracing::error!(problem, "configuration rejected");
         }
-        self.registry.set_reload_error(problem);
+        registry.set_reload_error(problem);
 
         if old_tenants != self.tenant_names() {
-            let removal = TenantRemoval::new(&self.services, &self.registry);
-            self.registry.closing.run_until_cancelled(removal.apply_reload()).await;
+            let removal = TenantRemoval::new(&self.services);
+            registry.closing.run_until_cancelled(removal.apply_reload()).await;
         }
         result
     }
 
     fn tenant_names(&self) -> BTreeSet<String> {
-        self.registry.active().config.tenants.keys().cloned().collect()
+        self.services.registry.active().config.tenants.keys().cloned().collect()
     }
 
     /// Waits until the host can't go on, because its state directory was removed or replaced. Then
@@ -159,7 +147,7 @@ impl Host {
     /// Stops receiving, waits up to `host.shutdown_timeout` for running calls and jobs, and closes
     /// the connections. The result says whether all messages were settled.
     pub async fn stop(&self) -> Stopped {
-        self.registry.closing.cancel();
+        self.services.registry.closing.cancel();
         let _changing = self.changing.lock().await;
         let is_settled = self.drain().await;
         join(self.close(), self.services.databases.close()).await;
@@ -175,7 +163,7 @@ impl Host {
         self.stopped.cancel();
         let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
 
-        let active = self.registry.active();
+        let active = self.services.registry.active();
         active.connections.close().await;
         for handler in active.handlers.values() {
             handler.unload();
@@ -186,7 +174,7 @@ impl Host {
     /// Aborts the running calls, so that [`stop`](Self::stop) needn't wait for them. Their messages
     /// are delivered again.
     pub fn abort(&self) {
-        for pump in self.registry.all_with_retired().iter().filter_map(|it| it.pump()) {
+        for pump in self.services.registry.all_with_retired().iter().filter_map(|it| it.pump()) {
             pump.abort();
         }
         self.aborted.cancel();
@@ -194,9 +182,9 @@ impl Host {
 
     /// Stops all subscriptions and jobs. Returns whether all messages were settled.
     async fn drain(&self) -> bool {
-        let shutdown_timeout = self.services.shutdown_timeout;
+        let shutdown_timeout = self.services.registry.shutdown_timeout;
         self.dead_letters.cancel_all();
-        let subscriptions = self.registry.all_with_retired();
+        let subscriptions = self.services.registry.all_with_retired();
         for subscription in &subscriptions {
             subscription.drain();
         }
@@ -215,10 +203,10 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        self.registry.closing.cancel();
+        self.services.registry.closing.cancel();
         self.dead_letters.cancel_all();
         self.stopped.cancel();
-        for subscription in self.registry.all_with_retired() {
+        for subscription in self.services.registry.all_with_retired() {
             subscription.stopping.cancel();
             subscription.drain();
         }

@@ -41,7 +41,6 @@ struct Contact {
     /// Why the last one failed.
     error: Option<StoreError>,
     last_failure: Option<Instant>,
-    knows_pauses: bool,
 }
 
 impl Membership {
@@ -70,12 +69,6 @@ impl Membership {
             is_available: self.store_error().is_none(),
             living_hosts: self.living_hosts.load(Ordering::Relaxed).max(1),
         }
-    }
-
-    /// The store's error, if this host has never learned which subscriptions are paused.
-    pub(crate) fn pauses_unknown_because(&self) -> Option<StoreError> {
-        let contact = self.contact.lock();
-        if contact.knows_pauses { None } else { contact.error.clone() }
     }
 
     /// Returns the function that passes the holds of a subscription to the other hosts.
@@ -117,7 +110,7 @@ impl Membership {
         }
     }
 
-    pub(crate) fn record(&self, error: Option<StoreError>, knows_pauses: bool) {
+    pub(crate) fn record(&self, error: Option<StoreError>) {
         let mut contact = self.contact.lock();
         match (&contact.error, &error) {
             (None, Some(error)) => tracing::error!(problem = %error, "shared store unavailable"),
@@ -129,7 +122,6 @@ impl Membership {
             contact.last_failure = Some(Instant::now());
         }
         contact.error = error;
-        contact.knows_pauses = knows_pauses;
     }
 
     /// Writes new holds to the store, and never returns.

@@ -16,8 +16,8 @@ use crate::subscriptions::registry::Registry;
 use crate::{handlers, starter};
 
 /// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
-pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry) -> Result<()> {
-    let old = registry.active();
+pub(crate) async fn reload(path: &Path, services: &Services) -> Result<()> {
+    let old = services.registry.active();
     let (file, brokers) = (path.to_owned(), old.config.brokers.clone());
     let loaded = run_blocking(move || pumphouse_config::load(&file, &brokers)).await?;
     let loaded = loaded.map_err(Error::Config)?;
@@ -30,7 +30,7 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
     }
     let changes = Config::changes(&old.config, &loaded.config);
     if changes.is_empty() {
-        registry.set_config_digest(loaded.config.digest);
+        services.registry.set_config_digest(loaded.config.digest);
         tracing::info!("configuration unchanged");
         return Ok(());
     }
@@ -40,7 +40,7 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
     let mut config = loaded.config;
     config.host.max_instances = old.config.host.max_instances;
 
-    let (new, attempts) = prepare(config, &changes, services, registry).await?;
+    let (new, attempts) = prepare(config, &changes, services).await?;
     let is_temporary = old.config.is_volatile() && services.store.cluster.is_none();
     if is_temporary && !new.config.is_volatile() {
         tracing::warn!(
@@ -55,7 +55,7 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
             "handled messages forgotten"
         );
     }
-    apply(&changes, services, new, attempts, registry);
+    apply(&changes, services, new, attempts);
     Ok(())
 }
 
@@ -74,8 +74,8 @@ async fn prepare(
     config: Config,
     changes: &Changes,
     services: &Services,
-    registry: &Registry,
 ) -> Result<(Arc<ActiveConfig>, Vec<OpenAttempt>)> {
+    let Services { registry, sandbox, watcher, values, .. } = services;
     let old = &*registry.active();
     let connections = old.connections.reopen(&config).await?;
     let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
@@ -83,12 +83,11 @@ async fn prepare(
     protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading
     // fails.
-    handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
+    handlers::set_tenants(sandbox, &config, &changes.tenants);
     let names = to_start(&changes.handlers);
-    let Services { sandbox, watcher, values, .. } = services;
     let loaded = handlers::load(sandbox, watcher, &config, values, &names, &old.handlers).await;
     let loaded = loaded.inspect_err(|_| {
-        handlers::set_tenants(&services.sandbox, &old.config, &changes.tenants);
+        handlers::set_tenants(sandbox, &old.config, &changes.tenants);
     })?;
     let mut handlers = old.handlers.clone();
     handlers.retain(|name, _| config.handlers.contains_key(name));
@@ -141,13 +140,13 @@ fn apply(
     services: &Services,
     new: Arc<ActiveConfig>,
     attempts: Vec<OpenAttempt>,
-    registry: &Registry,
 ) {
+    let registry = &services.registry;
     changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));
     let old = registry.active();
     old.connections.release_unused(&new.connections);
     registry.set_active(new);
-    starter::start_all(attempts, services, registry);
+    starter::start_all(attempts, services);
     let outdated = changes.handlers.stopped.iter().chain(&changes.handlers.restarted);
     outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();

@@ -8,10 +8,10 @@ use pumphouse_contract::ports::BoxFuture;
 
 use crate::services::Services;
 use crate::subscriptions::depths;
-use crate::subscriptions::registry::Registry;
 
 /// The current status of this host.
-pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport {
+pub(crate) fn own_report(services: &Services) -> HostReport {
+    let registry = &*services.registry;
     let active = registry.active();
     let mut report = HostReport::new(
         &services.host_name,
@@ -34,12 +34,12 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
 }
 
 /// The reports of this host, and of the others that share its store.
-pub(crate) async fn of_all_hosts(services: &Services, registry: &Registry) -> Reports {
-    collect(services, registry, false).await
+pub(crate) async fn of_all_hosts(services: &Services) -> Reports {
+    collect(services, false).await
 }
 
-async fn collect(services: &Services, registry: &Registry, is_local: bool) -> Reports {
-    let own = || own_report(services, registry);
+async fn collect(services: &Services, is_local: bool) -> Reports {
+    let own = || own_report(services);
     let Some(cluster) = &services.store.cluster else { return Reports::of_single_host(own()) };
 
     let request = (!is_local).then(|| cluster.other_hosts());
@@ -60,13 +60,8 @@ pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
     }
 }
 
-pub(crate) struct HostsApi {
-    pub(crate) services: Services,
-    pub(crate) registry: Arc<Registry>,
-}
-
-impl Hosts for HostsApi {
+impl Hosts for Services {
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
-        Box::pin(collect(&self.services, &self.registry, is_local))
+        Box::pin(collect(self, is_local))
     }
 }

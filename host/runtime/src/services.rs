@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Tracer;
+use pumphouse_contract::store::StoreError;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::Tail;
 use pumphouse_sandbox::Sandbox;
@@ -18,6 +18,7 @@ use crate::handlers::components::ComponentWatcher;
 use crate::log_flush::LogFlush;
 use crate::membership::Membership;
 use crate::state_folder::tenants::KnownTenants;
+use crate::subscriptions::registry::Registry;
 use crate::timeline::HostTimeline;
 use crate::values::TenantValues;
 use crate::versions::Followers;
@@ -28,6 +29,7 @@ pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send
 /// Parts of the host that survive a reload.
 #[derive(Clone)]
 pub(crate) struct Services {
+    pub(crate) registry: Arc<Registry>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
     pub(crate) watcher: ComponentWatcher,
@@ -46,9 +48,15 @@ pub(crate) struct Services {
     pub(crate) log_flush: Arc<LogFlush>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
-    pub(crate) shutdown_timeout: Duration,
     /// Locked while a message is handled that may have crashed the host before (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
     /// Subscriptions that have warned that their deliveries aren't counted (F-3).
     pub(crate) warned_uncounted: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl Services {
+    /// The store's error, if this host has never learned which subscriptions are paused.
+    pub(crate) fn pauses_unknown_because(&self) -> Option<StoreError> {
+        self.membership.store_error().filter(|_| !self.registry.knows_pauses())
+    }
 }

@@ -22,7 +22,6 @@ use crate::connections::open::{OpenAttempt, log_broker_findings, try_open, with_
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 use crate::services::Services;
 use crate::subscriptions::active::{ActiveConfig, RateOwner};
-use crate::subscriptions::registry::Registry;
 use crate::subscriptions::subscription::SubscriptionState;
 use crate::subscriptions::{depths, validation};
 
@@ -43,20 +42,18 @@ const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Starts these subscriptions in the background. Each replaces the one with its name, and retries
 /// until it succeeds or is stopped.
-pub(crate) fn start_all(attempts: Vec<OpenAttempt>, services: &Services, registry: &Registry) {
+pub(crate) fn start_all(attempts: Vec<OpenAttempt>, services: &Services) {
     for attempt in attempts {
         let starter = Starter {
-            subscription: attempt.subscription.clone(),
-            state: registry.insert(&attempt.subscription),
+            state: services.registry.insert(&attempt.subscription),
             services: services.clone(),
-            active: registry.active(),
+            active: services.registry.active(),
         };
         tokio::spawn(starter.run(attempt));
     }
 }
 
 struct Starter {
-    subscription: pumphouse_config::Subscription,
     state: Arc<SubscriptionState>,
     services: Services,
     active: Arc<ActiveConfig>,
@@ -73,7 +70,7 @@ impl Starter {
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
-        depths::spawn_for_source(&self.subscription.source, &self.state, &self.active);
+        depths::spawn_for_source(&self.state, &self.active);
         self.wait_for_pauses().await?;
         for (handler, database) in &databases {
             self.wait_for_database(handler, database.as_ref()).await?;
@@ -82,10 +79,10 @@ impl Starter {
         let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
         self.warn_if_uncounted(&endpoints);
 
-        let Self { subscription, state, active, .. } = &self;
+        let Self { state, active, .. } = &self;
         let Services { metrics, indexed_depths, .. } = &self.services;
-        depths::spawn(subscription, &endpoints, active, metrics, indexed_depths, &state.stopping);
-        validation::spawn(subscription, state, active);
+        depths::spawn(state, &endpoints, active, metrics, indexed_depths);
+        validation::spawn(state, active);
 
         let mut parts = self.assemble(endpoints, &databases, routing)?;
         if let Some(customize) = &self.services.customize {
@@ -112,7 +109,7 @@ impl Starter {
     /// Doesn't connect. `None` if this program can't use databases.
     fn databases(&self) -> Option<Databases> {
         let mut databases = Databases::new();
-        for name in self.subscription.handlers() {
+        for name in self.state.config.handlers() {
             let pool = self.services.databases.get(self.active.config.handlers.get(name)?);
             let pool = pool.inspect_err(|problem| self.report_database(name, problem)).ok()?;
             databases.extend(pool.map(|pool| (name.clone(), pool)));
@@ -122,7 +119,7 @@ impl Starter {
 
     /// A wrong URL or role must show before the first message arrives.
     async fn wait_for_database(&self, handler: &str, database: &dyn Database) -> Option<()> {
-        let needs_marks = self.subscription.deduplicate.is_some();
+        let needs_marks = self.state.config.deduplicate.is_some();
         let mut failures = 0;
         loop {
             let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
@@ -152,7 +149,7 @@ impl Starter {
     async fn wait_for_handlers(&self) -> Option<()> {
         loop {
             let (mut undeployed, mut problems) = (Vec::new(), Vec::new());
-            for name in self.subscription.handlers() {
+            for name in self.state.config.handlers() {
                 let handler = self.active.handlers.get(name)?;
                 if handler.is_callable() {
                     continue;
@@ -180,7 +177,7 @@ impl Starter {
     fn report_handlers(&self, undeployed: &[&str], problems: &[String]) {
         if !problems.is_empty() {
             self.state.set_problem(problems.join("; "));
-        } else if undeployed.len() == self.subscription.bindings.len() {
+        } else if undeployed.len() == self.state.config.bindings.len() {
             if self.state.set_undeployed() {
                 let (subscription, handler) = (self.name(), undeployed.join(", "));
                 tracing::info!(
@@ -198,7 +195,7 @@ impl Starter {
     }
 
     async fn routing(&self) -> Routing {
-        let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.subscription;
+        let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.state.config;
         let scope: Arc<str> = format!("{tenant}/{name}").into();
 
         // The pump from before a reload may still save states, so the store can't tell yet.
@@ -222,14 +219,14 @@ impl Starter {
         };
 
         // A handler has states only for messages that it shared with another one.
-        let is_alone = self.subscription.bindings.len() == 1;
-        let is_removed = |name| !self.subscription.handlers().any(|other| other == name);
+        let is_alone = self.state.config.bindings.len() == 1;
+        let is_removed = |name| !self.state.config.handlers().any(|other| other == name);
         with_states.iter().any(|name| is_alone || is_removed(name))
     }
 
     /// A new host can't know whether the subscription is paused until it has reached the store.
     async fn wait_for_pauses(&self) -> Option<()> {
-        while let Some(error) = self.services.membership.pauses_unknown_because() {
+        while let Some(error) = self.services.pauses_unknown_because() {
             self.state
                 .set_problem(format!("this host doesn't know yet whether it is paused: {error}"));
             self.sleep(POLL_INTERVAL).await?;
@@ -241,7 +238,7 @@ impl Starter {
     fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
         let offline = self.active.facts_of(self.name())?;
         let Endpoints { source, broker_info, .. } = endpoints;
-        Some(with_broker_info(offline, &self.subscription, broker_info, source.capabilities()))
+        Some(with_broker_info(offline, &self.state.config, broker_info, source.capabilities()))
     }
 
     /// Logs finding F-3 with what the broker reported, once per subscription and process.
@@ -262,7 +259,8 @@ impl Starter {
         databases: &Databases,
         routing: Routing,
     ) -> Option<Subscription> {
-        let Self { subscription, services, active, .. } = self;
+        let Self { state, services, active } = self;
+        let subscription = &state.config;
         let pumphouse_config::Subscription { name, tenant, source, .. } = subscription;
 
         let handler = &subscription.handler_name();
@@ -309,10 +307,10 @@ impl Starter {
         databases: &Databases,
         observer: Arc<dyn Observer>,
     ) -> Option<BindingSettings> {
-        let Self { subscription, services, active, .. } = self;
+        let Self { state, services, active } = self;
         let config = active.config.handlers.get(handler)?;
         // Separates the binding's entries in the state store from those of others.
-        let scope: Arc<str> = format!("{}/{}/{handler}", subscription.tenant, self.name()).into();
+        let scope: Arc<str> = format!("{}/{}/{handler}", state.config.tenant, self.name()).into();
 
         Some(BindingSettings {
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
@@ -343,7 +341,7 @@ impl Starter {
         };
 
         let pumphouse_config::Subscription { dead_letter, invalid_message, .. } =
-            &self.subscription;
+            &self.state.config;
         Sinks {
             dead_letter: sinks.dead_letter.zip(dead_letter.as_ref()).map(wrap),
             invalid_message: sinks.invalid_message.zip(invalid_message.as_ref()).map(wrap),
@@ -351,7 +349,7 @@ impl Starter {
     }
 
     fn settings(&self) -> Settings {
-        let subscription = &self.subscription;
+        let subscription = &self.state.config;
         Settings {
             concurrency: subscription.concurrency,
             policy: subscription.policy.clone(),
@@ -359,13 +357,13 @@ impl Starter {
             lease: subscription.lease(&self.active.config.handlers),
             // A drain waits for the open receive request, and then needs time for the messages it
             // returns.
-            receive_wait: RECEIVE_WAIT.min(self.services.shutdown_timeout / 2),
+            receive_wait: RECEIVE_WAIT.min(self.services.registry.shutdown_timeout / 2),
             receive_margin: RECEIVE_MARGIN,
         }
     }
 
     fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
-        let settings = self.subscription.deduplicate.as_ref()?;
+        let settings = self.state.config.deduplicate.as_ref()?;
         Some(Deduplicate {
             store: self.services.store.keys.clone(),
             scope: scope.clone(),
@@ -375,7 +373,7 @@ impl Starter {
     }
 
     async fn open(&self) -> Result<Endpoints, OpenError> {
-        try_open(&self.subscription, &self.active.connections, &SharedSinks::default()).await
+        try_open(&self.state.config, &self.active.connections, &SharedSinks::default()).await
     }
 
     async fn sleep(&self, delay: Duration) -> Option<()> {
@@ -383,6 +381,6 @@ impl Starter {
     }
 
     fn name(&self) -> &str {
-        &self.subscription.name
+        &self.state.config.name
     }
 }

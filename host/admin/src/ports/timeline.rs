@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_store::timeline::VersionChange;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -70,13 +68,4 @@ pub struct DeploymentMark {
     pub handler: String,
     /// The beginning of the new version's digest.
     pub version: String,
-}
-
-impl DeploymentMark {
-    /// `minute` is an index into the series.
-    #[must_use]
-    pub fn new(minute: usize, change: &VersionChange) -> Self {
-        let version = short_digest(&change.digest).to_owned();
-        Self { minute, handler: change.handler.clone(), version }
-    }
 }

@@ -13,14 +13,12 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::limiter::DeploymentLimiter;
 use crate::rotation;
 use crate::services::Services;
-use crate::subscriptions::registry::Registry;
 use crate::versions::{Component, log_change};
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
 pub(crate) struct Deployer {
     services: Services,
-    registry: Arc<Registry>,
     uploads: DeploymentLimiter,
     /// Separate, so that a tenant that has uploaded too much can still roll back.
     rollbacks: DeploymentLimiter,
@@ -38,13 +36,13 @@ struct Candidate {
 }
 
 impl Deployer {
-    pub(crate) fn new(services: Services, registry: Arc<Registry>) -> Self {
+    pub(crate) fn new(services: Services) -> Self {
         let (uploads, rollbacks) = Default::default();
-        Self { services, registry, uploads, rollbacks }
+        Self { services, uploads, rollbacks }
     }
 
     fn find(&self, name: &str) -> Result<Arc<LoadedHandler>> {
-        match self.registry.active().handlers.get(name) {
+        match self.services.registry.active().handlers.get(name) {
             Some(handler) if handler.component_file().is_none() => Ok(handler.clone()),
             Some(_) => Err(DeploymentError::HasFile),
             None => Err(host_error("the host is reloading its configuration")),
@@ -53,7 +51,7 @@ impl Deployer {
 
     /// A canary gives up on a new destination after its commit. Only a mark keeps its messages then.
     fn check_canary_has_marks(&self, name: &str) -> Result<()> {
-        let config = &self.registry.active().config;
+        let config = &self.services.registry.active().config;
         let grants = config.handlers.get(name).map(|handler| &handler.grants);
         if grants.is_none_or(|grants| grants.database.is_none() || grants.publish.is_empty()) {
             return Ok(());
@@ -70,7 +68,8 @@ impl Deployer {
 
     /// A version may need a secret to start.
     async fn update_values(&self, handler: &str) {
-        rotation::update_now(&self.registry, &self.services.values, vec![handler.to_owned()]).await;
+        let Services { registry, values, .. } = &self.services;
+        rotation::update_now(registry, values, vec![handler.to_owned()]).await;
     }
 
     async fn read_history(&self, handler: &str) -> Result<History> {
@@ -83,7 +82,8 @@ impl Deployer {
         let mut stored = self.services.store.versions.sizes(tenant).await?;
         stored.retain(|name, _| self.find(name).is_ok());
 
-        let limit = self.registry.active().config.tenants.get(tenant).map_or(0, |it| it.storage);
+        let active = self.services.registry.active();
+        let limit = active.config.tenants.get(tenant).map_or(0, |it| it.storage);
         Ok(Quota::new(limit, stored, handler, upload))
     }
 
@@ -95,7 +95,7 @@ impl Deployer {
         change: VersionChange,
         author: Author,
     ) -> Result<HistoryEntry> {
-        let (services, registry) = (self.services.clone(), self.registry.clone());
+        let services = self.services.clone();
 
         run_to_end(async move {
             if !matches!(change, VersionChange::Rollback(_)) {
@@ -119,7 +119,7 @@ impl Deployer {
             log_change(handler, &entry, &author);
 
             // While the candidate still keeps the file.
-            services.followers.refresh(&registry).await;
+            services.followers.refresh(&services.registry).await;
             drop(candidate);
             Ok(entry)
         })

@@ -22,13 +22,10 @@ use tokio_util::sync::CancellationToken;
 
 use self::deployer::Deployer;
 use self::test_messages::TestPublisher;
-use self::values::ValuesApi;
 use crate::error::{Error, Result};
 use crate::log_flush::FlushedLogs;
-use crate::report::HostsApi;
 use crate::services::Services;
 use crate::state_folder::token::AdminToken;
-use crate::subscriptions::registry::Registry;
 use crate::tasks::removal::TenantRemoval;
 use crate::timeline::TimelineApi;
 
@@ -67,7 +64,6 @@ impl Listeners {
     pub(crate) async fn serve(
         self,
         services: Services,
-        registry: Arc<Registry>,
         dead_letters: Arc<DeadLetterService>,
         stop: CancellationToken,
     ) {
@@ -75,14 +71,13 @@ impl Listeners {
             return;
         }
 
-        let readiness = readiness::watch(&services, registry.clone());
-        let metrics = metrics_encoder(&services, &registry);
+        let readiness = readiness::watch(services.clone());
+        let metrics = metrics_encoder(services.clone());
         let serving_metrics = self.metrics.map(|listener| {
             serve_metrics(listener, metrics.clone(), readiness.clone(), stop.cancelled())
         });
-        let serving_admin = self
-            .admin
-            .map(|admin| admin.serve(&services, registry, dead_letters, metrics, readiness, &stop));
+        let serving_admin =
+            self.admin.map(|admin| admin.serve(&services, dead_letters, metrics, readiness, &stop));
         tokio::join!(OptionFuture::from(serving_metrics), OptionFuture::from(serving_admin));
     }
 }
@@ -98,18 +93,18 @@ impl AdminListener {
     async fn serve(
         self,
         services: &Services,
-        registry: Arc<Registry>,
         dead_letters: Arc<DeadLetterService>,
         metrics: Metrics,
         readiness: ReadinessCheck,
         stop: &CancellationToken,
     ) {
+        let registry = &services.registry;
         let ports = AdminPorts {
             dead_letters,
             readiness,
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
-            removed_tenants: Arc::new(TenantRemoval::new(services, &registry)),
+            removed_tenants: Arc::new(TenantRemoval::new(services)),
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             timeline: Arc::new(TimelineApi {
@@ -118,22 +113,18 @@ impl AdminListener {
             }),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),
-            deployments: Arc::new(Deployer::new(services.clone(), registry.clone())),
+            deployments: Arc::new(Deployer::new(services.clone())),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
-            values: Arc::new(ValuesApi {
-                values: services.values.clone(),
-                registry: registry.clone(),
-                clock: services.clock.clone(),
-            }),
+            values: Arc::new(services.clone()),
             logs: Arc::new(FlushedLogs {
                 stored: services.store.logs.clone(),
                 flush: services.log_flush.clone(),
             }),
-            hosts: Arc::new(HostsApi { services: services.clone(), registry: registry.clone() }),
+            hosts: Arc::new(services.clone()),
             metrics,
             test_messages: Arc::new(TestPublisher::new(registry.clone())),
-            queues: Some(registry),
+            queues: Some(registry.clone()),
         };
         if let Err(error) =
             pumphouse_admin::serve(self.listener, self.tls, ports, stop.cancelled()).await
@@ -143,10 +134,8 @@ impl AdminListener {
     }
 }
 
-fn metrics_encoder(services: &Services, registry: &Arc<Registry>) -> Metrics {
-    let (metrics, registry, sandbox) =
-        (services.metrics.clone(), registry.clone(), services.sandbox.clone());
-    let membership = services.store.cluster.is_some().then(|| services.membership.clone());
+fn metrics_encoder(services: Services) -> Metrics {
+    let Services { metrics, registry, sandbox, membership, store, .. } = services;
     let scraping = Mutex::new(());
     Arc::new(move || {
         // Usage that is applied after a newer snapshot would look like a reset, and be counted
@@ -162,7 +151,7 @@ fn metrics_encoder(services: &Services, registry: &Arc<Registry>) -> Metrics {
             tenants: Tenants::list(&sandbox),
             unread_queues: registry.unread_queues(),
             is_config_rejected: registry.rejected_configuration().is_some(),
-            shared_store: membership.as_ref().map(|it| it.status()),
+            shared_store: store.cluster.is_some().then(|| membership.status()),
         })
     })
 }

@@ -1,37 +1,26 @@
 //! Lists, sets and unsets values for the admin API.
 
-use std::sync::Arc;
-
 use pumphouse_admin::{ValueError, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort};
-use pumphouse_contract::Clock;
 
 use super::value_limits;
 use crate::handlers::grants;
-use crate::subscriptions::registry::Registry;
+use crate::services::Services;
 use crate::values::{Document, Entry, HandlerValues, SecretId, TenantValues};
 
-pub(crate) struct ValuesApi {
-    pub(crate) values: Arc<TenantValues>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) clock: Arc<dyn Clock>,
+/// Changes a document. This host then needn't wait for its next poll.
+async fn edit(
+    values: &TenantValues,
+    handler: &str,
+    change: impl Fn(&mut Document) -> Result<(), ValueError>,
+) -> Result<(), ValueError> {
+    // Restores a lost document first. A new one would lack the other values.
+    values.refresh().await?;
+    values.edit(handler, change).await?;
+    let _ = values.refresh().await;
+    Ok(())
 }
 
-impl ValuesApi {
-    /// Changes a document. This host then needn't wait for its next poll.
-    async fn edit(
-        &self,
-        handler: &str,
-        change: impl Fn(&mut Document) -> Result<(), ValueError>,
-    ) -> Result<(), ValueError> {
-        // Restores a lost document first. A new one would lack the other values.
-        self.values.refresh().await?;
-        self.values.edit(handler, change).await?;
-        let _ = self.values.refresh().await;
-        Ok(())
-    }
-}
-
-impl ValuesPort for ValuesApi {
+impl ValuesPort for Services {
     fn list<'a>(&'a self, handler: &'a str, kind: ValueKind) -> ValueResult<'a, Vec<ValueInfo>> {
         Box::pin(async move {
             let (document, _) = self.values.read(handler).await?;
@@ -87,7 +76,7 @@ impl ValuesPort for ValuesApi {
                 let secrets_key = self.values.key.as_ref();
                 value_limits::check_total(&HandlerValues::decrypt(handler, document, secrets_key))
             };
-            self.edit(handler, change).await
+            edit(&self.values, handler, change).await
         })
     }
 
@@ -97,6 +86,6 @@ impl ValuesPort for ValuesApi {
             Some(old) if old.kind == kind => Ok(()),
             _ => Err(ValueError::NotFound(format!("{handler} has no {} {name:?}", kind.label()))),
         };
-        Box::pin(self.edit(handler, change))
+        Box::pin(edit(&self.values, handler, change))
     }
 }

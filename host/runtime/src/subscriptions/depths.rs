@@ -8,14 +8,12 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use pumphouse_broker_common::{SinkConfig, SourceConfig};
-use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_telemetry::Metrics;
 use tokio::sync::OnceCell;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use tokio_util::sync::CancellationToken;
 
 use super::active::ActiveConfig;
 use super::subscription::SubscriptionState;
@@ -32,15 +30,15 @@ const FIRST_DELAY_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 /// Maximum duration of one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Measures a subscription's destinations in the background, until `stop` is cancelled.
+/// Measures a subscription's destinations in the background, until the subscription stops.
 pub(crate) fn spawn(
-    subscription: &Subscription,
+    state: &SubscriptionState,
     endpoints: &Endpoints,
     active: &ActiveConfig,
     metrics: &Metrics,
     indexed_depths: &Arc<IndexedDepths>,
-    stop: &CancellationToken,
 ) {
+    let subscription = &state.config;
     let Endpoints { sinks, native_queue, .. } = endpoints;
     let name = |sink: Option<&SinkConfig>| active.destination_name(&sink?.endpoint).cloned();
 
@@ -61,7 +59,7 @@ pub(crate) fn spawn(
         let (metrics, index) = (metrics.clone(), indexed_depths.clone());
         let task =
             watch(subscription.name.clone(), destination, sink, name_in_index, metrics, index);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(task));
+        tokio::spawn(state.stopping.clone().run_until_cancelled_owned(task));
     }
 }
 
@@ -122,27 +120,24 @@ pub(crate) fn is_measured_by_request(source: &SourceConfig) -> bool {
 
 /// Measures a source in the background, until its subscription stops. If a request fails, the depth
 /// is unknown. That isn't logged: the pump reports outages, and the permission is optional.
-pub(crate) fn spawn_for_source(
-    source: &SourceConfig,
-    state: &Arc<SubscriptionState>,
-    active: &ActiveConfig,
-) {
-    if !is_measured_by_request(source) {
+pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveConfig) {
+    if !is_measured_by_request(&state.config.source) {
         return;
     }
 
     let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
     let delay = FIRST_DELAY_PER_SUBSCRIPTION.saturating_mul(subscriptions).min(SOURCE_INTERVAL);
-    let (source, state, connections) = (source.clone(), state.clone(), active.connections.clone());
+    let (state, connections) = (state.clone(), active.connections.clone());
 
     tokio::spawn(state.stopping.clone().run_until_cancelled_owned(async move {
         // The jitter spreads the requests of subscriptions that started together.
         sleep(delay.mul_f64(1.0 + rand::random::<f64>())).await;
 
+        let source = &state.config.source;
         let sink = OnceCell::new();
         loop {
             let depth =
-                timeout(TIMEOUT, Box::pin(connections.depth_with_sink(&source, &sink))).await;
+                timeout(TIMEOUT, Box::pin(connections.depth_with_sink(source, &sink))).await;
             state.set_source_depth(depth.ok().flatten());
             sleep(SOURCE_INTERVAL).await;
         }

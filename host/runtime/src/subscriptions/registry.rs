@@ -41,7 +41,7 @@ pub(crate) struct Registry {
     holds: Mutex<BTreeMap<String, Instant>>,
     collect_counts: CollectCounts,
     /// `host.shutdown_timeout` at the start. A reload doesn't change it.
-    shutdown_timeout: Duration,
+    pub(crate) shutdown_timeout: Duration,
     /// Cancelled when the host stops.
     pub(crate) closing: CancellationToken,
 }

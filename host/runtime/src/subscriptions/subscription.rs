@@ -21,9 +21,7 @@ enum Phase {
 }
 
 pub(crate) struct SubscriptionState {
-    name: String,
-    handler: String,
-    bindings: Vec<Binding>,
+    pub(crate) config: pumphouse_config::Subscription,
     /// Whether this reload or an earlier one has removed or changed one of several bindings.
     has_lost_binding: bool,
     phase: Mutex<Phase>,
@@ -48,13 +46,12 @@ impl SubscriptionState {
         });
         let has_lost_binding = replaces.is_some_and(|old| {
             let is_lost = |binding| !config.bindings.contains(binding);
-            old.has_lost_binding || (old.bindings.len() > 1 && old.bindings.iter().any(is_lost))
+            let bindings = &old.config.bindings;
+            old.has_lost_binding || (bindings.len() > 1 && bindings.iter().any(is_lost))
         });
 
         Self {
-            name: config.name.clone(),
-            handler: config.handler_name(),
-            bindings: config.bindings.clone(),
+            config: config.clone(),
             has_lost_binding,
             phase: Mutex::new(Phase::Waiting(None)),
             predecessor: Mutex::new(predecessor),
@@ -175,7 +172,7 @@ impl SubscriptionState {
     }
 
     pub(crate) fn name(&self) -> &str {
-        &self.name
+        &self.config.name
     }
 
     pub(crate) fn has_lost_binding(&self) -> bool {
@@ -219,13 +216,13 @@ impl SubscriptionState {
             BindingStatus { handler: handler.clone(), activity: activity.unwrap_or_default() }
         };
         SubscriptionStatus {
-            name: self.name.clone(),
+            name: self.config.name.clone(),
             condition,
             problem,
             in_flight: 0,
             oldest_in_progress: None,
-            handler: self.handler.clone(),
-            bindings: self.bindings.iter().map(binding_status).collect(),
+            handler: self.config.handler_name(),
+            bindings: self.config.bindings.iter().map(binding_status).collect(),
             unmatched: earlier.as_ref().map_or(0, |status| status.unmatched),
             activity: earlier.map(|status| status.activity).unwrap_or_default(),
         }

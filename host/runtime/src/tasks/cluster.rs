@@ -1,7 +1,6 @@
 //! Keeps a host in step with the others that share its store. Once a second, it sends a heartbeat
 //! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join as join_both;
@@ -12,30 +11,29 @@ use tokio_util::sync::CancellationToken;
 
 use crate::report::own_report;
 use crate::services::Services;
-use crate::subscriptions::registry::Registry;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
-pub(crate) async fn join(services: &Services, registry: &Registry) {
+pub(crate) async fn join(services: &Services) {
     if let Some(cluster) = &services.store.cluster {
-        exchange(&**cluster, true, services, registry).await;
+        exchange(&**cluster, true, services).await;
     }
 }
 
 /// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
-pub(crate) async fn report_now(services: &Services, registry: &Registry) -> Result<(), StoreError> {
+pub(crate) async fn report_now(services: &Services) -> Result<(), StoreError> {
     let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
-    services.membership.heartbeat(cluster, || own_report(services, registry)).await.map(drop)
+    services.membership.heartbeat(cluster, || own_report(services)).await.map(drop)
 }
 
 /// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
-pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: CancellationToken) {
+pub(crate) async fn run(services: Services, stop: CancellationToken) {
     let Some(cluster) = services.store.cluster.as_deref() else { return };
     let exchanges = async {
         loop {
             sleep(INTERVAL).await;
-            exchange(cluster, false, &services, &registry).await;
+            exchange(cluster, false, &services).await;
         }
     };
 
@@ -44,15 +42,10 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 }
 
 /// Two requests, because a store that is full or read-only can still report the pauses.
-async fn exchange(
-    cluster: &dyn Cluster,
-    is_joining: bool,
-    services: &Services,
-    registry: &Registry,
-) {
-    let membership = &services.membership;
+async fn exchange(cluster: &dyn Cluster, is_joining: bool, services: &Services) {
+    let Services { membership, registry, .. } = services;
     let report = || {
-        let mut report = own_report(services, registry);
+        let mut report = own_report(services);
         report.is_joining = is_joining;
         report
     };
@@ -60,5 +53,5 @@ async fn exchange(
     let (hosts, pauses) = join_both(membership.heartbeat(cluster, report), pauses).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
-    membership.record(pauses.and(hosts).err(), registry.knows_pauses());
+    membership.record(pauses.and(hosts).err());
 }

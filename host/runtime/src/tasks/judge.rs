@@ -1,7 +1,6 @@
 //! Promotes canaries and rolls them back. Every host does that with the counts of all hosts, and
 //! the store accepts the first verdict.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{Author, Rollout};
@@ -11,7 +10,6 @@ use tokio::time::sleep;
 
 use crate::report;
 use crate::services::Services;
-use crate::subscriptions::registry::Registry;
 use crate::versions::log_change;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -20,19 +18,19 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const AUTHOR: &str = "automatic";
 
 /// Never returns. Sends no request to the store while this host runs no canary.
-pub(crate) async fn judge_canaries(services: Services, registry: Arc<Registry>) {
+pub(crate) async fn judge_canaries(services: Services) {
     loop {
         sleep(INTERVAL).await;
         if services.followers.has_canary() {
-            judge_all(&services, &registry).await;
+            judge_all(&services).await;
         }
     }
 }
 
 /// If the store fails, the next round tries again.
-async fn judge_all(services: &Services, registry: &Arc<Registry>) {
+async fn judge_all(services: &Services) {
     let Ok(Snapshot { value: states, .. }) = services.store.versions.list().await else { return };
-    let reports = report::of_all_hosts(services, registry).await;
+    let reports = report::of_all_hosts(services).await;
 
     for (handler, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
         // Not the age in the store: a restart loses the counts, and the canary may have caused it.

@@ -2,7 +2,6 @@
 //! living host has is suspended, until the operator restores or erases it. See ADR 61.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{RemovalError, RemovalResult, RemovedTenants, Reports};
@@ -14,7 +13,6 @@ use tokio::time::{sleep, timeout};
 use super::cluster;
 use crate::report;
 use crate::services::Services;
-use crate::subscriptions::registry::Registry;
 use crate::values::Suspension;
 
 /// How often a host looks for tenants that no host has.
@@ -26,12 +24,11 @@ type Names = BTreeSet<String>;
 
 pub(crate) struct TenantRemoval {
     services: Services,
-    registry: Arc<Registry>,
 }
 
 impl TenantRemoval {
-    pub(crate) fn new(services: &Services, registry: &Arc<Registry>) -> Self {
-        Self { services: services.clone(), registry: registry.clone() }
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { services: services.clone() }
     }
 
     /// Never returns. It notices if the last host with a tenant stops or dies.
@@ -47,13 +44,13 @@ impl TenantRemoval {
     /// Call it after a reload that has added or removed a tenant, before the next one can undo that.
     pub(crate) async fn apply_reload(&self) {
         // If two hosts reload concurrently, at least one then sees both new configurations.
-        let _ = timeout(STORE_TIMEOUT, cluster::report_now(&self.services, &self.registry)).await;
+        let _ = timeout(STORE_TIMEOUT, cluster::report_now(&self.services)).await;
         self.apply_configuration().await;
     }
 
     /// Call it at the start, because a tenant may have been removed while no host ran.
     pub(crate) async fn apply_configuration(&self) {
-        self.services.followers.forget_other_tenants(&self.registry.active()).await;
+        self.services.followers.forget_other_tenants(&self.services.registry.active()).await;
         if self.services.membership.store_error().is_none() {
             // After a failure, `run` tries again.
             let _ = timeout(STORE_TIMEOUT, self.reconcile()).await;
@@ -62,7 +59,8 @@ impl TenantRemoval {
 
     async fn reconcile(&self) -> Result<(), StoreError> {
         let mut known = self.services.known_tenants.lock().await;
-        let configured: Names = self.registry.active().config.tenants.keys().cloned().collect();
+        let configured: Names =
+            self.services.registry.active().config.tenants.keys().cloned().collect();
         if known.names != configured {
             self.services.values.refresh().await?;
         }
@@ -158,7 +156,7 @@ impl TenantRemoval {
 
     /// `None` if a living host may be missing.
     async fn all_reports(&self) -> Option<Reports> {
-        let reports = report::of_all_hosts(&self.services, &self.registry).await;
+        let reports = report::of_all_hosts(&self.services).await;
         reports.is_complete().then_some(reports)
     }
 

@@ -73,13 +73,8 @@ impl Logged {
 
     /// The usage since the last line. `None` if there was none.
     fn new_usage(&mut self, name: &str, usage: &Usage) -> Option<Usage> {
-        let new = match self.0.get_mut(name) {
-            Some(before) => usage.since(&std::mem::replace(before, *usage)),
-            None => {
-                self.0.insert(name.to_owned(), *usage);
-                *usage
-            }
-        };
+        let before = self.0.insert(name.to_owned(), *usage).unwrap_or_default();
+        let new = usage.since(&before);
         (new.calls > 0 || new.dropped > 0 || new.log_dropped > 0).then_some(new)
     }
 }

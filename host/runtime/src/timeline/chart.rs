@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use pumphouse_admin::{DeploymentMark, TimelineChart, TimelineSeries};
+use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_store::timeline::{Figures, MINUTES, MinuteRow, SumQuery, VersionChange, start_of};
 
@@ -103,7 +104,11 @@ impl Chart {
     /// The store may be in the next minute a moment before this host is.
     fn mark(&self, change: &VersionChange) -> Option<DeploymentMark> {
         let index = change.minute.min(*self.minutes.end()) - self.minutes.start();
-        Some(DeploymentMark::new(index.try_into().ok()?, change))
+        Some(DeploymentMark {
+            minute: index.try_into().ok()?,
+            handler: change.handler.clone(),
+            version: short_digest(&change.digest).to_owned(),
+        })
     }
 
     fn get(&self, series: &str, minute: i64) -> Option<&Figures> {

@@ -1,7 +1,7 @@
 //! `pumphouse dead-letters discard`. After saving or confirming dead letters, it discards them by
 //! their ids, so that it never removes any others.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, IsTerminal, Write, stdin};
 use std::os::unix::fs::OpenOptionsExt;
@@ -15,18 +15,11 @@ use pumphouse_store::dead_letters::{Entry, Filter, MAX_IDS_PER_JOB, Page};
 use pumphouse_telemetry::escape_invisible;
 use serde_json::Value;
 
-use super::job::{self, Ending, Results};
+use super::job::{self, Results};
 use super::leftovers::Leftovers;
 use super::{Selected, check_withheld, show};
 use crate::args::dead_letters::DiscardOptions;
 use crate::exit::{Exit, note};
-
-/// How `discard --save` has ended.
-struct LastRound {
-    scan: Ending,
-    withheld: BTreeMap<String, String>,
-    was_cut_short: bool,
-}
 
 impl Selected<'_> {
     pub(super) fn discard(&self, options: &DiscardOptions) -> Result<Exit> {
@@ -99,7 +92,7 @@ impl Selected<'_> {
         let (mut results, mut saved) = (Results::new(self.as_json), HashSet::new());
         let mut leftovers = Leftovers::default();
 
-        let last_round = loop {
+        let (scan, withheld, was_cut_short) = loop {
             let scan = round.scan()?;
             let Page { mut entries, withheld, .. } = round.entries(usize::MAX)?;
             if saved.is_empty() {
@@ -117,12 +110,11 @@ impl Selected<'_> {
             let has_seen_all = withheld.is_empty() && (scan.is_success() || self.is_exact());
             let has_progressed = !entries.is_empty() || leftovers.len() < before;
             if was_cut_short || !has_progressed || (has_seen_all && leftovers.is_empty()) {
-                break LastRound { scan, withheld, was_cut_short };
+                break (scan, withheld, was_cut_short);
             }
         };
 
         leftovers.into_reports().for_each(|report| results.print(&report));
-        let LastRound { scan, withheld, was_cut_short } = last_round;
         let has_seen_all = scan.report() == Exit::Done && withheld.is_empty();
         let is_done = has_seen_all && !was_cut_short && !results.has_failures();
         let exit = if is_done { Exit::Done } else { Exit::Failed };

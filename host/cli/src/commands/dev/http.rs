@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, ORIGIN};
@@ -85,9 +85,9 @@ async fn send(request: Request<Incoming>, inputs: &Sender<Input>) -> Result<Stri
     // If the session has ended, there is no reply either.
     let _ = inputs.send(Input::Message(Box::new(message), reply)).await;
 
-    let no_reply = || Err("the handler was stopped before it answered".to_owned());
+    let no_reply = || Err(anyhow!("the handler was stopped before it answered"));
     let outcome = replies.recv().await.unwrap_or_else(no_reply);
-    outcome.map_err(|problem| (StatusCode::SERVICE_UNAVAILABLE, problem))
+    outcome.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, format!("{error:#}")))
 }
 
 /// The query's parameters become the message's headers.

@@ -4,7 +4,7 @@ use pumphouse_contract::Outgoing;
 use tokio::sync::mpsc;
 
 /// Gets the outcome of a message's first delivery, or why it wasn't sent.
-pub(super) type Reply = mpsc::Sender<Result<String, String>>;
+pub(super) type Reply = mpsc::Sender<anyhow::Result<String>>;
 
 pub(super) enum Input {
     Message(Box<Outgoing>, Reply),

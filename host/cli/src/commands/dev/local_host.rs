@@ -12,7 +12,7 @@ use pumphouse_build::check_exit;
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::Handler;
-use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, to_spec};
 use pumphouse_sandbox::HandlerSpec;
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -44,7 +44,7 @@ impl LocalHost {
         let project = read_project_config(arguments.handler.as_deref())?;
         let handler = project.as_ref().map(|config| find_handler(config, arguments)).transpose()?;
         let spec = match handler {
-            Some(handler) => host::to_spec(handler)?,
+            Some(handler) => to_spec(handler)?,
             None => HandlerSpec::new(HANDLER, &component),
         };
         let subscription = project.as_ref().and_then(|config| {

@@ -128,10 +128,10 @@ impl Session<'_> {
         self.history.push_back((number, message.clone()));
 
         if let Err(error) = self.publish(number, message, reply.clone()).await {
-            let problem = format!("#{number} not sent: {error:#}");
-            screen::error(&problem);
+            let error = error.context(format!("#{number} not sent"));
+            screen::error(&format!("{error:#}"));
             if let Some(reply) = reply {
-                let _ = reply.try_send(Err(problem));
+                let _ = reply.try_send(Err(error));
             }
         }
     }

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
 use pumphouse_contract::ports::{Effects, Handler, Invocation};
-use pumphouse_runtime::{Connections, url_reader};
+use pumphouse_runtime::{Connections, grants, to_spec, url_reader};
 use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, Limits, SecretText};
 use pumphouse_telemetry::Escaped;
 
@@ -56,7 +56,7 @@ async fn call_each(
     let handler = config.map(|config| find_handler(config, name, &arguments.component, &messages));
     let handler = handler.transpose()?;
     let spec = match handler {
-        Some(handler) => host::to_spec(handler)?,
+        Some(handler) => to_spec(handler)?,
         None => spec_from_options(arguments)?,
     };
 
@@ -215,7 +215,7 @@ fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
         })?;
         Ok((name, secret))
     });
-    Ok(host::grants::resolve_secrets(&references.collect::<Result<_>>()?)?)
+    Ok(grants::resolve_secrets(&references.collect::<Result<_>>()?)?)
 }
 
 /// The hosts that the handler may call. All allow the same methods.
@@ -231,5 +231,5 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
         Ok(HttpRule { methods, private: arguments.private, ..rule })
     };
     let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
-    Ok(host::grants::allow_http(&grants))
+    Ok(grants::allow_http(&grants))
 }

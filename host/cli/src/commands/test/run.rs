@@ -7,6 +7,7 @@ use anyhow::Result;
 use pumphouse_config::{HandlerConfig, Setting};
 use pumphouse_contract::CallReport;
 use pumphouse_contract::ports::Handler as _;
+use pumphouse_runtime::to_spec;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, SecretText};
 
 use super::case::Case;
@@ -15,7 +16,6 @@ use super::mock::{ExampleKeys, PreparedResponses};
 use crate::args::Test;
 use crate::commands::invoke;
 use crate::exit::note;
-use crate::host;
 use crate::local::sandbox::{
     HANDLER, create_sandbox, explain_if_slow, load_into, sandbox_settings,
 };
@@ -38,7 +38,7 @@ impl Runner {
         let handler = config.as_ref().map(|it| invoke::find_handler(it, name, &component, &[]));
         let handler = handler.transpose()?;
         let spec = match handler {
-            Some(handler) => host::to_spec(&without_references(handler))?,
+            Some(handler) => to_spec(&without_references(handler))?,
             None => HandlerSpec::new(HANDLER, &component),
         };
 
