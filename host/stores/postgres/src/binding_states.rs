@@ -12,10 +12,9 @@ use std::time::Duration;
 
 use pumphouse_contract::routing::{BindingState, BindingStates, MessageKey, STATE_TTL};
 use pumphouse_contract::store::StoreResult;
-use tokio_postgres::Row;
 
 use crate::batch::Batcher;
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::key_hash::{KeyHash, hash_message};
 use crate::parameter::Parameter;
 
@@ -117,10 +116,10 @@ impl BindingStates for PostgresBindingStates {
 async fn load(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<States>> {
     let rows = database.query_prepared(LOAD, &[&slices(&keys)]).await?;
 
-    group_by_request(&database, &rows, keys.len(), |row| {
+    group_by_request(&rows, keys.len(), |row| {
         let due_in = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default();
-        let due_in = database.get::<Option<f64>>(row, "seconds")?.map(due_in);
-        Ok((database.get(row, "handler")?, due_in.map_or(BindingState::Done, BindingState::DueIn)))
+        let due_in = row.get::<Option<f64>>("seconds")?.map(due_in);
+        Ok((row.get("handler")?, due_in.map_or(BindingState::Done, BindingState::DueIn)))
     })
 }
 
@@ -146,19 +145,18 @@ async fn forget(database: Arc<Database>, keys: Vec<KeyHash>) -> Result<Vec<()>> 
 
 async fn handlers(database: Arc<Database>, scopes: Vec<String>) -> Result<Vec<Vec<String>>> {
     let rows = database.query_prepared(HANDLERS, &[&scopes]).await?;
-    group_by_request(&database, &rows, scopes.len(), |row| database.get::<String>(row, "handler"))
+    group_by_request(&rows, scopes.len(), |row| row.get::<String>("handler"))
 }
 
 /// Returns one collection for each request. A row's `number` names its request, and starts at 1.
 fn group_by_request<T, C: Default + Extend<T>>(
-    database: &Database,
-    rows: &[Row],
+    rows: &[Row<'_>],
     requests: usize,
-    read: impl Fn(&Row) -> Result<T>,
+    read: impl Fn(&Row<'_>) -> Result<T>,
 ) -> Result<Vec<C>> {
     let mut groups = BTreeMap::<i64, C>::new();
     for row in rows {
-        groups.entry(database.get(row, "number")?).or_default().extend([read(row)?]);
+        groups.entry(row.get("number")?).or_default().extend([read(row)?]);
     }
 
     Ok((1..).take(requests).map(|number| groups.remove(&number).unwrap_or_default()).collect())

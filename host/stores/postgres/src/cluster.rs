@@ -9,9 +9,8 @@ use pumphouse_store::cluster::{Cluster, HOST_TIMEOUT, Heartbeat, SILENT_HOST_RET
 use pumphouse_store::dead_letters::Jobs;
 use pumphouse_store::pauses::{PauseState, Pauses};
 use pumphouse_store::tokens::SignInCodes;
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::jobs::PostgresJobs;
 use crate::sign_in_codes::PostgresSignInCodes;
 
@@ -83,25 +82,6 @@ impl PostgresCluster {
             sign_in_codes: Arc::new(codes),
         }
     }
-
-    fn read_pause(&self, row: &Row) -> Result<PauseState> {
-        Ok(PauseState {
-            subscription: self.database.get(row, "subscription")?,
-            is_paused: self.database.get(row, "is_paused")?,
-            revision: self.database.get::<i64>(row, "revision")?.unsigned_abs(),
-            held_for: self.read_seconds(row, "held_for")?,
-        })
-    }
-
-    fn read_heartbeat(&self, row: &Row) -> Result<Heartbeat> {
-        let report = self.database.get(row, "report")?;
-        Ok(Heartbeat { report, age: self.read_seconds(row, "age")? })
-    }
-
-    /// A negative number becomes zero.
-    fn read_seconds(&self, row: &Row, column: &str) -> Result<Duration> {
-        Ok(Duration::try_from_secs_f64(self.database.get(row, column)?).unwrap_or_default())
-    }
 }
 
 impl Cluster for PostgresCluster {
@@ -112,12 +92,12 @@ impl Cluster for PostgresCluster {
             let seconds = HOST_TIMEOUT.as_secs_f64();
 
             let row = database.query_one(HEARTBEAT, &[host_id, &report, &seconds]).await?;
-            database.connector().set_schema_version(database.get(&row, "schema_version")?);
+            database.connector().set_schema_version(row.get("schema_version")?);
             if !self.has_joined.load(Ordering::Relaxed) {
                 database.query(REMOVE_EARLIER_RUNS, &[host_id, &report]).await?;
                 self.has_joined.store(true, Ordering::Relaxed);
             }
-            Ok(u32::try_from(database.get::<i64>(&row, "others")? + 1).unwrap_or(u32::MAX))
+            Ok(u32::try_from(row.get::<i64>("others")? + 1).unwrap_or(u32::MAX))
         })
     }
 
@@ -125,7 +105,7 @@ impl Cluster for PostgresCluster {
         Box::pin(async {
             let seconds = SILENT_HOST_RETENTION.as_secs_f64();
             let rows = self.database.query(SELECT_OTHER_HOSTS, &[&self.host_id, &seconds]).await?;
-            rows.iter().map(|row| self.read_heartbeat(row)).collect()
+            rows.iter().map(read_heartbeat).collect()
         })
     }
 
@@ -160,14 +140,32 @@ impl Pauses for PostgresCluster {
     fn list(&self) -> StoreResult<'_, Vec<PauseState>> {
         Box::pin(async {
             let rows = self.database.query(SELECT_PAUSES, &[]).await?;
-            rows.iter().map(|row| self.read_pause(row)).collect()
+            rows.iter().map(read_pause).collect()
         })
     }
 
     fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64> {
         Box::pin(async move {
             let row = self.database.query_one(SET_PAUSED, &[&subscription, &is_paused]).await?;
-            Ok(self.database.get::<i64>(&row, "revision")?.unsigned_abs())
+            row.unsigned("revision")
         })
     }
+}
+
+fn read_pause(row: &Row<'_>) -> Result<PauseState> {
+    Ok(PauseState {
+        subscription: row.get("subscription")?,
+        is_paused: row.get("is_paused")?,
+        revision: row.unsigned("revision")?,
+        held_for: read_seconds(row, "held_for")?,
+    })
+}
+
+fn read_heartbeat(row: &Row<'_>) -> Result<Heartbeat> {
+    Ok(Heartbeat { report: row.get("report")?, age: read_seconds(row, "age")? })
+}
+
+/// A negative number becomes zero.
+fn read_seconds(row: &Row<'_>, column: &str) -> Result<Duration> {
+    Ok(Duration::try_from_secs_f64(row.get(column)?).unwrap_or_default())
 }

@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Object, Pool, PoolError};
+use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreError;
 use tokio::time::timeout;
-use tokio_postgres::Row;
+use tokio_postgres::Row as RawRow;
 use tokio_postgres::types::FromSql;
 
 use crate::advice::describe;
@@ -49,7 +50,11 @@ impl Database {
     }
 
     /// Runs a statement in its own transaction, with one round trip. PostgreSQL plans it each time.
-    pub(crate) async fn query(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>> {
+    pub(crate) async fn query(
+        &self,
+        sql: &str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Vec<Row<'_>>> {
         let connection = self.connection(&self.pool).await?;
 
         let parameters = Vec::from_iter(parameters.iter().map(|it| it.with_type()));
@@ -63,7 +68,7 @@ impl Database {
         &self,
         sql: &'static str,
         parameters: &[Parameter<'_>],
-    ) -> Result<Vec<Row>> {
+    ) -> Result<Vec<Row<'_>>> {
         let mut connection = self.connection(&self.prepared).await?;
 
         let rows = self.wait(connection.query_prepared(sql, parameters)).await;
@@ -71,14 +76,13 @@ impl Database {
     }
 
     /// Runs a statement that returns exactly one row.
-    pub(crate) async fn query_one(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Row> {
+    pub(crate) async fn query_one(
+        &self,
+        sql: &str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Row<'_>> {
         let row = self.query(sql, parameters).await?.pop();
         row.ok_or_else(|| self.failure("a statement returned no row"))
-    }
-
-    /// Reads a column. Fails if somebody has changed its type.
-    pub(crate) fn get<'a, T: FromSql<'a>>(&self, row: &'a Row, column: &str) -> Result<T> {
-        row.try_get(column).map_err(|error| self.failure(describe(&error)))
     }
 
     pub(crate) fn connector(&self) -> &Connector {
@@ -110,10 +114,11 @@ impl Database {
 
     async fn wait(
         &self,
-        statement: impl Future<Output = std::result::Result<Vec<Row>, tokio_postgres::Error>>,
-    ) -> Result<Vec<Row>> {
+        statement: impl Future<Output = std::result::Result<Vec<RawRow>, tokio_postgres::Error>>,
+    ) -> Result<Vec<Row<'_>>> {
         let answer = timeout(self.time_limit(), statement).await.map_err(|_| self.timed_out())?;
-        answer.map_err(|error| self.failure(describe(&error)))
+        let rows = answer.map_err(|error| self.failure(describe(&error)))?;
+        Ok(rows.into_iter().map(|raw| Row { raw, database: self }).collect())
     }
 
     /// After a failover, all open connections may lead to a dead or read-only server.
@@ -129,6 +134,28 @@ impl Database {
 
     fn timed_out(&self) -> StoreError {
         self.failure(format!("no answer within {} s", self.time_limit().as_secs()))
+    }
+}
+
+/// One row of a result. A column that can't be read counts as a failure of its database.
+pub(crate) struct Row<'a> {
+    raw: RawRow,
+    database: &'a Database,
+}
+
+impl Row<'_> {
+    /// Reads a column. Fails if somebody has changed its type.
+    pub(crate) fn get<'r, T: FromSql<'r>>(&'r self, column: &str) -> Result<T> {
+        self.raw.try_get(column).map_err(|error| self.database.failure(describe(&error)))
+    }
+
+    /// Reads a `bigint` that is never negative.
+    pub(crate) fn unsigned(&self, column: &str) -> Result<u64> {
+        self.get::<i64>(column).map(i64::unsigned_abs)
+    }
+
+    pub(crate) fn time(&self, column: &str) -> Result<Timestamp> {
+        self.unsigned(column).map(Timestamp)
     }
 }
 

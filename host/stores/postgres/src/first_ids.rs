@@ -34,7 +34,7 @@ pub(crate) async fn record(database: Arc<Database>, requests: Vec<FirstId>) -> R
     let rows = database.query_prepared(RECORD, &[&keys, &ids, &seconds]).await?;
     let mut stored = HashMap::new();
     for row in &rows {
-        stored.insert(database.get::<&[u8]>(row, "key")?, IdHash(database.get(row, "id_hash")?));
+        stored.insert(row.get::<&[u8]>("key")?, IdHash(row.get("id_hash")?));
     }
     Ok(requests.iter().map(|it| stored.get(&it.key[..]).copied().unwrap_or(it.id)).collect())
 }

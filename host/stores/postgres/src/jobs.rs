@@ -3,9 +3,8 @@
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::HOST_TIMEOUT;
 use pumphouse_store::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::{Parameter, to_bigint};
 
 /// Changes nothing and returns no row if the job has ended, or if a poll may have said so. So
@@ -69,17 +68,17 @@ pub(crate) struct PostgresJobs {
 }
 
 impl PostgresJobs {
-    fn read_status(&self, row: &Row) -> Result<JobStatus> {
-        let status: Vec<u8> = self.database.get(row, "status")?;
+    fn read_status(&self, row: &Row<'_>) -> Result<JobStatus> {
+        let status: Vec<u8> = row.get("status")?;
         serde_json::from_slice(&status).map_err(|it| self.invalid(&it))
     }
 
-    fn read_job(&self, row: &Row, skip: usize) -> Result<SavedJob> {
-        let is_host_lost: bool = self.database.get(row, "is_host_lost")?;
+    fn read_job(&self, row: &Row<'_>, skip: usize) -> Result<SavedJob> {
+        let is_host_lost: bool = row.get("is_host_lost")?;
         let saved = self.read_status(row)?;
 
         let mut results = Vec::new();
-        for report in self.database.get::<Vec<Vec<u8>>>(row, "reports")? {
+        for report in row.get::<Vec<Vec<u8>>>("reports")? {
             results.push(serde_json::from_slice(&report).map_err(|it| self.invalid(&it))?);
         }
 
@@ -112,10 +111,7 @@ impl Jobs for PostgresJobs {
             let Some(row) = self.database.query(SAVE, &parameters).await?.pop() else {
                 return Ok(JobSignals { has_ended: true, ..JobSignals::default() });
             };
-            Ok(JobSignals {
-                is_cancelled: self.database.get(&row, "is_cancelled")?,
-                has_ended: false,
-            })
+            Ok(JobSignals { is_cancelled: row.get("is_cancelled")?, has_ended: false })
         })
     }
 

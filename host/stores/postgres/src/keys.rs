@@ -18,11 +18,10 @@ use pumphouse_contract::store::{
     Change, CommitResult, IdHash, Key, KeyKind, KeyLock, KeyStore, LockResult, StoreResult,
 };
 use tokio::time::{Instant, sleep, timeout};
-use tokio_postgres::Row;
 
 use crate::batch::Batcher;
 use crate::binding_states::PostgresBindingStates;
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::first_ids::{self, FirstId};
 use crate::key_hash::{KeyHash, hash};
 
@@ -196,7 +195,7 @@ impl KeyStore for PostgresKeyStore {
             let key = hash(key);
             let rows = self.for_suspects.query(SELECT_CALLS, &[&key.as_slice()]).await?;
             let Some(row) = rows.first() else { return Ok(0) };
-            Ok(self.database.get::<i64>(row, "calls")?.try_into().unwrap_or(u32::MAX))
+            Ok(row.get::<i64>("calls")?.try_into().unwrap_or(u32::MAX))
         })
     }
 
@@ -272,8 +271,7 @@ async fn run_lock(
     let (tokens, seconds) = (Vec::from_iter(tokens.values()), LOCK_TTL.as_secs_f64());
 
     let rows = database.query_prepared(LOCK, &[&keys, &tokens, &seconds]).await?;
-    let read = |column| read_keys(database, &rows, column);
-    Ok((read("granted")?, read("marked")?))
+    Ok((read_keys(&rows, "granted")?, read_keys(&rows, "marked")?))
 }
 
 /// Usually runs one statement. A second update of a key goes into a later one.
@@ -304,12 +302,12 @@ async fn run_update(database: &Database, mut updates: Vec<&Update>) -> Result<Ke
     let seconds = Vec::from_iter(updates.iter().map(|it| it.kind.ttl().as_secs_f64()));
 
     let rows = database.query_prepared(UPDATE, &[&keys, &tokens, &is_mark, &seconds]).await?;
-    read_keys(database, &rows, "changed")
+    read_keys(&rows, "changed")
 }
 
 /// Reads an array of keys from a statement's only row. That costs less than a row for each key.
-fn read_keys(database: &Database, rows: &[Row], column: &str) -> Result<KeySet> {
-    let keys = rows.first().map(|row| database.get::<Vec<&[u8]>>(row, column)).transpose()?;
+fn read_keys(rows: &[Row<'_>], column: &str) -> Result<KeySet> {
+    let keys = rows.first().map(|row| row.get::<Vec<&[u8]>>(column)).transpose()?;
     Ok(keys.into_iter().flatten().filter_map(|key| key.try_into().ok()).collect())
 }
 

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 
 /// A handler's row in `logs` stays locked until the commit, so its lines become visible in the
 /// order of their numbers. A sequence wouldn't guarantee that. All hosts lock the rows in the same
@@ -50,15 +49,6 @@ pub(crate) struct PostgresLogs {
     pub(crate) reader: Database,
 }
 
-impl PostgresLogs {
-    fn read_line(&self, row: &Row) -> Result<StoredLine> {
-        Ok(StoredLine {
-            number: self.reader.get::<i64>(row, "number")?.unsigned_abs(),
-            text: self.reader.get(row, "line")?,
-        })
-    }
-}
-
 impl Logs for PostgresLogs {
     fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
         Box::pin(async move {
@@ -77,11 +67,15 @@ impl Logs for PostgresLogs {
         Box::pin(async move {
             let after = i64::try_from(after).unwrap_or(i64::MAX);
             let rows = self.reader.query(SELECT_LINES, &[&handler, &after]).await?;
-            rows.iter().map(|row| self.read_line(row)).collect()
+            rows.iter().map(read_line).collect()
         })
     }
 
     fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
         Box::pin(async move { Ok(!self.reader.query(ERASE_TENANT, &[&tenant]).await?.is_empty()) })
     }
+}
+
+fn read_line(row: &Row<'_>) -> Result<StoredLine> {
+    Ok(StoredLine { number: row.unsigned("number")?, text: row.get("line")? })
 }

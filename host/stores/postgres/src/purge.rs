@@ -62,7 +62,7 @@ async fn purge(database: &Database) -> Result<()> {
 async fn delete_in_steps(database: &Database, sql: &str) -> Result<()> {
     loop {
         let row = database.query_one(sql, &[&MAX_ROWS]).await?;
-        if database.get::<i64>(&row, "deleted")? < MAX_ROWS {
+        if row.get::<i64>("deleted")? < MAX_ROWS {
             return Ok(());
         }
     }

@@ -2,9 +2,8 @@
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{SignInCode, SignInCodes};
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
 /// Concurrent inserts can exceed a token's limit. The next insert removes the excess.
@@ -22,16 +21,6 @@ const TAKE: &str =
 
 pub(crate) struct PostgresSignInCodes(pub(crate) Database);
 
-impl PostgresSignInCodes {
-    fn read(&self, row: &Row) -> Result<SignInCode> {
-        Ok(SignInCode {
-            hash: self.0.get(row, "hash")?,
-            token_name: self.0.get(row, "token_name")?,
-            encrypted_token: self.0.get(row, "encrypted_token")?,
-        })
-    }
-}
-
 impl SignInCodes for PostgresSignInCodes {
     fn add<'a>(&'a self, code: &'a SignInCode) -> StoreResult<'a, ()> {
         Box::pin(async move {
@@ -46,7 +35,15 @@ impl SignInCodes for PostgresSignInCodes {
     fn take(&self, hashes: Vec<Vec<u8>>) -> StoreResult<'_, Vec<SignInCode>> {
         Box::pin(async move {
             let rows = self.0.query(TAKE, &[&hashes]).await?;
-            rows.iter().map(|row| self.read(row)).collect()
+            rows.iter().map(read_code).collect()
         })
     }
+}
+
+fn read_code(row: &Row<'_>) -> Result<SignInCode> {
+    Ok(SignInCode {
+        hash: row.get("hash")?,
+        token_name: row.get("token_name")?,
+        encrypted_token: row.get("encrypted_token")?,
+    })
 }

@@ -8,9 +8,8 @@ use pumphouse_contract::store::StoreResult;
 use pumphouse_store::timeline::{
     Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange,
 };
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
 /// `LIMIT` keeps the statement fast after a long downtime, when all rows have expired.
@@ -72,40 +71,6 @@ pub(crate) struct PostgresTimeline {
     pub(crate) reader: Database,
 }
 
-impl PostgresTimeline {
-    fn read_sum(&self, row: &Row) -> Result<MinuteRow> {
-        let count = |column| self.reader.get(row, column).map(i64::unsigned_abs);
-        let depth = |column| -> Result<_> {
-            Ok(self.reader.get::<Option<i64>>(row, column)?.map(i64::unsigned_abs))
-        };
-
-        let figures = Figures {
-            counts: Counts {
-                handled: count("handled")?,
-                deferred: count("deferred")?,
-                failed: count("failed")?,
-                rejected: count("rejected")?,
-            },
-            shared_depth: depth("shared_depth")?,
-            embedded_depth: depth("embedded_depth")?,
-            in_flight: count("in_flight")?,
-        };
-        Ok(MinuteRow {
-            minute: self.reader.get(row, "minute")?,
-            series: self.reader.get(row, "series")?,
-            figures,
-        })
-    }
-
-    fn read_deployment(&self, row: &Row) -> Result<VersionChange> {
-        Ok(VersionChange {
-            minute: self.reader.get(row, "minute")?,
-            handler: self.reader.get(row, "handler")?,
-            digest: self.reader.get(row, "digest")?,
-        })
-    }
-}
-
 impl Timeline for PostgresTimeline {
     fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp> {
         Box::pin(async move {
@@ -128,7 +93,7 @@ impl Timeline for PostgresTimeline {
             parameters.extend(figures.iter().map(|column| column as Parameter<'_>));
 
             let row = self.writer.query_one(ADD, &parameters).await?;
-            Ok(Timestamp(self.writer.get::<i64>(&row, "now")?.unsigned_abs()))
+            row.time("now")
         })
     }
 
@@ -142,7 +107,7 @@ impl Timeline for PostgresTimeline {
                 &query.unconfirmed_from,
             ];
             let rows = self.reader.query(SUM, &parameters).await?;
-            rows.iter().map(|row| self.read_sum(row)).collect()
+            rows.iter().map(read_sum).collect()
         })
     }
 
@@ -156,7 +121,30 @@ impl Timeline for PostgresTimeline {
     fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<VersionChange>> {
         Box::pin(async move {
             let rows = self.reader.query(SELECT_DEPLOYMENTS, &[&tenant, &MAX_DEPLOYMENTS]).await?;
-            rows.iter().map(|row| self.read_deployment(row)).collect()
+            rows.iter().map(read_deployment).collect()
         })
     }
+}
+
+fn read_sum(row: &Row<'_>) -> Result<MinuteRow> {
+    let figures = Figures {
+        counts: Counts {
+            handled: row.unsigned("handled")?,
+            deferred: row.unsigned("deferred")?,
+            failed: row.unsigned("failed")?,
+            rejected: row.unsigned("rejected")?,
+        },
+        shared_depth: row.get::<Option<i64>>("shared_depth")?.map(i64::unsigned_abs),
+        embedded_depth: row.get::<Option<i64>>("embedded_depth")?.map(i64::unsigned_abs),
+        in_flight: row.unsigned("in_flight")?,
+    };
+    Ok(MinuteRow { minute: row.get("minute")?, series: row.get("series")?, figures })
+}
+
+fn read_deployment(row: &Row<'_>) -> Result<VersionChange> {
+    Ok(VersionChange {
+        minute: row.get("minute")?,
+        handler: row.get("handler")?,
+        digest: row.get("digest")?,
+    })
 }

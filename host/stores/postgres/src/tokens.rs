@@ -3,9 +3,8 @@
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{Role, Token, Tokens};
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
 const SELECT: &str = "
@@ -23,25 +22,9 @@ const DELETE: &str = "DELETE FROM pumphouse.tokens WHERE name = $1 RETURNING nam
 
 pub(crate) struct PostgresTokens(pub(crate) Database);
 
-impl PostgresTokens {
-    fn read(&self, row: &Row) -> Result<Token> {
-        let role: String = self.0.get(row, "role")?;
-        let time = |millis: i64| Timestamp(millis.unsigned_abs());
-        Ok(Token {
-            name: self.0.get(row, "name")?,
-            role: Role::from_label(&role).unwrap_or(Role::Read),
-            hash: self.0.get(row, "hash")?,
-            created_at: time(self.0.get(row, "created_at")?),
-            expires_at: self.0.get::<Option<i64>>(row, "expires_at")?.map(time),
-        })
-    }
-}
-
 impl Tokens for PostgresTokens {
     fn list(&self) -> StoreResult<'_, Vec<Token>> {
-        Box::pin(async {
-            self.0.query(SELECT, &[]).await?.iter().map(|row| self.read(row)).collect()
-        })
+        Box::pin(async { self.0.query(SELECT, &[]).await?.iter().map(read_token).collect() })
     }
 
     fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool> {
@@ -59,4 +42,16 @@ impl Tokens for PostgresTokens {
     fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool> {
         Box::pin(async move { Ok(!self.0.query(DELETE, &[&name]).await?.is_empty()) })
     }
+}
+
+fn read_token(row: &Row<'_>) -> Result<Token> {
+    let role: String = row.get("role")?;
+    let expires_at: Option<i64> = row.get("expires_at")?;
+    Ok(Token {
+        name: row.get("name")?,
+        role: Role::from_label(&role).unwrap_or(Role::Read),
+        hash: row.get("hash")?,
+        created_at: row.time("created_at")?,
+        expires_at: expires_at.map(|millis| Timestamp(millis.unsigned_abs())),
+    })
 }

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::values::{StoredValues, Values};
-use tokio_postgres::Row;
 
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
 const SELECT_REVISIONS: &str = "SELECT handler, revision FROM pumphouse.handler_values";
@@ -25,29 +24,18 @@ pub(crate) struct PostgresValues {
     pub(crate) database: Database,
 }
 
-impl PostgresValues {
-    fn read_revision(&self, row: &Row) -> Result<(String, i64)> {
-        Ok((self.database.get(row, "handler")?, self.database.get(row, "revision")?))
-    }
-
-    fn read_values(&self, row: &Row) -> Result<StoredValues> {
-        let (handler, revision) = self.read_revision(row)?;
-        Ok(StoredValues { handler, revision, document: self.database.get(row, "document")? })
-    }
-}
-
 impl Values for PostgresValues {
     fn revisions(&self) -> StoreResult<'_, BTreeMap<String, i64>> {
         Box::pin(async {
             let rows = self.database.query(SELECT_REVISIONS, &[]).await?;
-            rows.iter().map(|row| self.read_revision(row)).collect()
+            rows.iter().map(read_revision).collect()
         })
     }
 
     fn read(&self, handlers: Vec<String>) -> StoreResult<'_, Vec<StoredValues>> {
         Box::pin(async move {
             let rows = self.database.query(SELECT_DOCUMENTS, &[&handlers]).await?;
-            rows.iter().map(|row| self.read_values(row)).collect()
+            rows.iter().map(read_values).collect()
         })
     }
 
@@ -63,4 +51,13 @@ impl Values for PostgresValues {
             Ok(!self.database.query(WRITE, &parameters).await?.is_empty())
         })
     }
+}
+
+fn read_revision(row: &Row<'_>) -> Result<(String, i64)> {
+    Ok((row.get("handler")?, row.get("revision")?))
+}
+
+fn read_values(row: &Row<'_>) -> Result<StoredValues> {
+    let (handler, revision) = read_revision(row)?;
+    Ok(StoredValues { handler, revision, document: row.get("document")? })
 }

@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::versions::{
     ComponentSizes, DesiredState, Digest, History, Snapshot, Versions,
 };
-use tokio_postgres::Row;
 
 use crate::connect::Connector;
-use crate::database::{Database, REQUEST_TIMEOUT, Result};
+use crate::database::{Database, REQUEST_TIMEOUT, Result, Row};
 use crate::parameter::Parameter;
 
 /// A transfer takes a connection for one chunk at a time, so a large one doesn't block the others.
@@ -77,11 +75,11 @@ impl PostgresVersions {
     /// A `value` that is null becomes the default.
     fn read_snapshot<T: Default>(
         &self,
-        row: &Row,
+        row: &Row<'_>,
         parse: impl FnOnce(&str) -> serde_json::Result<T>,
     ) -> Result<Snapshot<T>> {
-        let now = Timestamp(self.reads.get::<i64>(row, "now")?.unsigned_abs());
-        let json: Option<String> = self.reads.get(row, "value")?;
+        let now = row.time("now")?;
+        let json: Option<String> = row.get("value")?;
 
         let value = json.as_deref().map(parse).transpose();
         let value =
@@ -120,7 +118,7 @@ impl Versions for PostgresVersions {
                 [&handler, &expected, &number, &desired, &entries, &digests];
 
             let row = self.transfers.query_one(REPLACE, &parameters).await?;
-            self.transfers.get(&row, "is_replaced")
+            row.get("is_replaced")
         })
     }
 
@@ -147,7 +145,7 @@ impl Versions for PostgresVersions {
             let (digest, index) = (digest.as_str(), i64::from(index));
 
             let row = self.transfers.query(SELECT_CHUNK, &[&handler, &digest, &index]).await?.pop();
-            row.map(|row| self.transfers.get(&row, "bytes")).transpose()
+            row.map(|row| row.get("bytes")).transpose()
         })
     }
 
@@ -155,10 +153,10 @@ impl Versions for PostgresVersions {
         Box::pin(async move {
             let (database, mut sizes) = (&self.transfers, ComponentSizes::new());
             for row in database.query(SELECT_SIZES, &[&tenant]).await? {
-                let digest = Digest::try_from(database.get::<String>(&row, "digest")?);
+                let digest = Digest::try_from(row.get::<String>("digest")?);
                 let digest = digest.map_err(|error| database.failure(error))?;
-                let size = database.get::<i64>(&row, "size")?.unsigned_abs();
-                sizes.entry(database.get(&row, "handler")?).or_default().insert(digest, size);
+                let size = row.unsigned("size")?;
+                sizes.entry(row.get("handler")?).or_default().insert(digest, size);
             }
             Ok(sizes)
         })

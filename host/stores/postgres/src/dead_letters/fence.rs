@@ -29,5 +29,5 @@ pub(super) async fn write_if_held(
 
     let rows = database.query(&statement, &[parameters, &of_lock].concat()).await?;
     let row = rows.first().ok_or_else(|| database.failure(LOCK_LOST))?;
-    database.get(row, "has_changed")
+    row.get("has_changed")
 }

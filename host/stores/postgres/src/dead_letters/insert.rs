@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use pumphouse_contract::store::KeyLock;
 use pumphouse_store::dead_letters::{StoredLetter, job_share, stored_size};
-use tokio_postgres::Row;
 
 use super::envelope;
 use super::fence::write_if_held;
@@ -88,8 +87,7 @@ pub(super) async fn insert(
 /// The bytes that each share uses.
 pub(super) async fn read_shares(database: &Database) -> Result<HashMap<String, i64>> {
     let rows = database.query("SELECT share, size FROM pumphouse.shares", &[]).await?;
-    let read = |row: &Row| Ok((database.get(row, "share")?, database.get(row, "size")?));
-    rows.iter().map(read).collect()
+    rows.iter().map(|row| Ok((row.get("share")?, row.get("size")?))).collect()
 }
 
 /// An array with one value of each letter.

@@ -2,17 +2,14 @@
 
 use std::collections::HashMap;
 
-use pumphouse_contract::Timestamp;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
     is_job_share,
 };
-use tokio_postgres::Row;
-use tokio_postgres::types::FromSql;
 
 use super::envelope;
-use crate::database::{Database, Result};
+use crate::database::{Database, Result, Row};
 use crate::parameter::{Parameter, all_as_bytes, as_bytes, to_bigint};
 
 const ENTRY_COLUMNS: &str = "
@@ -45,13 +42,15 @@ pub(super) async fn entries(database: &Database, ids: &[String]) -> Result<Vec<E
     let statement =
         format!("SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters WHERE id = ANY ($1)");
     let rows = database.query(&statement, &[&all_as_bytes(ids)]).await?;
-    read_all(database, &rows, Columns::entry)
+    rows.iter().map(read_entry).collect()
 }
 
 pub(super) async fn stored(database: &Database, ids: &[String]) -> Result<Vec<Stored>> {
     let rows = database.query(SELECT_STORED, &[&all_as_bytes(ids)]).await?;
-    let known = read_all(database, &rows, |row| Ok((row.text("id")?, row.get("has_message")?)))?;
-    let has_message: HashMap<String, bool> = known.into_iter().collect();
+    let mut has_message = HashMap::new();
+    for row in &rows {
+        has_message.insert(read_text(row, "id")?, row.get::<bool>("has_message")?);
+    }
 
     let stored = |id: &String| match has_message.get(id) {
         None => Stored::Nothing,
@@ -68,7 +67,7 @@ pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadL
         ORDER BY id != $1, state, sequence LIMIT 1"
     );
     let rows = database.query(&statement, &[&id.as_bytes()]).await?;
-    Ok(read_all(database, &rows, Columns::letter)?.pop())
+    rows.first().map(|row| read_letter(database, row)).transpose()
 }
 
 pub(super) async fn page(
@@ -80,7 +79,7 @@ pub(super) async fn page(
     let statement = select_page("state != 2 AND ($1 IS NULL OR destination = $1)", "$2", limit);
     let after = as_bytes(&after);
     let rows = database.query(&statement, &[&destination, &after]).await?;
-    read_all(database, &rows, Columns::entry)
+    rows.iter().map(read_entry).collect()
 }
 
 pub(super) async fn list(
@@ -91,7 +90,7 @@ pub(super) async fn list(
 ) -> Result<Vec<Entry>> {
     let statement = select_page(MATCHES, "$14", limit);
     let rows = run(database, &statement, query, &[&as_bytes(&after)]).await?;
-    read_all(database, &rows, Columns::entry)
+    rows.iter().map(read_entry).collect()
 }
 
 pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Group>> {
@@ -113,11 +112,13 @@ pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Gro
         ) AS part, LATERAL ({one}) AS one, LATERAL ({other}) AS other
         ORDER BY part.count DESC, first"
     );
-    read_all(database, &run(database, &statement, query, &[]).await?, Columns::group)
+    let rows = run(database, &statement, query, &[]).await?;
+    rows.iter().map(read_group).collect()
 }
 
 pub(super) async fn counts(database: &Database) -> Result<Vec<EntryCount>> {
-    read_all(database, &database.query(SELECT_COUNTS, &[]).await?, Columns::count)
+    let rows = database.query(SELECT_COUNTS, &[]).await?;
+    rows.iter().map(read_count).collect()
 }
 
 /// `after` is the parameter with the id of the previous entry.
@@ -134,12 +135,12 @@ fn select_page(condition: &str, after: &str, limit: usize) -> String {
 }
 
 /// Runs a statement that contains [`MATCHES`]. `others` are the parameters from `$14` on.
-async fn run(
-    database: &Database,
+async fn run<'a>(
+    database: &'a Database,
     statement: &str,
     Query { filter, configured }: &Query,
     others: &[Parameter<'_>],
-) -> Result<Vec<Row>> {
+) -> Result<Vec<Row<'a>>> {
     let Filter {
         ids,
         group,
@@ -168,87 +169,63 @@ async fn run(
     database.query(statement, &parameters).await
 }
 
-fn read_all<'a, T>(
-    database: &'a Database,
-    rows: &'a [Row],
-    read: impl Fn(&Columns<'a>) -> Result<T>,
-) -> Result<Vec<T>> {
-    rows.iter().map(|row| read(&Columns { database, row })).collect()
+fn read_entry(row: &Row<'_>) -> Result<Entry> {
+    let to_u32 = |number: i64| number.try_into().unwrap_or(u32::MAX);
+    Ok(Entry {
+        id: read_text(row, "id")?,
+        destination: row.get("destination")?,
+        message_id: read_text(row, "message_id")?,
+        subscription: read_optional_text(row, "subscription")?,
+        handler: read_optional_text(row, "handler")?,
+        version: read_optional_text(row, "version")?,
+        reason: read_optional_text(row, "reason")?,
+        error: read_text(row, "error")?,
+        attempts: row.get::<Option<i64>>("attempts")?.map(to_u32),
+        rejected_at: row.time("rejected_at")?,
+        // An older version stored whole keys.
+        ordering_key: read_optional_text(row, "ordering_key")?.as_deref().map(abbreviate),
+        redrives: to_u32(row.get("redrives")?),
+        first_error: read_optional_text(row, "first_error")?,
+        redrive_error: read_optional_text(row, "redrive_error")?,
+        moved_from: read_optional_text(row, "moved_from")?,
+        state: EntryState::from_number(row.get("state")?),
+    })
 }
 
-/// Reads the columns of one row.
-struct Columns<'a> {
-    database: &'a Database,
-    row: &'a Row,
+fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
+    let entry = read_entry(row)?;
+    let key = read_optional_text(row, "ordering_key")?;
+    let message = envelope::decode(&read_text(row, "envelope")?, key, row.get("body")?)
+        .ok_or_else(|| database.failure(format!("dead letter {} is damaged", entry.id)))?;
+    Ok(DeadLetter { entry, message, is_own: !is_job_share(&row.get::<String>("share")?) })
 }
 
-impl Columns<'_> {
-    fn entry(&self) -> Result<Entry> {
-        let to_u32 = |number: i64| number.try_into().unwrap_or(u32::MAX);
-        Ok(Entry {
-            id: self.text("id")?,
-            destination: self.get("destination")?,
-            message_id: self.text("message_id")?,
-            subscription: self.optional_text("subscription")?,
-            handler: self.optional_text("handler")?,
-            version: self.optional_text("version")?,
-            reason: self.optional_text("reason")?,
-            error: self.text("error")?,
-            attempts: self.get::<Option<i64>>("attempts")?.map(to_u32),
-            rejected_at: self.time("rejected_at")?,
-            // An older version stored whole keys.
-            ordering_key: self.optional_text("ordering_key")?.as_deref().map(abbreviate),
-            redrives: to_u32(self.get("redrives")?),
-            first_error: self.optional_text("first_error")?,
-            redrive_error: self.optional_text("redrive_error")?,
-            moved_from: self.optional_text("moved_from")?,
-            state: EntryState::from_number(self.get("state")?),
-        })
-    }
+fn read_group(row: &Row<'_>) -> Result<Group> {
+    Ok(Group {
+        id: read_text(row, "group_id")?,
+        count: row.unsigned("count")?,
+        handler: read_optional_text(row, "handler")?,
+        destination: row.get("destination")?,
+        cause: common_cause(&read_text(row, "error")?, &read_text(row, "other_error")?),
+        first: row.time("first")?,
+        last: row.time("last")?,
+    })
+}
 
-    fn letter(&self) -> Result<DeadLetter> {
-        let entry = self.entry()?;
-        let key = self.optional_text("ordering_key")?;
-        let message = envelope::decode(&self.text("envelope")?, key, self.get("body")?)
-            .ok_or_else(|| self.database.failure(format!("dead letter {} is damaged", entry.id)))?;
-        Ok(DeadLetter { entry, message, is_own: !is_job_share(&self.get::<String>("share")?) })
-    }
+fn read_count(row: &Row<'_>) -> Result<EntryCount> {
+    Ok(EntryCount {
+        destination: row.get("destination")?,
+        state: EntryState::from_number(row.get("state")?),
+        count: row.unsigned("count")?,
+        oldest: row.time("oldest")?,
+    })
+}
 
-    fn group(&self) -> Result<Group> {
-        Ok(Group {
-            id: self.text("group_id")?,
-            count: self.get::<i64>("count")?.unsigned_abs(),
-            handler: self.optional_text("handler")?,
-            destination: self.get("destination")?,
-            cause: common_cause(&self.text("error")?, &self.text("other_error")?),
-            first: self.time("first")?,
-            last: self.time("last")?,
-        })
-    }
+fn read_optional_text(row: &Row<'_>, column: &str) -> Result<Option<String>> {
+    let bytes: Option<Vec<u8>> = row.get(column)?;
+    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+}
 
-    fn count(&self) -> Result<EntryCount> {
-        Ok(EntryCount {
-            destination: self.get("destination")?,
-            state: EntryState::from_number(self.get("state")?),
-            count: self.get::<i64>("count")?.unsigned_abs(),
-            oldest: self.time("oldest")?,
-        })
-    }
-
-    fn get<T: for<'v> FromSql<'v>>(&self, column: &str) -> Result<T> {
-        self.database.get(self.row, column)
-    }
-
-    fn optional_text(&self, column: &str) -> Result<Option<String>> {
-        let bytes: Option<Vec<u8>> = self.get(column)?;
-        Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-    }
-
-    fn text(&self, column: &str) -> Result<String> {
-        Ok(self.optional_text(column)?.unwrap_or_default())
-    }
-
-    fn time(&self, column: &str) -> Result<Timestamp> {
-        Ok(Timestamp(self.get::<i64>(column)?.unsigned_abs()))
-    }
+fn read_text(row: &Row<'_>, column: &str) -> Result<String> {
+    Ok(read_optional_text(row, column)?.unwrap_or_default())
 }
