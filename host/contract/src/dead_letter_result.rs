@@ -31,20 +31,6 @@ pub enum DeadLetterResult {
 }
 
 impl DeadLetterResult {
-    /// Every result.
-    pub const ALL: [Self; 10] = [
-        Self::Handled,
-        Self::Published,
-        Self::Discarded,
-        Self::Removed,
-        Self::Planned,
-        Self::NotRemoved,
-        Self::NotFound,
-        Self::Duplicate,
-        Self::Unknown,
-        Self::Failed,
-    ];
-
     /// The name in the API, metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {

@@ -85,12 +85,6 @@ pub struct Finding {
     pub loop_start: Option<usize>,
 }
 
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}: {}", self.severity, self.rule, self.text)
-    }
-}
-
 /// What the rules need to know about a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionInfo {
@@ -250,7 +244,7 @@ fn discards(info: &SubscriptionInfo) -> Option<String> {
         dead_letter: info.dead_letter.is_some(),
         invalid_message: info.invalid_message.is_some(),
     };
-    let lost: Vec<&str> = [Reason::Unacceptable, Reason::DeliveryError, Reason::None]
+    let lost: Vec<&str> = Reason::ALL
         .into_iter()
         .filter(|reason| configured.choose(*reason).is_none())
         .map(Reason::label)

@@ -70,12 +70,6 @@ impl TraceContext {
         (trace_id != 0 && parent_id != 0).then_some(Self { trace_id, parent_id, sampled })
     }
 
-    /// The context for messages that a new span sends. `span_id` must be random. 0 becomes 1.
-    #[must_use]
-    pub fn child(self, span_id: u64) -> Self {
-        Self { parent_id: span_id.max(1), ..self }
-    }
-
     /// The trace's id for logs: 32 hexadecimal digits.
     #[must_use]
     pub fn trace(self) -> impl fmt::Display {
@@ -161,12 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_child_has_the_same_trace_and_a_valid_id() {
-        let context = TraceContext::parse(EXAMPLE).unwrap();
-        let child = context.child(7);
-        assert_eq!((child.trace_id, child.parent_id), (context.trace_id, 7));
-        assert_eq!(context.child(0).parent_id, 1);
-        assert_eq!(TraceContext::parse(&child.to_string()), Some(child));
+    fn an_id_is_never_zero() {
         assert_eq!(TraceContext::new(0, 1, true), None);
         assert_eq!(TraceContext::new(1, 0, true), None);
     }

@@ -78,9 +78,6 @@ pub struct SourceSpec {
 }
 
 impl SourceSpec {
-    /// The default of [`SourceSpec::max_buffered`].
-    pub const DEFAULT_MAX_BUFFERED: usize = 1_000;
-
     /// An unordered stream with default settings.
     #[must_use]
     pub fn new(subscription: impl Into<String>, provision: Provision) -> Self {
@@ -93,7 +90,7 @@ impl SourceSpec {
             lease: Duration::from_secs(60),
             native: None,
             concurrency: 16,
-            max_buffered: Self::DEFAULT_MAX_BUFFERED,
+            max_buffered: 1_000,
         }
     }
 }

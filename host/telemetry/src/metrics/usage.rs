@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::{TenantStatus, Usage};
 
 /// The label value of handlers and tenants beyond the limit.
@@ -100,7 +101,7 @@ impl UsageSeries {
     }
 
     pub(super) fn has_label(&self, handler: &str) -> bool {
-        let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
+        let tenant = tenant_of(handler);
         self.tenants.get(tenant).is_some_and(|series| series.handlers.contains_key(handler))
     }
 

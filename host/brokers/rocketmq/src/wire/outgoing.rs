@@ -34,6 +34,7 @@ use pumphouse_broker_common::attributes::{
 use pumphouse_contract::{Outgoing, TextError, text_error};
 
 use crate::Kind;
+use crate::capabilities::MAX_DELAY;
 use crate::names::{self, GROUP};
 use crate::wire::decompress::MAX_BODY_BYTES;
 
@@ -44,9 +45,6 @@ const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
 
 /// The broker's default `maxMessageSize`. The host doesn't know the actual setting.
 pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
-
-/// The broker's default `timerMaxDelaySec`.
-const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
 /// Maximum length of a message group in bytes.
 const MAX_GROUP_BYTES: usize = 1_024;
