@@ -4,7 +4,7 @@ WORK is the project's folder for intermediate results, and TOOLS a folder that a
 handler's function, as in `app.handler`. The command and this script talk through files in WORK:
 
     own-files.txt   from the command: the project's files that it is going to bundle
-    left-out.txt    from us: those of them that it shouldn't
+    left-out.txt    from us: the files of that list that the command must not bundle
     component.wasm  from us: the interpreter, with the libraries already imported
     files/          from us: more files to bundle, such as the libraries
 

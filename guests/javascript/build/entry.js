@@ -24,6 +24,8 @@ export async function findEntry(project, entry) {
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));
   for (const file of existing) {
     const { isExported, mayBeExported } = await exportsOf(project, file);
+    // For a name that the user gave, a possible export is enough. Otherwise we prefer a certain export, and then accept
+    // a possible one only under a Lambda name. In CommonJS, any use of the word "handle" would count as possible.
     const found = entry
       ? [name].find(mayBeExported)
       : (FUNCTIONS.find(isExported) ?? LAMBDA_FUNCTIONS.find(mayBeExported));
@@ -77,7 +79,7 @@ function assignsExport(text, name) {
     String.raw`\bmodule\.exports = \{(.*,)? (async )?${name}(,|:|\(| \})`,
     // The same with one property on each line. The indentation tells them from those of inner objects.
     String.raw`^( *)module\.exports = \{\n(\1 .*\n)*?\1  (async )?${name}\b`,
-    // The same if the name follows the end of a longer value: `}, handler`
+    // The same if the previous property spans several lines, and the name follows its closing brace: `}, handler`
     String.raw`^( *)module\.exports = \{.*\n(\1( |\},).*\n)*?\1\},(.*,)? (async )?${name}\b`,
   ];
   return forms.some((form) => new RegExp(form, "m").test(text));

@@ -16,6 +16,7 @@ export const likeNode = (project, work) => ({
   absWorkingDir: project,
   bundle: true,
   platform: "node",
+  // Without a list, esbuild would also use the condition "module" in a package's `exports`, which Node ignores.
   conditions: [],
   nodePaths: [providedModules(work)],
   metafile: true,
@@ -29,8 +30,8 @@ export async function bundleHandler(project, work, entry) {
   let imports = { libraries: new Set(), missing: new Set() };
   let bundled = await bundle(project, work, entry, imports);
   if (imports.missing.size > 0) {
-    // Lambda has the AWS SDK built in, so projects import it without listing it. The second try has no set `missing`,
-    // which makes a missing package an error.
+    // Lambda has the AWS SDK built in, so projects import it without listing it. We install those packages and bundle
+    // again. This time `imports.missing` is undefined, so a package that is still missing is an error.
     installProvided(work, [...imports.missing]);
     imports = { libraries: new Set() };
     bundled = await bundle(project, work, entry, imports);
@@ -81,6 +82,7 @@ function markDestructuring(code, sourceMap) {
  * which runs the project's modules and passes the handler to `__export_handler`.
  */
 function bundle(project, work, { file, name }, imports) {
+  // With `entry.default` instead of `Reflect.get`, esbuild would warn about an ES module that has no default export.
   const contents = `import * as entry from ${JSON.stringify(`./${file}`)};
     const name = ${JSON.stringify(name)};
     __export_handler(name, entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
@@ -108,8 +110,8 @@ const externalImports = (project, { libraries, missing }) => ({
   name: "imports",
   setup(builder) {
     const refuse = (text) => ({ errors: [{ text }] });
-    // The path is in quotes, ready for the generated code. Without them, esbuild would also take a name that ends in
-    // `.mjs` for an ES module.
+    // We put the path in quotes for two reasons. `onLoad` below pastes it into code as a string. And if the path ended
+    // in `.mjs`, esbuild would treat our generated CommonJS module as an ES module.
     const external = (name, kind) => ({
       path: JSON.stringify(name),
       namespace: kind === "require-call" ? "external" : "external-module",
@@ -121,7 +123,8 @@ const externalImports = (project, { libraries, missing }) => ({
       async ({ path: name, kind, importer, resolveDir, namespace, pluginData }) => {
         // Our own call of `builder.resolve` below comes here again.
         if (pluginData === "inner") return undefined;
-        // This is `export * from "exports"` below. It leads to the same library's module for `require()`.
+        // An "external-module" has one import, the placeholder in `export * from "exports"` below. We resolve it to
+        // the same library in the namespace "external".
         if (namespace === "external-module") return { path: importer, namespace: "external" };
         if (name === "pumphouse" || name === "pg" || isBuiltin(name))
           return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);

@@ -12,9 +12,9 @@ export const LOWERING = {
 };
 
 /**
- * Matches what esbuild makes of the argument in `Object.getPrototypeOf(async function* () {})`. Libraries find the
- * prototype of async iterators that way, and would get a plain function's. We put the original back, which is safe
- * because it never runs.
+ * Libraries reach the prototype of async iterators through `Object.getPrototypeOf(async function* () {})`. esbuild
+ * lowers that argument to a plain function, so they would get the wrong prototype. This matches the lowered argument,
+ * and `finishLowering` restores the original. That is safe, because nothing calls it.
  */
 const EMPTY_ASYNC_GENERATOR =
   /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return\s+__asyncGenerator\(\s*\w+,\s*null,\s*function\s*\*\s*\(\s*\)\s*\{\s*\}\s*\);?\s*\}/g;
@@ -22,9 +22,11 @@ const EMPTY_ASYNC_GENERATOR =
 /** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
   // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of runtime/promise.js, which
-  // is faster and leaves no cycles for the garbage collector. The original becomes `__unused`.
+  // is faster and leaves no cycles for the garbage collector. We match only the start of the helper's definition, so
+  // the rest stays in the code, assigned to `__unused`.
   //
-  // In the runtime's own bundle, this line runs before `__run_async` exists. The arrow function looks it up later.
+  // runtime/globals.js publishes `runAsync` as `__run_async`. In the runtime's own bundle, `var __async` runs before
+  // that, so it falls back to an arrow function that looks up the global at each call.
   return code
     .replace(
       /\bvar __async ?= ?\(/,

@@ -12,7 +12,8 @@ import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 
 /**
- * Makes the snapshot smaller. QuickJS keeps the text of each function, and again as part of every function around it.
+ * Options for esbuild that make the snapshot smaller. QuickJS keeps each function's source text in memory. That text
+ * includes inner functions, so nested code is stored several times.
  */
 const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
 
@@ -83,7 +84,9 @@ async function bundleRuntime() {
     format: "esm",
     external: ["wasi:*", "pumphouse:*"],
     plugins: [ownModules],
+    // Our node_modules is a link (see install.js). Without this, the bundle would contain the path of its target.
     preserveSymlinks: true,
+    // Otherwise a tsconfig.json in a parent folder would apply to the runtime too.
     tsconfigRaw: {},
     define: { "process.env.NODE_ENV": '"production"', "process.env.NODE_DEBUG": "undefined" },
     write: false,

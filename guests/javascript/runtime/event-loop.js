@@ -119,8 +119,9 @@ export const clearTimeout = (timer) => {
 };
 
 /**
- * Starts the timer for a timeout. It doesn't count as unfinished work. `endMessage` keeps other timers with `unref()`,
- * but removes this one, so that it can't fire during a later message.
+ * Starts a timer that limits another operation, as for `AbortSignal.timeout()` or a request's timeout. Like any timer
+ * with `unref()`, it doesn't count as unfinished work. Unlike the others, `endMessage` removes it, so that it can't
+ * fire during a later message.
  */
 export function startTimeout(callback, delay) {
   const timer = setTimeout(callback, delay).unref();
@@ -227,8 +228,8 @@ export function startLoading() {
 }
 
 /**
- * Fires the timers that became due between calls, when nothing runs. Otherwise the handler could see cache entries that
- * a timer should have removed.
+ * The loop doesn't run between messages, so this first fires the timers that became due since the last one. Otherwise
+ * the handler could see cache entries that a timer should have removed.
  */
 export function startMessage() {
   currentMessage = ++messageCount;

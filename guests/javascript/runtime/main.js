@@ -4,13 +4,13 @@
 // times:
 //
 // 1. During the build (../build.js), `createHandler` loads the handler's libraries. The engine's memory is then stored
-//    in the component. That is the snapshot. There is no host yet, and the handler's variables aren't set.
+//    in the component. That is the snapshot. There is no host yet, and no environment variables are set.
 // 2. Every instance starts as a copy of the snapshot. It loads the handler's own code from a file, and then handles one
 //    message after another.
 //
 // The map:
 //
-//   a call          main.js, lambda.js, message.js
+//   one message     main.js, lambda.js, message.js
 //   "pumphouse"     pumphouse.js, publish.js, sql/ (which also replaces the package pg)
 //   the snapshot    libraries.js, snapshot.js, env-file.js
 //   waiting         promise.js, event-loop.js
@@ -28,7 +28,7 @@
 // Three more habits:
 //
 // - QuickJS is an interpreter, so every call and every new object costs time. That is why code that runs for each
-//   message has loops with an index, checks for empty lists first, and keeps its last result.
+//   message has loops with an index, checks for empty lists first, and sometimes caches its last result.
 // - `require("./file.js")` inside a function delays loading that file until it is needed.
 // - Some functions need a class's private fields, but must not be methods, which handlers could call. We declare them
 //   with `let` before the class, and define them in its `static` block.
@@ -71,7 +71,7 @@ export function createHandler(libraries) {
   return { handle };
 }
 
-/** The host calls this to check that a new version's modules run. This instance gets no messages. */
+/** The host calls this to check that a new version of the handler loads. It uses an instance that gets no messages. */
 export function checkLoad() {
   try {
     load();
@@ -89,7 +89,7 @@ function handle(fields) {
     startMessage();
     const outcome = callHandler(fields);
     runShortTimers();
-    // An ack commits the call's SQL. So this throws if the handler has left a transaction unfinished.
+    // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
     if (openResources.size > 0 && outcome.tag === "ack") for (const resource of openResources) resource.checkAck?.();
     if (!hasWarnedAboutUnfinishedWork && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
       hasWarnedAboutUnfinishedWork = true;
@@ -110,7 +110,7 @@ function handle(fields) {
 
 /** Runs the handler's modules, and returns a value for `callHandler`. If that fails, the next message tries again. */
 function load() {
-  // The flag is still set in a new instance, because that is a copy of the build's memory.
+  // A new instance is a copy of the build's memory, so `isBuilding` stays true until the first `load`.
   const isFirstTry = snapshot.isBuilding;
   snapshot.isBuilding = false;
   const variables = startProcess();
@@ -143,8 +143,9 @@ function load() {
  * Calls a Lambda function. If it fails with unfinished work, the next message loads the modules again.
  *
  * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
- * The promise then stays pending forever. The next call runs `token.then(work)` and has nothing left to wait for, which
- * counts as success for such a function. We would acknowledge the message, although `work` never ran.
+ * The promise then stays pending forever. The next call runs `token.then(work)` without returning that promise. A
+ * Lambda function that returns no promise succeeds when the event loop is idle. So we would acknowledge the message,
+ * although `work` never ran.
  */
 function callOrUnload(handler) {
   try {
@@ -155,7 +156,7 @@ function callOrUnload(handler) {
   }
 }
 
-/** Like `await`, but blocks. If the promise is rejected, `runUntil` throws its error as an uncaught one. */
+/** Like `await`, but blocks. It needs no callback for errors, because `runUntil` throws every unhandled rejection. */
 function wait(result) {
   let finished;
   Promise.resolve(result).then((value) => void (finished = { value }));

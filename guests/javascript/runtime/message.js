@@ -42,7 +42,7 @@ export class Message {
   }
 }
 
-/** As with Node's Buffer, `JSON.parse(message.body)` works. A Uint8Array would list its bytes as numbers. */
+/** Makes `JSON.parse(message.body)` work, as with Node's Buffer. A Uint8Array's own `toString` returns "123,34,…". */
 class Body extends Uint8Array {
   toString(encoding = "utf8") {
     if (!/^utf-?8$/i.test(encoding)) throw new TypeError("toString() only decodes UTF-8; use toBase64() or toHex()");
@@ -54,7 +54,10 @@ function rejectEncoding() {
   throw new Unacceptable("the body isn't UTF-8");
 }
 
-/** Matches strings and everything else except brackets. The bound limits the memory for backtracking. */
+/**
+ * Matches all of a JSON text except the brackets outside of strings. `{1,256}` instead of `+` limits the memory that
+ * one match needs for backtracking.
+ */
 const NOT_BRACKETS = /(?:[^"[\]{}]|"[^]*?"){1,256}/g;
 
 function isTooDeep(text, bytes) {

@@ -4,8 +4,14 @@
 // would stop at its first `await`. So we keep our own queue of callbacks, which event-loop.js runs. And because `async`
 // functions always use native promises, the build turns them into generators, which `runAsync` drives.
 //
-// A task is an object in that queue: a Call, Reaction, Adoption or AsyncCall. It has a method `run`. If it has waited
-// for a promise, it finds the result in its fields `isRejected` and `value`.
+// A task is an object in that queue, with a method `run`. There are four classes:
+//
+//   Call       calls a function, as for `queueMicrotask`
+//   Reaction   calls a callback of `then`
+//   Adoption   passes one promise's result to another
+//   AsyncCall  continues an `async` function after an `await`
+//
+// If a task waits for a promise, `subscribe` writes the result to the task's fields `isRejected` and `value`.
 //
 // Libraries such as the AWS SDK spend much of their time here, so this file creates as few objects and closures as it
 // can.
@@ -15,7 +21,10 @@ const PENDING = 0;
 const FULFILLED = 1;
 const REJECTED = 2;
 
-/** The values of AsyncLocalStorage. A callback runs with those that were current when it was registered. */
+/**
+ * `current` maps each AsyncLocalStorage to its value: see ../node/async_hooks.js. A task saves it when its callback is
+ * registered, and `runMicrotasks` restores it. Otherwise the values would be lost at each `await`.
+ */
 export const scope = { current: undefined };
 
 /** Rejected promises that nothing waits for, with their errors. */
@@ -52,7 +61,7 @@ export const nextTick = (callback, ...values) => void ticks.push(new Call(callba
 
 export const hasMicrotasks = () => ticks.length > 0 || nextMicrotask < microtaskCount;
 
-/** Runs until none are left. Without `onError`, an exception ends it early. */
+/** Runs tasks until both queues are empty. If a task throws, this passes the error to `onError`, or else rethrows. */
 export function runMicrotasks(onError) {
   while (ticks.length > 0 || nextMicrotask < microtaskCount) {
     try {
@@ -97,7 +106,7 @@ export const pending = () => new Promise(NO_EXECUTOR);
 
 export class Promise {
   #state = PENDING;
-  /** The result. Before that, the task that waits for it, or an array of several. */
+  /** Once settled: the value or the error. While pending: undefined, one waiting task, or an array of waiting tasks. */
   #value;
 
   constructor(executor) {
@@ -147,7 +156,7 @@ export class Promise {
       const waiting = promise.#value;
       promise.#state = state;
       promise.#value = value;
-      // Now that there is a result, subscribing again queues the tasks.
+      // The promise is now settled, so `subscribe` queues each waiting task instead of storing it.
       if (waiting?.run) subscribe(promise, waiting);
       else if (waiting) for (let at = 0; at < waiting.length; at++) subscribe(promise, waiting[at]);
       else if (state === REJECTED) unhandled.set(promise, value);
@@ -188,7 +197,8 @@ export function fulfill(promise, value) {
   }
 }
 
-// The engine's `all`, `race`, `catch`, `finally` and so on work with any class that has `resolve` and `then`.
+// We inherit `all`, `race`, `catch`, `finally` and so on from the engine's class, which is still the global `Promise`
+// here. They work with any class that has `resolve` and `then`.
 Object.setPrototypeOf(Promise, globalThis.Promise);
 Object.setPrototypeOf(Promise.prototype, globalThis.Promise.prototype);
 

@@ -15,7 +15,7 @@ const FRAME =
 const ROW_LENGTH = 4;
 const [LINE, COLUMN, SOURCE_FILE, SOURCE_LINE] = [0, 1, 2, 3];
 
-/** By bundle. Each is read when it is first needed. */
+/** The table of each bundle, "handler" or "libraries". Each is read when it is first needed. */
 const tables = {};
 
 /** Also removes the frames of the engine and of this runtime. */

@@ -13,11 +13,13 @@ from .sources import Code, Import
 def make(work: Path, tools: Path, code: Code, libraries: Libraries):
     """Writes component.wasm, unless the last one still fits.
 
-    A snapshot is slow to make, so only a change of the packages causes a new one. If the handler just imports another
-    module of the same package, instances load that from its file.
+    A snapshot is slow to make, so we reuse it until our own code, the installed libraries or the set of packages that
+    the handler imports changes. If the handler just imports another module of the same package, instances load that
+    module from its file.
     """
     component, state_file = work / "component.wasm", work / "snapshot.json"
-    # The standard library's bytecode. The first build writes it, and all projects share it.
+    # The standard library's bytecode. The first build writes it, and all projects share it. bytecode.py decides its
+    # contents, so the name has that file's digest. Otherwise a new release would reuse an outdated folder.
     standard_library = tools / f"standard-library-{digest((SDK / 'pumphouse_runtime/bytecode.py').read_bytes())[:12]}"
 
     imports = [it for it in code.imports if it.is_early]

@@ -1,7 +1,8 @@
 """Reads the project's own code: where it starts, and what it imports.
 
-The build can't run that code to find out, because it needs the handler's variables. So this follows the import
-statements in its syntax trees. A *place* is a file and a line, for errors.
+The build can't run that code to find out, because it needs the handler's environment variables. So this follows the
+import statements in its syntax trees. A *place* is a file and a line, for errors. `copies` are the files of packages
+that were installed into the project's folder: see vendored.py.
 """
 
 import ast
@@ -14,12 +15,13 @@ from . import PYTHON_VERSION, BuildError, say
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
-#: Its names, in two rounds over all modules: in a project with a `lambda_handler`, the other functions are its helpers.
+#: The function's possible names. We search all modules for the first list before we try the second. If a project has a
+#: `lambda_handler`, we assume that a function named `handle` or `handler` is only its helper.
 FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
 
-#: We record every import from `pumphouse.sql` as this statement, which keeps `pumphouse.sql.dialect` out of the
-#: snapshot. If an instance imports SQLAlchemy again from files, a dialect from the snapshot would extend the classes of
-#: the old copy.
+#: We record every import from `pumphouse.sql` as this statement, so that the snapshot never imports the submodule
+#: `dialect`. That module subclasses SQLAlchemy's classes. An instance may import SQLAlchemy again from files, and a
+#: dialect from the snapshot would then still use the snapshot's copy of SQLAlchemy.
 SQL_IMPORT = "import pumphouse.sql"
 
 
@@ -72,6 +74,7 @@ def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str
 def check_left_out(code: Code, project: Path, libraries: Path):
     """Reports each imported file that the handler won't find, with the first import that needs it."""
     problems = {}
+    # Required imports come first. Otherwise an optional import of the same file could turn the error into a warning.
     for it in sorted(code.left_out, key=lambda it: it.is_optional):
         is_standard = it.path.partition("/")[0].removesuffix(".py") in sys.stdlib_module_names
         if not is_standard and not (libraries / it.path).exists():
@@ -144,7 +147,8 @@ class Scanner:
         if self.file_of(top):
             return True
 
-        # A folder without __init__.py is a package only if no library has its name.
+        # Python prefers a library to a folder without __init__.py. We check for the standard library and for `copies`.
+        # The other dependencies aren't installed yet, so a folder with the name of one can count as the project's own.
         is_folder = (self.project / module.replace(".", "/")).is_dir() and top not in self.copied_folders
         has_code = is_folder and any((self.project / top).rglob("*.py"))
         return top not in sys.stdlib_module_names and bool(self.file_of(module) or has_code)
@@ -165,7 +169,7 @@ class Scanner:
             raise BuildError(text) from None
 
     def names_in(self, module: str) -> set[str]:
-        """Returns the names that a module defines outside of its functions and classes."""
+        """Returns the names that a module defines outside of its functions and classes, except by a plain `import`."""
         names, nodes = set(), list(self.parse(self.file_of(module)).body)
         # The list grows while we go through it.
         for node in nodes:
@@ -175,6 +179,7 @@ class Scanner:
                 names.add(node.asname or node.name)
             elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
                 names.add(node.id)
+            # We skip `import handler`: it binds a module, which can't be the handler's function.
             elif not isinstance(node, ast.Import):
                 nodes.extend(ast.iter_child_nodes(node))
         return names

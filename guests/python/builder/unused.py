@@ -19,7 +19,10 @@ def is_too_large(folder: Path) -> bool:
 
 
 def remove_others(folder: Path, modules: list[str]):
-    """Keeps the packages that have these top-level modules, and all that they may depend on."""
+    """Removes all packages except those that provide the top-level `modules`, and their dependencies.
+
+    Optional dependencies count too.
+    """
     packages = {package_name(path.name.partition("-")[0]): path for path in folder.glob("*.dist-info")}
     files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
 

@@ -4,13 +4,13 @@ This code runs at two times:
 
 1. During the build (../build.py), the tool componentize-py starts the interpreter and imports app.py, which imports the
    handler's libraries. It then stores the interpreter's memory in the component. That is the *snapshot*. There is no
-   host yet, and the handler's variables aren't set.
+   host yet, and no environment variables are set.
 2. Every instance starts as a copy of the snapshot, so it needn't import the libraries again. It imports the handler's
    own modules from files, and then handles one message after another.
 
 The map:
 
-    a call        app.py, aws_lambda.py    call the handler's function
+    one message   app.py, aws_lambda.py    call the handler's function
                   host.py, fetch.py        implement what the package `pumphouse` offers
                   errors.py                describes an exception
     the snapshot  snapshot.py              its steps, with bytecode.py and aws.py
@@ -25,7 +25,8 @@ The map:
                   shortcuts.py             changes that only make it faster
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object
-in the host, such as a request, and must be *dropped* to free that object.
+in the host, such as a request, and must be *dropped* to free that object. An *exchange* is one HTTP request and its
+response.
 
 componentize-py generates the package `wit_world` from ../wit/world.wit. Its functions call the host. If one fails, it
 raises `Err`, with the host's error in `value`.

@@ -34,19 +34,20 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             if self.function is None:
                 self.function = load(self.entry["module"], self.entry["function"])
             outcome = pumphouse._host.call(self.function, from_wit(message))
+            # A request whose response the handler never read may not have been sent yet, and would be lost.
             exchange.send_unread()
             return to_wit(outcome)
         except BaseException as error:
             description = errors.describe(error)
         finally:
             exchange.close_all()
-        # The host reports this as a fault. Any other exception that left this method would crash the instance.
+        # `Err` returns the description to the host as the call's error. Any other exception would crash the instance.
         raise Err(description)
 
 
 class WitWorld(wit_world.WitWorld):
     def pumphouse_load(self):
-        """Checks that the handler can be imported. This instance gets no messages."""
+        """The host calls this to check that a new version imports. It uses an instance that gets no messages."""
         try:
             entry = start_instance()
             load(entry["module"], entry["function"])
@@ -67,7 +68,7 @@ def start_instance() -> dict:
     if os.environ.get("TZ", "UTC").removeprefix(":").removeprefix("Etc/") != "UTC":
         raise RuntimeError("a handler's local time is always UTC; remove the variable TZ, and use zoneinfo")
 
-    # Lambda sets both, and boto3 reads only the second.
+    # boto3 reads only AWS_DEFAULT_REGION. Lambda sets both variables, so we do too.
     if "AWS_REGION" in os.environ:
         os.environ.setdefault("AWS_DEFAULT_REGION", os.environ["AWS_REGION"])
 
@@ -89,7 +90,7 @@ def load(module: str, name: str):
     `handle(message)` uses our API. A function with another name, or with two required arguments, is a Lambda function.
     """
     if name != "handle":
-        logging.root.setLevel(logging.WARNING)  # as on Lambda
+        logging.root.setLevel(logging.WARNING)  # Lambda's default; host.py has set INFO
     function = getattr(importlib.import_module(module), name)
     return function if name == "handle" and not aws_lambda.needs_context(function) else aws_lambda.adapt(function)
 

@@ -2,7 +2,7 @@
 
 componentize-py gives each handle a `weakref.finalize`, so that the garbage collector drops it. We can't rely on that:
 the collector would drop handles too late, and in an order that the host refuses. So exchange.py drops every handle
-itself, and we let componentize-py create a simpler object instead.
+itself. That makes `weakref.finalize` wasted work, so we replace it with the cheaper `Finalizer`.
 """
 
 import functools
@@ -32,7 +32,8 @@ def install():
     Right afterwards, componentize-py looks up `weakref.finalize` once, and keeps what it finds.
     """
     weakref.finalize = create_finalizer
-    # The generated module looks it up at each use, so it needs a `weakref` that `resume` doesn't restore.
+    # The generated module `wasi_http_types` looks up `weakref.finalize` at each use, so after `resume` it would get the
+    # real one. We give it a private `weakref` that keeps our replacement.
     wasi_http_types.weakref = types.SimpleNamespace(finalize=create_finalizer)
 
 

@@ -57,8 +57,8 @@ class Host:
         self.is_in_call = True
         try:
             outcome = pumphouse.answer(function, message)
-            # A rollback was impossible. Even if the handler has caught that error, an ack would commit the changes that
-            # it wanted to undo.
+            # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
+            # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
             if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):
                 raise self.savepoints.error
             return outcome

@@ -4,8 +4,8 @@ The snapshot's copy is fast, but it may be wrong. A library with `REGION = os.ge
 stored None during the build. One that has drawn a random ID would have the same ID in all instances.
 
 So the build records what each library uses (recorder.py, clock.py), and `set_aside` then moves all libraries out of
-`sys.modules`. When the handler imports one, Python asks our `Finder`. That puts the saved modules back if importing the
-files would give the same result. Otherwise, Python imports the files as usual.
+`sys.modules`. When the handler imports one, Python asks our `Finder`. If importing the library's files would give the
+same result, the finder puts the saved modules back. Otherwise, Python imports the files as usual.
 """
 
 import copy
@@ -40,7 +40,8 @@ packages: dict[str, Package] = defaultdict(Package)
 
 #: The modules that the build has removed because they are native code, each with an explanation.
 native_modules: dict[str, str] = {}
-#: Those that somebody has tried to import, in that order. Many libraries can do without them.
+#: The removed modules that code has tried to import, oldest first. That isn't always an error: many libraries fall back
+#: to pure Python.
 missed_modules: list[str] = []
 
 
@@ -97,7 +98,8 @@ def can_use_snapshot(name: str) -> bool:
     for member in with_dependencies(name):
         package = packages[member]
         saved = package.modules.get(member)
-        # It was already imported from files. The saved modules would refer to a second copy of it.
+        # This instance has already imported `member` from its files. The saved modules refer to the snapshot's copy of
+        # `member`, so two copies would be in use.
         if saved and sys.modules.get(member, saved) is not saved:
             return False
         # The project has a module of this name, which the library would import instead.
@@ -139,10 +141,10 @@ def is_library(module) -> bool:
 
 
 def running_packages() -> list[Package]:
-    """Returns the libraries that may keep a value that is read right now.
+    """Returns the libraries to blame when code reads a variable, the time or a random number during the build.
 
-    They are those on the stack, up to the top-level code of the module that is being imported. If `a` calls
-    `b.region()` while it is imported, and that reads a variable, either of them may store the result.
+    They are the libraries on the call stack, from this frame up to the top-level code of the module that is being
+    imported. If `a` calls `b.region()` while it is imported, and that reads a variable, either may store the result.
     """
     running, frame = [], sys._getframe()
     while frame:
@@ -169,6 +171,7 @@ def explain_native(error: BaseException | None) -> str | None:
     """Returns the explanation for a removed module, if that caused the error."""
     for _ in range(MAX_CAUSES):
         if isinstance(error, ImportError):
+            # If `from package import native` fails, `name` is the package, and `name_from` is the missing module.
             for name in (error.name, f"{error.name}.{error.name_from}"):
                 if name in native_modules:
                     return native_modules[name]

@@ -13,7 +13,8 @@ from .sockets import Socket
 def patch_urllib(request):
     """Lets `except URLError` catch a failure to connect.
 
-    urllib wraps only the errors that it gets while it sends. The host reports them later, in place of the response.
+    urllib converts an `OSError` to `URLError` only while it sends the request. But the host reports a failure to
+    connect later, when urllib reads the response.
     """
     do_open = request.AbstractHTTPHandler.do_open
 
@@ -29,7 +30,9 @@ def patch_urllib(request):
 
 
 def patch_httpcore(httpcore):
-    """Gives httpx.AsyncClient connections that wait in our event loop. Its own need asyncio's sockets, which we lack.
+    """Makes httpx.AsyncClient use connections that wait in our event loop.
+
+    Its default connections need asyncio's sockets, which a handler doesn't have.
     """
     # Turns the exceptions of a block into httpcore's own classes.
     convert = httpcore._exceptions.map_exceptions

@@ -74,7 +74,7 @@ def skip_absent_cookies(cookies):
 
 def list_headers_directly(structures):
     """`requests` copies its headers several times with `items()`, which looks up every name. This skips the lookups."""
-    # Its `_store` has the pair of name and value for each lowercase name.
+    # `CaseInsensitiveDict._store` maps each lowercase name to `(name, value)`, so its values are the items.
     header_class = structures.CaseInsensitiveDict
 
     class Items(ItemsView):

@@ -57,8 +57,9 @@ def prepare():
         json.dump(failures, file)
 
     imports.set_aside()
-    # An instance's files are read-only, and its folders have other contents than those that Python has listed so far.
+    # An instance's files are read-only.
     sys.dont_write_bytecode = True
+    # Python has cached the listings of the build's folders. In an instance, those folders have other contents.
     sys.path_importer_cache.clear()
 
     # Instances share the snapshot's memory until they write to it. The garbage collector writes to every object that it
@@ -75,7 +76,8 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.stdout.reconfigure(errors="backslashreplace")
     # Otherwise `gettempdir` would search for a folder by writing test files, and the build has no /tmp.
     tempfile.tempdir = "/tmp"
-    # `expanduser` tries to import `pwd`, which doesn't exist here. With None, that fails without searching the files.
+    # `expanduser` tries to import `pwd`, which doesn't exist here. An entry of None makes that import fail
+    # immediately, without a search through the files.
     sys.modules["pwd"] = None
 
     imports.native_modules.update(native_modules)
@@ -87,7 +89,8 @@ def install_stand_ins(native_modules: dict[str, str]):
 def try_import(statement: str) -> dict | None:
     """Runs an import statement. Returns None, or the failure's `text` and `is_final`.
 
-    A final failure would happen in an instance too. Others may only be due to the build, such as a missing variable.
+    `is_final` means that the import would fail in an instance too. Other failures may happen only during the build,
+    for example because an environment variable isn't set yet.
     """
     imports.missed_modules.clear()
     try:
@@ -129,5 +132,6 @@ def resume():
     logging._startTime = time.time_ns()
     clock.resume()
     handles.resume()
+    # Otherwise the libraries' own random generators would produce the same numbers in every instance.
     for generator in recorder.generators:
         generator.seed()
