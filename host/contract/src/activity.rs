@@ -3,19 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::outcome::Counts;
 use crate::{Count, FaultKind, Outcome, Timestamp};
 
 /// What a subscription, or one of its bindings, has done since the host started it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Activity {
-    /// Acknowledgements that the broker or the store has confirmed.
-    pub handled: u64,
-    /// Calls that the handler answered with `defer`.
-    pub deferred: u64,
-    /// Calls that ended with a fault.
-    pub failed: u64,
-    /// Messages that the handler or the host rejected.
-    pub rejected: u64,
+    /// How many messages had each outcome.
+    pub counts: Counts,
     /// The last fault of the handler's current version.
     pub last_error: Option<RecentError>,
 }

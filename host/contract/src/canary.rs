@@ -107,7 +107,7 @@ pub struct CanaryRecorder {
     failed: AtomicU64,
     inconclusive: AtomicU64,
     first_failure: OnceLock<CanaryFailure>,
-    is_current_failing: AtomicBool,
+    is_active_failing: AtomicBool,
 }
 
 impl CanaryRecorder {
@@ -128,14 +128,14 @@ impl CanaryRecorder {
     }
 
     /// Records whether the active version has acknowledged its latest message.
-    pub fn record_current(&self, is_ack: bool) {
-        self.is_current_failing.store(!is_ack, Ordering::Relaxed);
+    pub fn record_active(&self, is_ack: bool) {
+        self.is_active_failing.store(!is_ack, Ordering::Relaxed);
     }
 
     /// Whether the active version didn't acknowledge its latest message.
     #[must_use]
-    pub fn is_current_failing(&self) -> bool {
-        self.is_current_failing.load(Ordering::Relaxed)
+    pub fn is_active_failing(&self) -> bool {
+        self.is_active_failing.load(Ordering::Relaxed)
     }
 
     pub(crate) fn has_failed_too_often(&self) -> bool {

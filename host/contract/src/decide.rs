@@ -114,7 +114,7 @@ pub const UNDECODABLE_MARKER: &str = "the message could not be decoded: ";
 
 /// Says that the original of a dead letter has changed its handler's database (T-6). It is part of
 /// the format of dead letters too: a redrive must not repeat that transaction (T-7).
-pub const COMMITTED_MARKER: &str =
+pub const COMMITTED_ERROR_PREFIX: &str =
     "the transaction is committed, but not all messages were published: ";
 
 impl RejectionCause {

@@ -19,7 +19,7 @@ pub const MAX_FREE_RETRY_AGE: Duration = Duration::from_hours(1);
 /// Whether the handler gets the same delivery again when the hold ends. Such a retry doesn't count
 /// towards `max_deliveries`, because the message isn't its cause.
 #[must_use]
-pub fn retries_after_hold(
+pub fn should_retry_after_hold(
     result: &Result<Outcome, Fault>,
     hold: Duration,
     delivery: &DeliveryInfo,

@@ -47,10 +47,10 @@ pub enum Event<'a> {
     Unmatched,
     /// A handler asked for a longer delay than the broker supports (S-2).
     DelayShortened,
-    /// A destination confirmed a handler's message. It is named as in `grants.publish`.
-    Published { destination: &'a str },
+    /// A destination confirmed a handler's message.
+    Published,
     /// An attempt to publish a handler's message failed.
-    PublishFailed { destination: &'a str },
+    PublishFailed,
     /// A call's transaction ended.
     TransactionEnded {
         /// `committed`, `rolled-back`, `conflict` or `outage`.

@@ -245,7 +245,7 @@ impl CallReport {
     }
 }
 
-/// The outcomes in some period. They mean the same as in [`Activity`](crate::activity::Activity).
+/// The outcomes in some period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counts {
     /// Acknowledgements that the broker or the store has confirmed.

@@ -28,13 +28,13 @@ pub(crate) struct Job {
 }
 
 /// What a job did with one dead letter.
-pub(crate) struct Resolution {
+pub(crate) struct EntryResult {
     pub(crate) result: DeadLetterResult,
     /// Where the message went, or why it stays.
     pub(crate) detail: String,
 }
 
-impl Resolution {
+impl EntryResult {
     pub(crate) fn new(result: DeadLetterResult, detail: impl Into<String>) -> Self {
         Self { result, detail: detail.into() }
     }
@@ -56,7 +56,7 @@ impl Unresolved {
     }
 }
 
-impl From<Unresolved> for Resolution {
+impl From<Unresolved> for EntryResult {
     fn from(unresolved: Unresolved) -> Self {
         match unresolved {
             Unresolved::Failed(why) => Self::new(DeadLetterResult::Failed, why),
@@ -82,8 +82,8 @@ impl Job {
         }
     }
 
-    /// Waits until the job's rate allows another round of concurrent dead letters. Returns how many
-    /// it may have, at most `max`, or `None` if the job must stop.
+    /// Waits until the job's rate allows more dead letters. Returns how many to process
+    /// concurrently, at most `max`. Returns `None` if the job must stop.
     pub(crate) async fn wait_for_round(&self, max: usize) -> Option<usize> {
         let wait = async {
             let mut allowed = max;
@@ -98,8 +98,8 @@ impl Job {
         if self.progress.stopping.is_cancelled() { None } else { allowed }
     }
 
-    /// Spaces dead letters evenly. [`Job::wait_for_round`] allows several at a time, slightly before
-    /// they are due.
+    /// Waits for one dead letter's own start time, so that they are evenly spaced.
+    /// [`Job::wait_for_round`] only admits a group of them, slightly early.
     pub(crate) async fn wait_for_rate(&self) {
         if let Some(rate_limiter) = &self.rate_limiter {
             rate_limiter.wait_to_call().await.start_call();

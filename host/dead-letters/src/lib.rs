@@ -2,8 +2,10 @@
 //!
 //! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. The
 //! store keeps an *index* with an *entry* for each dead letter that a host saw. Lists come from the
-//! index. A *job* redrives, discards or *scans*, which only refreshes the index. It makes one
-//! *pass* over each destination. The command `export` scans, and then prints the indexed messages.
+//! index.
+//!
+//! A *job* is a redrive, a discard or a *scan*. A scan refreshes the index, and the command
+//! `export` prints the index after one. A job reads through each destination in a *pass*.
 //!
 //! ```
 //! use std::time::Duration;
@@ -43,16 +45,17 @@
 //!    results. `job_registry.rs` limits the jobs, and `access.rs` stops one if its API token is
 //!    revoked.
 //! 2. `plan.rs` chooses the destinations, and `selection.rs` says which dead letters are meant.
-//! 3. `pass/mod.rs` receives every message of a destination, because brokers can't look one up.
-//! 4. `pass/checklist.rs` decides what happens to each, and in which order. It does no I/O.
+//! 3. `pass/mod.rs` searches a destination by receiving, because brokers can't look up a message.
+//! 4. `pass/checklist.rs` decides what happens to each dead letter, and when. It does no I/O.
 //! 5. `redrive.rs` checks where a dead letter belongs, and calls the handler or publishes it.
 //! 6. The pass records it as resolved in the index, removes it, and reports its result.
 //! 7. At the end, the pass releases the other messages.
 //!
-//! A discard skips step 5. A scan selects nothing, so it only updates the index.
+//! A discard skips step 5. A scan redrives and discards nothing. Like every job, it updates the
+//! index, and removes the dead letters that an earlier job has resolved but failed to remove.
 //!
 //! `lock.rs` keeps two passes from reading the same destination. If hosts share their store,
-//! `sharing.rs` lets each of them answer for the jobs of the others.
+//! `sharing.rs` lets any host answer requests about another host's jobs.
 //!
 //! [`IndexingSink`] adds the host's own rejections to the index, and `query.rs` answers summaries
 //! and lists. The crate learns about brokers and subscriptions only through a [`Catalog`].

@@ -23,7 +23,7 @@ impl<'a> OwnerCheck<'a> {
     }
 
     /// Whether the message may belong to another tenant than its metadata says.
-    pub(crate) async fn is_unknown(&self, letter: &DeadLetter) -> bool {
+    pub(crate) async fn may_be_of_other_tenant(&self, letter: &DeadLetter) -> bool {
         if !self.destination.has_several_tenants || letter.is_own {
             return false;
         }
@@ -48,7 +48,7 @@ impl<'a> OwnerCheck<'a> {
         }
 
         let letter = self.context.letter(&entry.id).await.map_err(TextError::new)?;
-        if self.is_unknown(&letter.ok_or_else(|| TextError::new(NO_ROOM))?).await {
+        if self.may_be_of_other_tenant(&letter.ok_or_else(|| TextError::new(NO_ROOM))?).await {
             return Err(TextError::new(UNKNOWN_OWNER));
         }
         Ok(())

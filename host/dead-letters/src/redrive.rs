@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::catalog::{DestinationInfo, Publishing, Target};
 use crate::context::{Context, NO_ROOM};
-use crate::job::Resolution;
+use crate::job::EntryResult;
 use crate::job::Unresolved::{self, Duplicate, Failed, Unknown};
 use crate::lock::DestinationLock;
 use crate::owner::OwnerCheck;
@@ -63,7 +63,7 @@ impl<'a> Redriver<'a> {
         &self,
         entry: &Entry,
         owners: &OwnerCheck<'_>,
-    ) -> Result<Resolution, Unresolved> {
+    ) -> Result<EntryResult, Unresolved> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(Unresolved::failed)?.ok_or(Failed(NO_ROOM.into()))?;
         let is_committed = letter.entry.is_committed();
@@ -93,13 +93,13 @@ impl<'a> Redriver<'a> {
         }
     }
 
-    /// The `concurrency` of the subscription that gets a dead letter, if it runs.
+    /// How many concurrent calls the limits of a dead letter's subscription allow, if it runs.
     pub(crate) fn max_calls(&self, entry: &Entry) -> Option<usize> {
         Some(self.pump(self.subscription_for(entry).ok()?)?.max_calls())
     }
 
-    /// Counts a result in the metrics of the dead letter's handler, or else of its subscription, or
-    /// else of the destination's first one.
+    /// Counts a result in the metrics of the dead letter's handler, or else of its subscription. If
+    /// neither is known, counts it for the first subscription that uses this destination.
     pub(crate) fn count(&self, entry: &Entry, result: DeadLetterResult) {
         let subscriptions = &self.destination.subscriptions;
         let subscription = match &entry.subscription {
@@ -122,8 +122,8 @@ impl<'a> Redriver<'a> {
         self.context.catalog.target(subscription)?.pump
     }
 
-    /// The dead letter's own subscription if that exists, else `--to`, else the old name, so that
-    /// `check_target` can name it in its error.
+    /// Prefers the subscription that the dead letter names. If that is gone, uses `--to`. Without
+    /// `--to`, returns the missing name anyway, so that `check_target` reports it.
     fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, Unresolved> {
         let own = entry.subscription.as_deref();
         let existing = own.filter(|name| self.context.catalog.target(name).is_some());
@@ -162,7 +162,7 @@ impl<'a> Redriver<'a> {
 
         let is_named_by_operator =
             self.options.to.as_deref() == Some(name) && self.request.filter.ids.is_some();
-        if !is_named_by_operator && owners.is_unknown(letter).await {
+        if !is_named_by_operator && owners.may_be_of_other_tenant(letter).await {
             return Err(Failed(format!(
                 "it may belong to another tenant; if not, redrive it by its id with --to {name}"
             )));
@@ -174,7 +174,8 @@ impl<'a> Redriver<'a> {
         Ok(target)
     }
 
-    /// Fails if the redrive would repeat a committed transaction, or ignore the new body (T-7).
+    /// Fails if the redrive would repeat a committed transaction. Also fails if a mark would skip
+    /// the call, so that `--with-body` had no effect (T-7).
     async fn check_mark(
         &self,
         pump: &Pump,
@@ -216,14 +217,15 @@ impl<'a> Redriver<'a> {
             })
         };
 
-        // A rename needs a filter by handler, group or id. Without one, the dead letters of all
-        // renamed handlers would go to the same new handler.
+        // If a dead letter's handler is gone, the operator must name one `--to-handler`, and select
+        // by `--handler`, `--group` or id. Otherwise, the dead letters of all missing handlers
+        // would go to the same new one.
         let (named, filter) = (&self.options.to_handlers, &self.request.filter);
-        let is_one_rename = named.len() == 1
+        let may_redirect = named.len() == 1
             && (filter.handler.is_some() || filter.group.is_some() || filter.ids.is_some());
         match entry.handler.as_deref() {
             Some(own) if target.has_handler(own) => Ok(None),
-            Some(own) if !is_one_rename => Err(Failed(format!(
+            Some(own) if !may_redirect => Err(Failed(format!(
                 "handler {own} no longer exists in subscription {subscription}; \
                 if it was renamed, use --handler {own} --to-handler {}",
                 choices()
@@ -262,7 +264,7 @@ impl<'a> Redriver<'a> {
         pump: &Pump,
         message: Message,
         to: Recipients<'_>,
-    ) -> Result<Resolution, Unresolved> {
+    ) -> Result<EntryResult, Unresolved> {
         let handlers = match to {
             Recipients::Handler(name) => name.to_owned(),
             Recipients::Unfinished => {
@@ -275,12 +277,12 @@ impl<'a> Redriver<'a> {
             }
         };
         if self.request.dry_run {
-            return Ok(Resolution::new(DeadLetterResult::Planned, format!("to call {handlers}")));
+            return Ok(EntryResult::new(DeadLetterResult::Planned, format!("to call {handlers}")));
         }
 
         let detail = format!("by {handlers} (new message id {})", message.id);
         match pump.redrive(message, to).await {
-            Ok(()) => Ok(Resolution::new(DeadLetterResult::Handled, detail)),
+            Ok(()) => Ok(EntryResult::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(Failed(error.into())),
             Err(RedriveError::Unknown(error)) => Err(Unknown(error.into())),
             Err(RedriveError::Duplicate) => {
@@ -310,14 +312,14 @@ impl<'a> Redriver<'a> {
         subscription: &str,
         source: &str,
         message: Message,
-    ) -> Result<Resolution, Unresolved> {
+    ) -> Result<EntryResult, Unresolved> {
         let sink = timeout(PUBLISH_TIMEOUT, self.publisher(subscription)).await;
         let sink =
             sink.map_err(|_| Failed(format!("the broker of {source} did not answer in time")))?;
         let sink = sink.map_err(Unresolved::failed)?;
         if self.request.dry_run {
             let detail = format!("to publish to {source}");
-            return Ok(Resolution::new(DeadLetterResult::Planned, detail));
+            return Ok(EntryResult::new(DeadLetterResult::Planned, detail));
         }
 
         let message = Outgoing { deduplication_id: Some(message.id.clone()), ..message.into() };
@@ -332,7 +334,7 @@ impl<'a> Redriver<'a> {
             Ok(Err(error)) => return Err(Unresolved::failed(error)),
             Err(_) => return Err(unconfirmed(&format!("{source} did not confirm it in time"))),
         };
-        Ok(Resolution::new(
+        Ok(EntryResult::new(
             DeadLetterResult::Published,
             format!("to {source} (new message id {id})"),
         ))
@@ -356,7 +358,8 @@ fn unconfirmed(error: &str) -> Unresolved {
     Unknown(detail)
 }
 
-/// Checks that the subscription `name` still has the tenant and the source in the metadata.
+/// Checks that the tenant and the source in the dead letter's metadata are those of the
+/// subscription.
 fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<(), Unresolved> {
     let handler = letter.entry.handler.as_deref().unwrap_or_default();
     if tenant_of(handler) != target.tenant() {
@@ -380,8 +383,9 @@ fn recipients<'a>(
     chosen: Option<&'a [String]>,
 ) -> Recipients<'a> {
     match (chosen, entry.handler.as_deref()) {
-        // Track progress under the dead letter's id. Under the original id, the handler that
-        // rejected it already counts as done.
+        // The store lists a message's finished handlers by id. If Pumphouse has rejected this
+        // message, the rejecting handler is listed under the original id, so use the dead letter's
+        // id. If the broker has moved it, the list under the original id is still right.
         (Some(handlers), _) if is_dead_letter(&message.headers) => {
             Recipients::Named { handlers, id: &entry.id }
         }
@@ -402,8 +406,9 @@ fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Fails if the message could reach other readers or handlers, or be dropped, after its dead letter
-/// was removed (D-1). Also fails if its new message id would defeat deduplication (T-7).
+/// Publishing removes the dead letter before any handler has run. So this fails if the message
+/// could then be dropped, or reach other readers or handlers (D-1). It also fails if the new
+/// message id would defeat deduplication (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), Unresolved> {
     let refuse = |why| {
         Err(Failed(format!("can't publish to {}, because {why}; use --via handler", target.source)))

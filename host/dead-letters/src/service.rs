@@ -7,10 +7,11 @@ use std::time::Duration;
 use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
+use pumphouse_contract::store::StoreResult;
 use pumphouse_store::Store;
 use pumphouse_store::cluster::Cluster;
 use pumphouse_store::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    DeadLetter, DeadLetters, Filter, JobRequest, JobStatus, Owner, Page, Summary,
 };
 use tokio_util::task::TaskTracker;
 
@@ -90,22 +91,22 @@ impl DeadLetters for DeadLetterService {
         self.context.owner(tenant)
     }
 
-    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
+    fn summary(&self, filter: Filter) -> StoreResult<'_, Summary> {
         Box::pin(async move { query::summarize(&self.context, &filter).await })
     }
 
-    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page> {
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> StoreResult<'_, Page> {
         Box::pin(async move { query::list(&self.context, &filter, after, limit).await })
     }
 
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
         Box::pin(async {
             let in_memory = self.context.overflow.lock().get(&id).cloned();
             if in_memory.is_some() { Ok(in_memory) } else { self.context.index.get(id).await }
         })
     }
 
-    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
+    fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>> {
         Box::pin(async {
             let job = Job::new(request, self.context.clock.wall());
             let id = job.progress.id.clone();
@@ -122,7 +123,7 @@ impl DeadLetters for DeadLetterService {
         })
     }
 
-    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+    fn running_jobs(&self) -> StoreResult<'_, Vec<JobStatus>> {
         Box::pin(async {
             let mut running = match &self.cluster {
                 Some(cluster) => cluster.jobs().running().await?,
@@ -143,7 +144,7 @@ impl DeadLetters for DeadLetterService {
         job: &'a str,
         skip: usize,
         wait: Duration,
-    ) -> IndexResult<'a, Option<JobStatus>> {
+    ) -> StoreResult<'a, Option<JobStatus>> {
         Box::pin(async move {
             match (self.job(job), &self.cluster) {
                 (Some(job), _) => Ok(Some(job.wait(skip, wait).await)),
@@ -153,7 +154,7 @@ impl DeadLetters for DeadLetterService {
         })
     }
 
-    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool> {
+    fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool> {
         Box::pin(async move {
             match (self.job(job), &self.cluster) {
                 (Some(job), _) => {

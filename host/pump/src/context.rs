@@ -49,7 +49,7 @@ impl Context {
     pub(crate) fn new(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));
-        let health = Arc::new(Health::default());
+        let health = Arc::new(Health::new(subscription.name.clone()));
         let progress = Arc::new(Progress::default());
         let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));
 

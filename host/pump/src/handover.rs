@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::outcome::Counts;
-use pumphouse_contract::ports::{Activity, SubscriptionStatus};
+use pumphouse_contract::ports::SubscriptionStatus;
 
 use crate::carryover::Carryover;
 use crate::context::Context;
@@ -35,17 +34,12 @@ impl Handover {
     pub fn status(&self) -> SubscriptionStatus {
         let mut status = self.last_status.clone();
         status.unmatched = self.unmatched.counts().total();
-        set_counts(&mut status.activity, self.carryover.totals());
+        status.activity.counts = self.carryover.totals();
 
         for binding in &mut status.bindings {
             let recorder = self.carryover.activity_of(&binding.handler.as_str().into());
-            set_counts(&mut binding.activity, recorder.counts());
+            binding.activity.counts = recorder.counts();
         }
         status
     }
-}
-
-fn set_counts(activity: &mut Activity, Counts { handled, deferred, failed, rejected }: Counts) {
-    let last_error = activity.last_error.take();
-    *activity = Activity { handled, deferred, failed, rejected, last_error };
 }

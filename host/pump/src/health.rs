@@ -4,20 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
+use pumphouse_contract::Mono;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Condition, ReceiveError};
-use pumphouse_contract::{Backoff, Jitter, Mono};
 use tracing::{error, info, warn};
 
 use crate::record::log::MAX_TEXT_BYTES;
-
-/// The delays between failed receives.
-const RECEIVE_BACKOFF: Backoff = Backoff {
-    base: Duration::from_millis(200),
-    max: Duration::from_secs(10),
-    jitter: Jitter::Equal,
-};
 
 /// The delay between tries while a database or a destination is away.
 pub(crate) const OUTAGE_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -57,22 +50,20 @@ struct Readiness {
 }
 
 #[derive(Debug)]
-pub(crate) struct Health(Mutex<Readiness>);
+pub(crate) struct Health {
+    subscription: Arc<str>,
+    state: Mutex<Readiness>,
+}
 
-impl Default for Health {
-    fn default() -> Self {
-        Self(Mutex::new(Readiness {
+impl Health {
+    pub(crate) fn new(subscription: Arc<str>) -> Self {
+        let state = Mutex::new(Readiness {
             condition: Condition::Starting,
             receive_error: None,
             outages: BTreeMap::new(),
             last_receive: Mono(Duration::ZERO),
-        }))
-    }
-}
-
-impl Health {
-    fn state(&self) -> MutexGuard<'_, Readiness> {
-        self.0.lock()
+        });
+        Self { subscription, state }
     }
 
     /// The condition, and why the pump waits. `describe` adds a handler's name to its problem.
@@ -80,7 +71,7 @@ impl Health {
         &self,
         describe: impl Fn(&str, &str) -> String,
     ) -> (Condition, Option<String>) {
-        let state = self.state();
+        let state = self.state.lock();
         match (state.condition, state.outages.first_key_value()) {
             (Condition::Starting | Condition::Running, Some((dependency, error))) => {
                 let described = dependency.handler().map(|handler| describe(handler, error));
@@ -92,7 +83,7 @@ impl Health {
 
     /// Whether the last receive succeeded and nothing has failed since. False at the start.
     pub(crate) fn is_connected(&self) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         match state.condition {
             Condition::Starting | Condition::Undeployed | Condition::Waiting => false,
             Condition::Running | Condition::Paused | Condition::Held | Condition::Stalled => {
@@ -103,21 +94,23 @@ impl Health {
     }
 
     pub(crate) fn set_condition(&self, condition: Condition) {
-        self.state().condition = condition;
+        self.state.lock().condition = condition;
     }
 
     pub(crate) fn last_receive(&self) -> Mono {
-        self.state().last_receive
+        self.state.lock().last_receive
     }
 
     /// Keeps the time of a pause from counting as a stall.
     pub(crate) fn pause_ended(&self, now: Mono) {
-        self.state().last_receive = now;
+        self.state.lock().last_receive = now;
     }
 
-    pub(crate) fn receive_succeeded(&self, subscription: &str, now: Mono) {
-        let mut state = self.state();
+    pub(crate) fn receive_succeeded(&self, now: Mono) {
+        let mut state = self.state.lock();
         state.last_receive = now;
+
+        let subscription = &*self.subscription;
         match state.condition {
             Condition::Starting => info!(subscription, "receiving"),
             Condition::Waiting => info!(subscription, "receiving again"),
@@ -128,8 +121,8 @@ impl Health {
         state.receive_error = None;
     }
 
-    pub(crate) fn receive_failed(&self, subscription: &str, error: ReceiveError) {
-        let mut state = self.state();
+    pub(crate) fn receive_failed(&self, error: ReceiveError) {
+        let mut state = self.state.lock();
         if matches!(state.condition, Condition::Draining | Condition::Stopped) {
             return;
         }
@@ -137,7 +130,7 @@ impl Health {
         let kind = error.label();
         if state.receive_error.as_ref().is_none_or(|before| before.label() != kind) {
             warn!(
-                subscription,
+                subscription = &*self.subscription,
                 kind,
                 problem = %error,
                 "receive failed; trying again with backoff"
@@ -148,13 +141,13 @@ impl Health {
         state.receive_error = Some(error);
     }
 
-    pub(crate) fn record_outage(&self, subscription: &str, dependency: &Dependency, problem: &str) {
+    pub(crate) fn record_outage(&self, dependency: &Dependency, problem: &str) {
         let problem = shorten(problem, MAX_TEXT_BYTES);
-        if self.state().outages.insert(dependency.clone(), problem.clone()).is_some() {
+        if self.state.lock().outages.insert(dependency.clone(), problem.clone()).is_some() {
             return;
         }
 
-        let handler = dependency.handler();
+        let (subscription, handler) = (&*self.subscription, dependency.handler());
         match dependency {
             Dependency::KeyStore | Dependency::BindingStates => {
                 error!(subscription, problem, "store failed; receiving stops until it works");
@@ -174,12 +167,12 @@ impl Health {
         }
     }
 
-    pub(crate) fn end_outage(&self, subscription: &str, dependency: &Dependency) {
-        if self.state().outages.remove(dependency).is_none() {
+    pub(crate) fn end_outage(&self, dependency: &Dependency) {
+        if self.state.lock().outages.remove(dependency).is_none() {
             return;
         }
 
-        let handler = dependency.handler();
+        let (subscription, handler) = (&*self.subscription, dependency.handler());
         match dependency {
             Dependency::KeyStore | Dependency::BindingStates => {
                 info!(subscription, "store works again")
@@ -192,15 +185,10 @@ impl Health {
     }
 
     pub(crate) fn is_unavailable(&self, dependency: &Dependency) -> bool {
-        self.state().outages.contains_key(dependency)
+        self.state.lock().outages.contains_key(dependency)
     }
 
     pub(crate) fn has_outage(&self) -> bool {
-        !self.state().outages.is_empty()
+        !self.state.lock().outages.is_empty()
     }
-}
-
-/// The delay before the next receive after this many consecutive failures.
-pub(crate) fn receive_backoff(failures: u32) -> Duration {
-    RECEIVE_BACKOFF.reconnect_delay(failures, rand::random())
 }

@@ -72,14 +72,14 @@ impl<'a> Incoming<'a> {
         self.delivery().map_or(Count(0), |delivery| delivery.broker_count.count())
     }
 
-    /// Whether the broker counts this message's deliveries. The capabilities alone can't tell,
-    /// because they may only repeat what the configuration claims.
+    /// Whether the broker counts this message's deliveries. The source's `count_advances` may come
+    /// from the configuration and be wrong, so this also checks that the delivery has a count.
     pub(crate) fn is_counted(&self) -> bool {
         self.subscription.source.capabilities().count_advances
             && self.delivery().is_none_or(|it| it.broker_count != BrokerCount::Unreported)
     }
 
-    /// Whether the source reports no earlier delivery. Always true if it doesn't count.
+    /// Whether the source reports no earlier delivery, or doesn't count. False for a redrive.
     pub(crate) fn may_be_first_delivery(&self) -> bool {
         !self.is_redriven() && self.broker_count() == Count(0)
     }
@@ -116,7 +116,7 @@ impl<'a> Incoming<'a> {
         full_backoff(&self.info(), &self.subscription.settings.policy, random_jitter())
     }
 
-    /// The delay of a message that returns because of a problem outside its handler: the usual
+    /// The delay of a message that is released because of a problem outside its handler: the usual
     /// backoff for this count, but ten seconds at most.
     pub(crate) fn short_backoff(&self, count: Count) -> Duration {
         let policy = &self.subscription.settings.policy;
@@ -146,9 +146,10 @@ impl<'a> Incoming<'a> {
         }
     }
 
-    /// Whether the store keeps the start of `retry.window`, because the broker doesn't. Only
-    /// redeliveries ask the store. If the broker doesn't count, any message might be one, so the
-    /// window starts at the publication instead (S-3).
+    /// Whether the store keeps the start of `retry.window`, because the broker doesn't.
+    ///
+    /// The store is asked only on a redelivery. A source that never counts can't recognize a
+    /// redelivery, so its window starts when the message was published (S-3).
     fn has_window_in_store(&self) -> bool {
         self.subscription.settings.policy.window.is_some()
             && self.delivery().is_some_and(|delivery| delivery.first_received_at.is_none())

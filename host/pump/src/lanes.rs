@@ -9,22 +9,23 @@ use parking_lot::Mutex;
 use pumphouse_contract::Message;
 use tokio::sync::oneshot;
 
-/// Passed from each turn to the next: a message of this lane that has gone back to its source. If
-/// the key is an ordering key, the messages behind it must not overtake it.
-type NotRemoved = Option<Arc<Message>>;
+/// An earlier message whose turn has ended without its removal, so the broker will deliver it
+/// again. Each turn hands this value to the next. If the key is an ordering key, later messages
+/// must not overtake that message.
+type Unfinished = Option<Arc<Message>>;
 
 /// A key is in the map while a message has its turn. The senders wake those that wait behind it.
 #[derive(Default, Clone)]
-pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<oneshot::Sender<NotRemoved>>>>>);
+pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<oneshot::Sender<Unfinished>>>>>);
 
 /// A message's place in a lane. Dropping it ends its turn, or gives up waiting.
 pub(crate) struct Place {
     lanes: Lanes,
     key: String,
     /// `None` once it is this message's turn.
-    turn: Option<oneshot::Receiver<NotRemoved>>,
+    turn: Option<oneshot::Receiver<Unfinished>>,
     /// What the previous turn has passed on, and what the next one will get.
-    pub(crate) not_removed: NotRemoved,
+    pub(crate) unfinished: Unfinished,
 }
 
 impl Lanes {
@@ -41,7 +42,7 @@ impl Lanes {
             lanes.insert(key.to_owned(), VecDeque::new());
             None
         };
-        Place { lanes: self.clone(), key: key.to_owned(), turn, not_removed: None }
+        Place { lanes: self.clone(), key: key.to_owned(), turn, unfinished: None }
     }
 }
 
@@ -53,7 +54,7 @@ impl Place {
     /// Cancel-safe.
     pub(crate) async fn wait_for_turn(&mut self) {
         if let Some(turn) = &mut self.turn {
-            self.not_removed = turn.await.unwrap_or_default();
+            self.unfinished = turn.await.unwrap_or_default();
             self.turn = None;
         }
     }
@@ -64,12 +65,12 @@ impl Drop for Place {
         let mut lanes = self.lanes.0.lock();
         if let Some(mut turn) = self.turn.take() {
             // The turn may have come unnoticed. If it hasn't, there is nothing to pass on.
-            let Ok(not_removed) = turn.try_recv() else { return };
-            self.not_removed = not_removed;
+            let Ok(unfinished) = turn.try_recv() else { return };
+            self.unfinished = unfinished;
         }
 
         while let Some(next) = lanes.get_mut(&self.key).and_then(VecDeque::pop_front) {
-            if next.send(self.not_removed.clone()).is_ok() {
+            if next.send(self.unfinished.clone()).is_ok() {
                 return;
             }
         }
@@ -87,14 +88,14 @@ mod tests {
     fn a_message_that_gives_up_neither_blocks_its_lane_nor_lets_others_overtake() {
         let lanes = Lanes::default();
         let [mut first, second, third, mut last] = ["key"; 4].map(|key| lanes.enter(key));
-        first.not_removed = Some(Arc::default());
+        first.unfinished = Some(Arc::default());
 
         for place in [second, first, third] {
             assert!(last.wait_for_turn().now_or_never().is_none());
             drop(place);
         }
         assert!(last.wait_for_turn().now_or_never().is_some());
-        assert!(last.not_removed.is_some());
+        assert!(last.unfinished.is_some());
 
         drop(last);
         assert!(lanes.0.lock().is_empty());

@@ -1,5 +1,5 @@
 //! The message pump: receives the messages of a subscription, calls its handlers, and settles them
-//! (acknowledges or releases them).
+//! (removes or releases them).
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -33,13 +33,12 @@
 //!
 //! - A **binding** is one handler of a subscription, with its limits and grants.
 //! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
-//! - A **slot** is a message's share of the concurrency limits. A waiting message **lends** its
-//!   slot: it stops counting towards the limits that other subscriptions share, such as the
-//!   tenant's.
-//! - A **lane** is the queue of the messages with one key.
-//! - A **hold** is a time without calls that a handler has asked for.
-//! - When the pump pauses, stops or loses a lease, it **recalls** the message: it cancels the
-//!   binding's work.
+//! - A **slot** is the set of permits that a message has, one for each concurrency limit. While the
+//!   message waits, it frees the permits that other subscriptions also use, such as the tenant's.
+//! - A **lane** is the queue of the messages with the same ordering key or deduplication key.
+//! - A handler can ask its subscription to start no calls for a while. That is a **hold**.
+//! - When a lease is lost or the pump stops, the pump **recalls** the message: it cancels the
+//!   binding's work, and releases the message.
 //!
 //! # Layers
 //!

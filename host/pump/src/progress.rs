@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::{Message, Mono};
 
 #[derive(Debug)]
@@ -18,44 +18,40 @@ struct Started {
 pub(crate) struct Progress {
     /// Ids increase, so the first entry is the oldest.
     started: Mutex<BTreeMap<u64, Started>>,
-    /// The number of received messages without a decision. Settlements wait briefly for them, to
-    /// share a request.
-    undecided: AtomicUsize,
+    /// The number of messages that will probably be settled soon. Other settlements wait briefly
+    /// for them, to share a request.
+    expected_settlements: AtomicUsize,
 }
 
 impl Progress {
-    fn started(&self) -> MutexGuard<'_, BTreeMap<u64, Started>> {
-        self.started.lock()
-    }
-
     /// Counts a message as in progress until the guard is dropped.
     pub(crate) fn begin(&self, message: &Arc<Message>, now: Mono) -> InProgress<'_> {
-        let mut started = self.started();
+        let mut started = self.started.lock();
         let id = started.last_key_value().map_or(0, |(last, _)| last + 1);
         started.insert(id, Started { message: message.clone(), at: now });
         InProgress { progress: self, id }
     }
 
-    /// Counts a message as undecided until the guard is ended or dropped.
-    pub(crate) fn add_undecided(self: &Arc<Self>) -> Undecided {
-        self.undecided.fetch_add(1, Ordering::AcqRel);
-        Undecided { progress: self.clone(), has_ended: AtomicBool::new(false) }
+    /// Announces a settlement that will come soon, until the guard is withdrawn or dropped.
+    pub(crate) fn expect_settlement(self: &Arc<Self>) -> ExpectedSettlement {
+        self.expected_settlements.fetch_add(1, Ordering::AcqRel);
+        ExpectedSettlement { progress: self.clone(), is_withdrawn: AtomicBool::new(false) }
     }
 
-    pub(crate) fn undecided(&self) -> usize {
-        self.undecided.load(Ordering::Acquire)
+    pub(crate) fn expected_settlements(&self) -> usize {
+        self.expected_settlements.load(Ordering::Acquire)
     }
 
     pub(crate) fn in_flight(&self) -> usize {
-        self.started().len()
+        self.started.lock().len()
     }
 
     pub(crate) fn oldest(&self, now: Mono) -> Option<Duration> {
-        self.started().first_key_value().map(|(_, started)| now.since(started.at))
+        self.started.lock().first_key_value().map(|(_, started)| now.since(started.at))
     }
 
     pub(crate) fn messages(&self) -> Vec<Arc<Message>> {
-        self.started().values().map(|started| started.message.clone()).collect()
+        self.started.lock().values().map(|started| started.message.clone()).collect()
     }
 }
 
@@ -67,29 +63,29 @@ pub(crate) struct InProgress<'a> {
 
 impl Drop for InProgress<'_> {
     fn drop(&mut self) {
-        self.progress.started().remove(&self.id);
+        self.progress.started.lock().remove(&self.id);
     }
 }
 
-/// A message that will probably be settled soon, so that it is worth waiting for.
+/// A settlement that will probably come soon, so that it is worth waiting for.
 #[derive(Debug)]
-pub(crate) struct Undecided {
+pub(crate) struct ExpectedSettlement {
     progress: Arc<Progress>,
-    has_ended: AtomicBool,
+    is_withdrawn: AtomicBool,
 }
 
-impl Undecided {
+impl ExpectedSettlement {
     /// Other settlements no longer wait for this message.
-    pub(crate) fn end(&self) {
-        if !self.has_ended.swap(true, Ordering::Relaxed) {
-            self.progress.undecided.fetch_sub(1, Ordering::AcqRel);
+    pub(crate) fn withdraw(&self) {
+        if !self.is_withdrawn.swap(true, Ordering::Relaxed) {
+            self.progress.expected_settlements.fetch_sub(1, Ordering::AcqRel);
         }
     }
 }
 
-impl Drop for Undecided {
+impl Drop for ExpectedSettlement {
     fn drop(&mut self) {
-        self.end();
+        self.withdraw();
     }
 }
 
@@ -113,13 +109,13 @@ mod tests {
     }
 
     #[test]
-    fn a_message_can_be_undecided_before_it_is_in_progress() {
+    fn a_settlement_can_be_expected_before_its_message_is_in_progress() {
         let progress = Arc::new(Progress::default());
-        let (first, second) = (progress.add_undecided(), progress.add_undecided());
-        assert_eq!((progress.in_flight(), progress.undecided()), (0, 2));
+        let (first, second) = (progress.expect_settlement(), progress.expect_settlement());
+        assert_eq!((progress.in_flight(), progress.expected_settlements()), (0, 2));
         drop(first);
-        assert_eq!(progress.undecided(), 1);
+        assert_eq!(progress.expected_settlements(), 1);
         drop(second);
-        assert_eq!(progress.undecided(), 0);
+        assert_eq!(progress.expected_settlements(), 0);
     }
 }

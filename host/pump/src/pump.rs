@@ -26,8 +26,9 @@ use crate::status;
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for closing the source.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a retired pump may start calls, with its old settings and secrets. This is longer than
-/// a long poll, so the messages of the last poll still get their calls.
+/// How long a pump may still start calls after [`Pump::retire`] has stopped its receives. The calls
+/// use the old settings and secrets. This is longer than a long poll, so the messages of the last
+/// poll still get their calls.
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that the retired one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
@@ -83,12 +84,12 @@ async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>) {
 
 /// The pump of one subscription. Dropping it doesn't stop it.
 ///
-/// There are four ways to end a pump. Each does more than the one before:
+/// [`Pump::stop`] is the whole shutdown. It drains, aborts the calls that exceed its timeout, and
+/// closes the source. Its steps are also available separately, from gentle to forceful:
 ///
 /// - [`Pump::retire`] starts no more receives, but handles the messages that it has received.
 /// - [`Pump::drain`] also releases the messages that wait for a call. Running calls continue.
 /// - [`Pump::abort`] also aborts the running calls.
-/// - [`Pump::stop`] drains, aborts the calls that exceed its timeout, and closes the source.
 pub struct Pump {
     context: Arc<Context>,
     receiver: Arc<Receiver>,
@@ -126,7 +127,8 @@ impl Pump {
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
     /// with the slots that the old one doesn't use. Together, they stay within the new
-    /// `concurrency`. A hold continues, and so do the counts and the problems in the status.
+    /// `concurrency`. The new pump inherits an active hold, and the counts and problems that the
+    /// status shows.
     #[must_use]
     pub fn start_replacement(
         handover: Handover,
@@ -159,8 +161,9 @@ impl Pump {
         Self { context, receiver }
     }
 
-    /// Stops receiving until [`Pump::resume`]. Calls in progress continue, other messages are
-    /// released, and dead letters can still be redriven.
+    /// Stops receiving until [`Pump::resume`]. If the pause lasts two seconds, releases the
+    /// messages that wait for a limit or an instance. Calls in progress continue, and dead letters
+    /// can still be redriven.
     pub fn pause(&self) {
         self.context.signals.pause.pause();
         self.subscription().source.set_paused(true);
@@ -186,9 +189,9 @@ impl Pump {
         self.context.hold().end();
     }
 
-    /// Calls handlers once with a message that doesn't come from the source. The subscription's
-    /// limits, order and deduplication apply. If only some handlers acknowledge, another try calls
-    /// only the rest. Not cancel-safe.
+    /// Gives handlers a message that doesn't come from the source. The subscription's limits, order
+    /// and deduplication apply, but its retry policy doesn't. If only some handlers acknowledge,
+    /// another redrive calls only the rest. Not cancel-safe.
     ///
     /// # Errors
     /// No handler matches, or one doesn't acknowledge the message (D-4).
@@ -196,9 +199,9 @@ impl Pump {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether a redrive would find the message's own mark in its handler's database, and so repeat
-    /// no transaction (T-7). The lookup extends the mark's lifetime. `None` if the database doesn't
-    /// answer.
+    /// Whether the handler's database has a mark that this message wrote, and not another message
+    /// with the same key. If so, a redrive won't repeat the transaction (T-7). The lookup extends
+    /// the mark's lifetime. `None` if the database doesn't answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }
@@ -229,8 +232,8 @@ impl Pump {
         self.context.carryover.take_counts()
     }
 
-    /// Starts no more receives. Still handles the messages that wait or that an open receive
-    /// returns, because releasing them would cost each a delivery.
+    /// Starts no more receives. Still handles the messages that it has, and those that the broker
+    /// is about to return, because releasing them would cost each a delivery.
     pub fn retire(&self) {
         self.context.health.set_condition(Condition::Draining);
         self.context.signals.stop_receiving.cancel();

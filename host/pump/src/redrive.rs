@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::names;
-use pumphouse_contract::decide::COMMITTED_MARKER;
+use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::routing::{BindingState, MessageKey};
 use pumphouse_contract::{Decision, FaultKind, LeaseBudget, Message, RejectionCause};
 use tokio::time::{sleep, timeout};
@@ -75,14 +75,6 @@ const STORE_FAILED: RedriveError = RedriveError::Unknown(
     "the store failed; some handlers may have done their work, and another redrive may call them again",
 );
 
-/// How a binding has finished with a redriven message.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Finished {
-    Handled,
-    /// It has handled another message with the same `deduplicate.key`.
-    Duplicate,
-}
-
 pub(crate) async fn redrive(
     context: &Context,
     message: Message,
@@ -99,15 +91,14 @@ pub(crate) async fn redrive(
         Recipients::Unfinished => route(context, &incoming),
         Recipients::Named { handlers, .. } => route(context, &incoming).only(handlers),
     };
-    let finished = match route {
-        Route::Unmatched { .. } => return Err(UNMATCHED),
-        Route::One(binding) => redrive_to(context, binding, &message).await?,
+    match route {
+        Route::Unmatched { .. } => Err(UNMATCHED),
+        Route::One(binding) => redrive_to(context, binding, &message).await,
         Route::Several(bindings) => {
             let key = key_of(context, &message, to);
-            redrive_to_unfinished(context, &bindings, &message, key).await?
+            redrive_to_unfinished(context, &bindings, &message, key).await
         }
-    };
-    if finished == Finished::Duplicate { Err(RedriveError::Duplicate) } else { Ok(()) }
+    }
 }
 
 /// The original's id finds the states that it had at its source.
@@ -121,13 +112,13 @@ fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKe
 }
 
 /// Calls the bindings that the store doesn't list as done, and adds those that acknowledge. Returns
-/// the first error.
+/// the first error. A duplicate is an error only if no binding has handled the message or failed.
 async fn redrive_to_unfinished(
     context: &Context,
     bindings: &[&Binding],
     message: &Arc<Message>,
     key: MessageKey,
-) -> Result<Finished, RedriveError> {
+) -> Result<(), RedriveError> {
     let states = &context.subscription.routing.states;
     let saved = match states {
         Some(states) => states.load(&key).await.or(Err(STORE_FAILED))?,
@@ -142,7 +133,7 @@ async fn redrive_to_unfinished(
         }
 
         let result = redrive_to(context, binding, message).await;
-        if let (Ok(Finished::Handled), Some(states)) = (&result, states) {
+        if let (Ok(()), Some(states)) = (&result, states) {
             states.save(&key, name, BindingState::Done).await.or(Err(STORE_FAILED))?;
         }
         results.push(result.map_err(|error| match error {
@@ -153,15 +144,18 @@ async fn redrive_to_unfinished(
         }));
     }
 
-    let finished = results.into_iter().collect::<Result<Vec<_>, _>>()?;
-    if finished.contains(&Finished::Duplicate) && !finished.contains(&Finished::Handled) {
+    let (duplicates, others): (Vec<_>, Vec<_>) =
+        results.into_iter().partition(|result| matches!(result, Err(RedriveError::Duplicate)));
+    if !duplicates.is_empty() && others.is_empty() {
         // The dead letter stays, so its states must stay too.
-        return Ok(Finished::Duplicate);
+        return Err(RedriveError::Duplicate);
     }
+    others.into_iter().collect::<Result<(), _>>()?;
+
     if let Some(states) = states {
         states.forget(key);
     }
-    Ok(Finished::Handled)
+    Ok(())
 }
 
 /// Calls one handler once, with the subscription's limits, order and deduplication.
@@ -169,7 +163,7 @@ async fn redrive_to(
     context: &Context,
     binding: &Binding,
     message: &Arc<Message>,
-) -> Result<Finished, RedriveError> {
+) -> Result<(), RedriveError> {
     let deadline = binding.settings().deadline;
     let lease = LeaseBudget { deadline, ..context.subscription.settings.lease };
     let time_limit = lease.length().max(MIN_TIME_LIMIT) + context.limits.max_rate_wait();
@@ -188,7 +182,8 @@ async fn redrive_to(
     let has_committed = attempt.record.has_committed;
     match result {
         Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {
-            let detail = format!("{COMMITTED_MARKER}a destination didn't confirm them in time");
+            let detail =
+                format!("{COMMITTED_ERROR_PREFIX}a destination didn't confirm them in time");
             Err(RedriveError::Handler(RejectionCause::Fault(FaultKind::Host, detail).to_string()))
         }
         Err(_) => Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }),
@@ -235,7 +230,7 @@ async fn wait_for_turn(
         context.hold().wait_until_over().await;
         binding.limits().acquire(&mut slot).await;
         match context.enter_lane(message) {
-            Some(place) if !place.has_turn() => slot.lend(), // the message ahead may need it
+            Some(place) if !place.has_turn() => slot.free_shared(), // the message ahead may need it
             place => return (place, slot),
         }
         sleep(LANE_INTERVAL).await;
@@ -246,7 +241,7 @@ async fn handle(
     context: &Context,
     binding: &Binding,
     attempt: &mut Attempt<'_>,
-) -> Result<Finished, RedriveError> {
+) -> Result<(), RedriveError> {
     let message = attempt.record.incoming.message;
     let _in_progress = context.progress.begin(message, context.now());
 
@@ -254,7 +249,7 @@ async fn handle(
         Ok(decision) => decision,
         Err(Recalled) if attempt.record.is_call_unfinished => {
             log::call_aborted(context.name(), message, context.signals.abort.is_cancelled());
-            context.recorder.released_without_call();
+            context.recorder.released_without_outcome();
             Decision::RELEASE_NOW
         }
         // The call has ended, but its mark isn't written.
@@ -264,10 +259,12 @@ async fn handle(
     binding.recorder().attempt_ended(&mut attempt.record, &decision, None);
 
     match decision {
-        Decision::Ack if attempt.record.is_duplicate_of_other => Ok(Finished::Duplicate),
+        Decision::Ack if attempt.record.mark_may_be_of_other_message => {
+            Err(RedriveError::Duplicate)
+        }
         Decision::Ack => {
             binding.recorder().confirmed(&decision);
-            Ok(Finished::Handled)
+            Ok(())
         }
         // Only an acknowledgement is a success (D-4).
         _ => Err(describe_failure(&attempt.record, &decision)),

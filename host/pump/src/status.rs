@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
 
 use crate::binding::Binding;
@@ -28,7 +27,6 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         _ => context.unmatched.name.to_string(),
     };
 
-    let Counts { handled, deferred, failed, rejected } = context.carryover.totals();
     let errors = bindings.iter().filter_map(|binding| binding.activity.last_error.as_ref());
     let last_error = errors.max_by_key(|error| error.at).cloned();
 
@@ -39,7 +37,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         in_flight: context.progress.in_flight(),
         oldest_in_progress: context.progress.oldest(context.now()),
         handler,
-        activity: Activity { handled, deferred, failed, rejected, last_error },
+        activity: Activity { counts: context.carryover.totals(), last_error },
         bindings,
         unmatched: context.unmatched.activity.counts().total(),
     }

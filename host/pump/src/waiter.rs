@@ -1,8 +1,8 @@
-//! How a message waits. Each wait answers two questions:
+//! How a message waits for a limit, the store or its call. Each such wait answers two questions:
 //!
-//! - Does the message need its [`Slot`] meanwhile? If not, other subscriptions can use it.
-//! - What ends the wait early? When the pump pauses, stops or loses the lease, it *recalls* the
-//!   message: the wait fails, and the pump releases the message.
+//! - Does the message need its whole [`Slot`] meanwhile? If not, it frees the shared part.
+//! - What ends the wait early? A lost lease always does, and [`Until`] says whether a pause or a
+//!   shutdown does too. The message is then *recalled*: the wait fails, and the pump releases it.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::limits::Slot;
 use crate::record::log;
 use crate::signals::Signals;
 
-/// The store usually answers within this time. Lending a slot for less would cost more than it
-/// gains, because the message must then queue for it again.
-const LEND_AFTER: Duration = Duration::from_millis(50);
-/// The extra time after a recall for work that would otherwise have to be repeated.
+/// The store usually answers within this time. Freeing shared permits for a shorter wait would cost
+/// more than it gains, because the message must then queue for them again.
+const FREE_SHARED_AFTER: Duration = Duration::from_millis(50);
+/// After a recall, work such as a commit gets this long to finish, so that it needn't be repeated.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
 
 /// The pump wants the message back, to release it.
@@ -28,11 +28,11 @@ pub(crate) struct Recalled;
 /// Which of the pump's [`Signals`] ends a wait. A lost lease ends all waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// Used while waiting for limits and an instance. A redrive ignores the pause.
+    /// The wait ends on a drain, or on a pause that has lasted two seconds. Redrives ignore pauses.
     PauseOrDrain,
-    /// For other waits that needn't finish before a shutdown.
+    /// The wait ends on a drain, but not on a pause.
     Drain,
-    /// For a call, and the work that completes it.
+    /// The wait ends only on an abort. This is for a call, and the work that completes it.
     Abort,
 }
 
@@ -43,9 +43,9 @@ pub(crate) struct Recall<'a> {
     signals: &'a Signals,
     /// `None` for a redriven message, whose lease belongs to its dead-letter job.
     leased: Option<&'a LeasedDelivery>,
-    /// How long the message's call may take. If the lease can't be extended, waits before the call
-    /// must leave this much of the lease.
-    deadline: Duration,
+    /// The time limit of the message's call. If the lease can't be extended, no call starts unless
+    /// this much of the lease is left.
+    call_deadline: Duration,
 }
 
 impl<'a> Recall<'a> {
@@ -54,7 +54,7 @@ impl<'a> Recall<'a> {
         signals: &'a Signals,
         leased: Option<&'a LeasedDelivery>,
     ) -> Self {
-        Self { subscription, signals, leased, deadline: Duration::ZERO }
+        Self { subscription, signals, leased, call_deadline: Duration::ZERO }
     }
 
     /// Runs a future, unless the message is recalled first.
@@ -66,7 +66,7 @@ impl<'a> Recall<'a> {
         until: Until,
         future: F,
     ) -> Result<F::Output, Recalled> {
-        let work_ahead = if until == Until::Abort { Duration::ZERO } else { self.deadline };
+        let work_ahead = if until == Until::Abort { Duration::ZERO } else { self.call_deadline };
         let mut future = pin!(future);
 
         loop {
@@ -91,7 +91,7 @@ impl<'a> Recall<'a> {
 
     async fn check_lease(&self, work_ahead: Duration) -> Result<(), Recalled> {
         let Some(leased) = self.leased else { return Ok(()) };
-        if leased.covers(work_ahead).await {
+        if leased.confirm_time_for(work_ahead).await {
             return Ok(());
         }
 
@@ -128,8 +128,8 @@ pub(crate) struct Waiter<'a> {
 
 impl Waiter<'_> {
     /// The waiter for an attempt by a handler with this deadline.
-    pub(crate) fn with_deadline(&mut self, deadline: Duration) -> Waiter<'_> {
-        Waiter { recall: Recall { deadline, ..self.recall }, slot: self.slot }
+    pub(crate) fn with_deadline(&mut self, call_deadline: Duration) -> Waiter<'_> {
+        Waiter { recall: Recall { call_deadline, ..self.recall }, slot: self.slot }
     }
 
     /// Waits for work that needs the message's slot, such as its call.
@@ -141,7 +141,7 @@ impl Waiter<'_> {
     }
 
     /// Like [`Self::work`], but the work gets [`GRACE`] to finish after a recall.
-    pub(crate) async fn finish<F: Future>(&self, work: F) -> Result<F::Output, Recalled> {
+    pub(crate) async fn work_with_grace<F: Future>(&self, work: F) -> Result<F::Output, Recalled> {
         let mut work = pin!(work);
         match self.work(&mut work).await {
             Ok(output) => Ok(output),
@@ -149,7 +149,8 @@ impl Waiter<'_> {
         }
     }
 
-    /// Waits for something else, such as a delay or another message, and lends the slot.
+    /// Waits for something else, such as a delay or another message. Frees the slot's shared
+    /// permits.
     pub(crate) async fn idle<F: Future>(
         &mut self,
         until: Until,
@@ -160,17 +161,17 @@ impl Waiter<'_> {
             return Ok(output);
         }
 
-        self.slot.lend();
+        self.slot.free_shared();
         self.recall.run(until, future).await
     }
 
-    /// Waits for a request to the store before a call. Becomes [`Self::idle`] if that takes long.
+    /// Waits for a request to the store. Becomes [`Self::idle`] if that takes long.
     pub(crate) async fn idle_if_slow<F: Future>(
         &mut self,
         request: F,
     ) -> Result<F::Output, Recalled> {
         let mut request = pin!(request);
-        match timeout(LEND_AFTER, &mut request).await {
+        match timeout(FREE_SHARED_AFTER, &mut request).await {
             Ok(output) => Ok(output),
             Err(_) => self.idle(Until::Drain, request).await,
         }

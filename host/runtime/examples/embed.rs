@@ -49,7 +49,7 @@ async fn run_host(worker: Option<WorkerProgram>) -> Result<(), Box<dyn std::erro
 }
 
 async fn wait_until_handled(host: &Host) {
-    while host.subscriptions().list().iter().all(|status| status.activity.handled == 0) {
+    while host.subscriptions().list().iter().all(|status| status.activity.counts.handled == 0) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

@@ -306,7 +306,7 @@ pub(crate) async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Resu
     let max = if capabilities.ordering == Order::Key { 1 } else { capabilities.receive_batch };
     let received = source.receive(request(max, wait)).await?;
     for delivery in &received {
-        settle(source, delivery, Action::Ack).await?;
+        settle(source, delivery, Action::Remove).await?;
     }
     Ok(received)
 }

@@ -102,7 +102,7 @@ impl RecordingSource {
             Action::Release(after) if settlement.tag == tag && settlement.failed.is_none() => {
                 Some(after)
             }
-            Action::Release(_) | Action::Ack => None,
+            Action::Release(_) | Action::Remove => None,
         };
         self.records.lock().settled.iter().filter_map(delay_of).collect()
     }
@@ -147,7 +147,7 @@ impl RecordingSource {
         let mut answers: Vec<Option<Result<(), SettleError>>> = Vec::new();
         let mut forwarded = Vec::new();
         for mut settlement in batch.clone() {
-            if settlement.action == Action::Ack && decrement(&self.faults.release_acks) {
+            if settlement.action == Action::Remove && decrement(&self.faults.release_acks) {
                 settlement.action = Action::Release(Duration::ZERO);
             }
             let answer = self.simulated_result(&settlement);
@@ -173,7 +173,7 @@ impl RecordingSource {
             return Some(Ok(()));
         }
         let fails = match settlement.action {
-            Action::Ack => decrement(&self.faults.fail_acks),
+            Action::Remove => decrement(&self.faults.fail_acks),
             Action::Release(_) => decrement(&self.faults.fail_releases),
         };
         fails.then(|| {

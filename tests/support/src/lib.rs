@@ -36,7 +36,7 @@ pub async fn settle(
 
 /// Acknowledges a delivery, and expects that to succeed.
 pub async fn ack(source: &dyn Source, delivery: &Delivery) {
-    settle(source, delivery, Action::Ack).await.expect("an acknowledgement");
+    settle(source, delivery, Action::Remove).await.expect("an acknowledgement");
 }
 
 /// Releases a delivery, and expects that to succeed.

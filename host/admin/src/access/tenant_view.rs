@@ -13,8 +13,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
-    tenant_of_job,
+    DeadLetter, DeadLetters, Filter, JobRequest, JobStatus, Owner, Page, Summary, tenant_of_job,
 };
 
 use crate::hosts::{Hosts, Reports};
@@ -152,26 +151,26 @@ impl DeadLetters for TenantView {
         self.all.dead_letters.owner(&self.tenant)
     }
 
-    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
+    fn summary(&self, filter: Filter) -> StoreResult<'_, Summary> {
         self.all.dead_letters.summary(self.restrict(filter))
     }
 
-    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page> {
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> StoreResult<'_, Page> {
         self.all.dead_letters.list(self.restrict(filter), after, limit)
     }
 
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
         Box::pin(async {
             let letter = self.all.dead_letters.get(id).await?;
             Ok(letter.filter(|letter| self.owner(&self.tenant).owns(&letter.entry)))
         })
     }
 
-    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
+    fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>> {
         self.all.dead_letters.start(JobRequest { filter: self.restrict(request.filter), ..request })
     }
 
-    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+    fn running_jobs(&self) -> StoreResult<'_, Vec<JobStatus>> {
         Box::pin(async {
             let mut jobs = self.all.dead_letters.running_jobs().await?;
             jobs.retain(|job| self.has_job(&job.id));
@@ -184,14 +183,14 @@ impl DeadLetters for TenantView {
         job: &'a str,
         skip: usize,
         wait: Duration,
-    ) -> IndexResult<'a, Option<JobStatus>> {
+    ) -> StoreResult<'a, Option<JobStatus>> {
         if !self.has_job(job) {
             return Box::pin(async { Ok(None) });
         }
         self.all.dead_letters.wait(job, skip, wait)
     }
 
-    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool> {
+    fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool> {
         if !self.has_job(job) {
             return Box::pin(async { Ok(false) });
         }

@@ -6,7 +6,8 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
-use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter, IndexResult, Page, Summary};
+use pumphouse_contract::store::StoreResult;
+use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter, Page, Summary};
 use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -136,7 +137,7 @@ pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> A
 }
 
 /// Fails before the connection is closed, so that the client learns why.
-async fn in_time<T>(request: IndexResult<'_, T>) -> ApiResult<T> {
+async fn in_time<T>(request: StoreResult<'_, T>) -> ApiResult<T> {
     let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
     let Ok(result) = timeout(limit, request).await else {
         let error = "the store didn't answer in time; it may be busy, locked or away";

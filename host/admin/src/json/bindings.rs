@@ -1,6 +1,7 @@
 //! The counts of each handler of a subscription.
 
-use pumphouse_contract::ports::{Activity, BindingStatus};
+use pumphouse_contract::outcome::Counts;
+use pumphouse_contract::ports::BindingStatus;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -18,7 +19,7 @@ pub struct BindingCounts {
 
 impl From<&BindingStatus> for BindingCounts {
     fn from(BindingStatus { handler, activity }: &BindingStatus) -> Self {
-        let Activity { handled, deferred, failed, rejected, .. } = *activity;
+        let Counts { handled, deferred, failed, rejected } = activity.counts;
         Self { handler: handler.clone(), handled, deferred, failed, rejected }
     }
 }

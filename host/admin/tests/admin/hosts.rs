@@ -8,6 +8,7 @@ use std::time::Duration;
 use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{
     Activity, BindingStatus, BoxFuture, Condition, SubscriptionStatus,
 };
@@ -51,7 +52,8 @@ impl FakeHosts {
 }
 
 fn fake_host(problem: Option<String>) -> FakeHost {
-    let activity = Activity { handled: 10, ..Activity::default() };
+    let activity =
+        Activity { counts: Counts { handled: 10, ..Counts::default() }, last_error: None };
     let orders = SubscriptionStatus {
         name: "orders".into(),
         condition: Condition::Running,
@@ -128,8 +130,10 @@ async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
 async fn each_handlers_counts_add_up_while_hosts_have_different_handlers() {
     let host = fake_host(None);
     for orders in &mut *host.subscriptions.lock().unwrap() {
-        let activity =
-            Activity { handled: 1, deferred: 2, failed: 3, rejected: 4, last_error: None };
+        let activity = Activity {
+            counts: Counts { handled: 1, deferred: 2, failed: 3, rejected: 4 },
+            last_error: None,
+        };
         orders.bindings.insert(0, BindingStatus { handler: "t0000/c".into(), activity });
         orders.handler = "t0000/*".into();
         orders.unmatched = 5;

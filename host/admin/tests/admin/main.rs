@@ -30,7 +30,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Outgoing, Usage};
 use pumphouse_store::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    DeadLetter, DeadLetters, Filter, JobRequest, JobStatus, Owner, Page, Summary,
 };
 use pumphouse_store::logs::{Logs, StoredLine};
 use pumphouse_store::tokens::{Token, Tokens};
@@ -124,31 +124,31 @@ impl DeadLetters for FakeHost {
         Owner { tenant: tenant.to_owned(), destinations: Vec::new() }
     }
 
-    fn summary(&self, _: Filter) -> IndexResult<'_, Summary> {
+    fn summary(&self, _: Filter) -> StoreResult<'_, Summary> {
         Box::pin(pending())
     }
 
-    fn list(&self, _: Filter, _: Option<String>, _: usize) -> IndexResult<'_, Page> {
+    fn list(&self, _: Filter, _: Option<String>, _: usize) -> StoreResult<'_, Page> {
         Box::pin(pending())
     }
 
-    fn get(&self, _: String) -> IndexResult<'_, Option<DeadLetter>> {
+    fn get(&self, _: String) -> StoreResult<'_, Option<DeadLetter>> {
         Box::pin(pending())
     }
 
-    fn start(&self, _: JobRequest) -> IndexResult<'_, Option<String>> {
+    fn start(&self, _: JobRequest) -> StoreResult<'_, Option<String>> {
         Box::pin(async { Ok(None) })
     }
 
-    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>> {
+    fn running_jobs(&self) -> StoreResult<'_, Vec<JobStatus>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    fn wait<'a>(&'a self, _: &'a str, _: usize, _: Duration) -> IndexResult<'a, Option<JobStatus>> {
+    fn wait<'a>(&'a self, _: &'a str, _: usize, _: Duration) -> StoreResult<'a, Option<JobStatus>> {
         Box::pin(pending())
     }
 
-    fn cancel<'a>(&'a self, _: &'a str) -> IndexResult<'a, bool> {
+    fn cancel<'a>(&'a self, _: &'a str) -> StoreResult<'a, bool> {
         Box::pin(async { Ok(false) })
     }
 }

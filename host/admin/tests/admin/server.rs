@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pumphouse_admin::{CONNECTION_TIMEOUT, Readiness, SHUTDOWN_TIMEOUT};
 use pumphouse_contract::activity::{Activity, RecentError};
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_contract::{FaultKind, Timestamp};
 use pumphouse_store::tokens::{self, Role, Token};
@@ -34,8 +35,10 @@ async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
 fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> SubscriptionStatus {
     let error =
         RecentError { kind: FaultKind::Trap, detail: "boom".into(), times: 3, at: Timestamp(0) };
-    let activity =
-        Activity { handled: 7, deferred: 6, failed: 5, rejected: 4, last_error: Some(error) };
+    let activity = Activity {
+        counts: Counts { handled: 7, deferred: 6, failed: 5, rejected: 4 },
+        last_error: Some(error),
+    };
     SubscriptionStatus {
         name: name.into(),
         condition,

@@ -24,7 +24,7 @@
 //! let delivery = source.receive(request).await?.remove(0);
 //! assert_eq!(delivery.message.body, "hello");
 //!
-//! source.settle(vec![Settlement { receipt: delivery.receipt, action: Action::Ack }]).await;
+//! source.settle(vec![Settlement { receipt: delivery.receipt, action: Action::Remove }]).await;
 //! # Ok(())
 //! # }
 //! # struct Stopped;

@@ -474,7 +474,7 @@ async fn on_a_failing_disk(directory: &Path) {
     ));
     let received = queue.source.receive(ReceiveRequest { max: 1, wait: NOW, lease: LONG }).await;
     assert!(matches!(received, Err(ReceiveError::Unavailable(..))));
-    assert_eq!(queue.settle(&again, Action::Ack).await, Err(SettleFailure::Refused));
+    assert_eq!(queue.settle(&again, Action::Remove).await, Err(SettleFailure::Refused));
     assert!(queue.broker.create("other").await.is_err());
     queue.broker.close().await;
 }

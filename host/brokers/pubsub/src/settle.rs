@@ -53,7 +53,7 @@ impl Settler {
         let (mut acks, mut releases) = (Vec::new(), BTreeMap::<u64, Vec<&Receipt>>::new());
         for Settlement { receipt, action } in &batch {
             match *action {
-                Action::Ack => acks.push(receipt),
+                Action::Remove => acks.push(receipt),
                 Action::Release(delay) => {
                     releases.entry(delay_seconds(delay)).or_default().push(receipt)
                 }
@@ -177,7 +177,7 @@ fn classify_reason(reason: &str) -> SettleFailure {
 /// Applies [`MIN_ORDERED_DELAY`] to a release on an ordered subscription.
 pub(crate) fn with_min_delay(settlement: Settlement) -> Settlement {
     let action = match settlement.action {
-        Action::Ack => Action::Ack,
+        Action::Remove => Action::Remove,
         Action::Release(delay) => Action::Release(delay.max(MIN_ORDERED_DELAY)),
     };
     Settlement { action, ..settlement }

@@ -42,7 +42,7 @@ impl Settler {
         let (mut acks, mut releases, mut failures) = (Vec::new(), Vec::new(), Failures::new());
         for (index, settlement) in batch.iter().enumerate() {
             match (receipt::decode(&settlement.receipt), settlement.action) {
-                (Some((_, handle)), Action::Ack) => acks.push((index, handle)),
+                (Some((_, handle)), Action::Remove) => acks.push((index, handle)),
                 (Some((received, handle)), Action::Release(delay)) => {
                     releases.push((index, handle, visibility_timeout(delay, received, now)));
                 }

@@ -21,8 +21,8 @@ pub struct ReceiveRequest {
 /// What to do with a delivery at its source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// Remove the message.
-    Ack,
+    /// Remove the message, because it is handled or rejected. Most brokers call this an ack.
+    Remove,
     /// Deliver the message again after this delay. Sources round up to what their broker
     /// supports.
     Release(Duration),
@@ -33,7 +33,7 @@ impl Action {
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
-            Self::Ack => "ack",
+            Self::Remove => "ack",
             Self::Release(_) => "release",
         }
     }

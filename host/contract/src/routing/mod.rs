@@ -58,7 +58,7 @@ impl From<Action> for BindingState {
     /// The state of a binding that would settle the message this way if it were the only one.
     fn from(action: Action) -> Self {
         match action {
-            Action::Ack => Self::Done,
+            Action::Remove => Self::Done,
             Action::Release(delay) => Self::DueIn(delay),
         }
     }
@@ -72,7 +72,7 @@ pub fn combine(states: impl IntoIterator<Item = BindingState>) -> Action {
         BindingState::Done => None,
         BindingState::DueIn(delay) => Some(delay),
     });
-    delays.min().map_or(Action::Ack, Action::Release)
+    delays.min().map_or(Action::Remove, Action::Release)
 }
 
 /// Identifies a message of a subscription in all its deliveries.
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_message_returns_for_the_first_binding_that_is_due() {
-        assert_eq!(combine([Done, Done]), Action::Ack);
+        assert_eq!(combine([Done, Done]), Action::Remove);
         assert_eq!(combine([DueIn(S(10)), Done, DueIn(S(1))]), Action::Release(S(1)));
         assert_eq!(combine([Done, DueIn(S(0))]), Action::Release(S(0)));
     }

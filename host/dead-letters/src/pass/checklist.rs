@@ -1,7 +1,7 @@
 //! What a pass has seen, and what it still has to do. There is no I/O and no clock here.
 //!
-//! The pass reports what happens with the `add_` methods and [`Checklist::finish`]. The other
-//! methods say what to do next.
+//! The pass calls the `add_` methods and [`Checklist::finish`] to record events. The other methods
+//! say what to do next.
 //!
 //! A dead letter is *pending* while the pass looks for it or owes it a result. A selected one stops
 //! being pending in one of four ways:
@@ -11,7 +11,7 @@
 //! | delivers it                        | `Batch::ready` | processes it immediately              |
 //! | delivers it, perhaps out of order  | `remaining()`  | sorts it, and processes it at the end |
 //! | blocks it behind a leased message  | `remaining()`  | processes the index's copy at the end |
-//! | doesn't deliver it                 | `missing()`    | reports it as not found               |
+//! | doesn't deliver it                 | `overdue()`    | reports it as not found               |
 
 use std::collections::{HashMap, HashSet};
 
@@ -40,9 +40,9 @@ pub(super) struct Checklist<'a> {
     // The other fields are the evidence for `gap`.
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
-    has_spared_unblocked: bool,
+    has_kept_newly_visible: bool,
     /// Whether a discard has kept dead letters, because the index didn't list them.
-    has_spared_unlisted: bool,
+    has_kept_unindexed: bool,
     /// Whether a waiting dead letter wasn't found.
     has_missing: bool,
     /// The ids of the matching dead letters that earlier jobs didn't find, until they're received.
@@ -111,9 +111,9 @@ impl<'a> Checklist<'a> {
             pending: HashMap::new(),
             next_sequence: 0,
             failures: Failures::default(),
-            has_spared_unblocked: false,
+            has_kept_newly_visible: false,
             reports_depth,
-            has_spared_unlisted: false,
+            has_kept_unindexed: false,
             has_missing: false,
             missing_earlier: HashSet::new(),
             is_index_full: false,
@@ -176,15 +176,17 @@ impl<'a> Checklist<'a> {
             batch.read += 1;
             batch.is_progress |= !self.selection.is_after_start(&entry);
 
+            // Before this call, the pass has added the message to the index, which resets `Missing`
+            // to `Waiting`. So any other state means that only the removal is left.
             if entry.state != EntryState::Waiting && !self.selection.request.dry_run {
                 batch.leftovers.push(entry);
             } else if !self.selects(&entry) {
                 // If the pass was looking for it, finding it was all there was to do.
                 self.pending.remove(&entry.id);
-            } else if self.must_spare_unblocked(&entry) {
-                self.has_spared_unblocked = true;
-            } else if self.must_spare_unlisted(&entry) {
-                self.has_spared_unlisted = true;
+            } else if self.must_keep_newly_visible(&entry) {
+                self.has_kept_newly_visible = true;
+            } else if self.must_keep_unindexed(&entry) {
+                self.has_kept_unindexed = true;
             } else {
                 let is_new = self.add_pending(entry.clone());
                 batch.selected += usize::from(is_new);
@@ -239,8 +241,8 @@ impl<'a> Checklist<'a> {
     }
 
     /// The pending dead letters that the broker hasn't delivered, although nothing blocks them.
-    pub(super) fn missing(&self) -> Vec<Entry> {
-        sorted(self.coverage.missing().into_iter().filter_map(|id| self.pending.get(id)))
+    pub(super) fn overdue(&self) -> Vec<Entry> {
+        sorted(self.coverage.overdue().into_iter().filter_map(|id| self.pending.get(id)))
     }
 
     /// The selected dead letters that have no result yet, in the order of their rejection.
@@ -271,8 +273,8 @@ impl<'a> Checklist<'a> {
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
         let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
-        // If `failed` is leased, this pass has tried it before `entry`, whatever the hosts' clocks
-        // say. Otherwise, only the times of their rejections show the order.
+        // If we still hold `failed`, we have received and tried it first, so it is the earlier one.
+        // Otherwise, compare the times of their rejections, which may come from different clocks.
         let is_earlier =
             self.coverage.has_leased(&failed.id) || failed.rejected_at <= entry.rejected_at;
         is_earlier.then_some(&failed.id)
@@ -290,7 +292,7 @@ impl<'a> Checklist<'a> {
     }
 
     /// Why the pass may not have seen every selected dead letter. Call it after the last receive,
-    /// when the missing ones are finished.
+    /// when the overdue ones are finished.
     pub(super) fn gap(&self, depth: InitialDepth, recount: Option<u64>) -> Option<Gap> {
         let request = self.selection.request;
         if self.is_index_full && request.is_scan() {
@@ -299,11 +301,11 @@ impl<'a> Checklist<'a> {
         if request.filter.ids.is_some() {
             return None; // each id gets a result
         }
-        if self.has_spared_unblocked {
-            return Some(Gap::SparedUnblocked);
+        if self.has_kept_newly_visible {
+            return Some(Gap::KeptNewlyVisible);
         }
-        if self.has_spared_unlisted {
-            return Some(Gap::SparedUnlisted);
+        if self.has_kept_unindexed {
+            return Some(Gap::KeptUnindexed);
         }
 
         match depth {
@@ -360,15 +362,16 @@ impl<'a> Checklist<'a> {
         matches!(request.operation, Operation::Discard) && request.filter.ids.is_none()
     }
 
-    /// A discard must not remove a dead letter that no earlier dry run or export could show.
-    fn must_spare_unblocked(&self, entry: &Entry) -> bool {
+    /// A discard by filter keeps a dead letter that appeared only after an earlier one with its key
+    /// was removed. The operator can't have previewed or exported it.
+    fn must_keep_newly_visible(&self, entry: &Entry) -> bool {
         self.discards_by_filter() && self.coverage.appeared_after_unblocking(entry)
     }
 
-    /// Protects `export && discard`. Every exported dead letter is in the index, so keep one that
-    /// wasn't listed there. If the broker can't count its messages, an export can miss some without
-    /// failing.
-    fn must_spare_unlisted(&self, entry: &Entry) -> bool {
+    /// If the broker can't count its messages, an export can miss some without failing. A dead
+    /// letter that wasn't in the index at the start can't have been exported, so a discard keeps
+    /// it.
+    fn must_keep_unindexed(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()
             && !self.selection.request.dry_run

@@ -100,7 +100,7 @@ fn read_all(pass: &mut Checklist<'_>, text: &str) {
         }
     }
 
-    for entry in pass.missing() {
+    for entry in pass.overdue() {
         pass.finish(&entry, NotFound);
     }
 }
@@ -187,7 +187,7 @@ fn a_dead_letter_that_is_not_delivered_is_missing_unless_a_leased_one_blocks_it(
     ] {
         let actual = with_pass(command, indexed, |pass| {
             receive(pass, received);
-            ids(&pass.missing())
+            ids(&pass.overdue())
         });
 
         assert_eq!(actual, missing, "{command}: {indexed} | {received}");
@@ -204,7 +204,7 @@ fn nothing_is_blocked_by_a_removed_message_or_in_an_unordered_destination() {
                 pass.add_removed(&entry("k1"));
             }
 
-            assert_eq!(ids(&pass.missing()), "k2");
+            assert_eq!(ids(&pass.overdue()), "k2");
         });
     }
 }
@@ -255,8 +255,8 @@ fn a_discard_by_filter_keeps_what_no_dry_run_can_have_shown() {
 #[test]
 fn without_a_count_a_discard_by_filter_keeps_what_no_export_can_have_saved() {
     for (command, indexed, ready, gap) in [
-        ("discard", "1", "1", Some(Gap::SparedUnlisted)),
-        ("discard", "1 2?", "1", Some(Gap::SparedUnlisted)),
+        ("discard", "1", "1", Some(Gap::KeptUnindexed)),
+        ("discard", "1 2?", "1", Some(Gap::KeptUnindexed)),
         ("discard", "1 2", "1 2", None),
         ("discard 1 2", "", "1 2", None),
         ("discard --dry-run", "", "1 2", None),
@@ -337,7 +337,7 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("scan", "", "1 6", counted(2), Some(3), Some(Gap::Leased)),
         ("redrive", "", "1", counted(2), Some(1), Some(Gap::Leased)),
         ("redrive 1", "", "1", counted(2), None, None),
-        ("discard", "", "k1 k2", counted(2), None, Some(Gap::SparedUnblocked)),
+        ("discard", "", "k1 k2", counted(2), None, Some(Gap::KeptNewlyVisible)),
         ("scan", "", "1", Unanswered, None, Some(Gap::NotCounted)),
         ("scan", "", "1", Unsupported, None, None),
         ("scan", "", "k1", Unsupported, None, Some(Gap::Blocked)),

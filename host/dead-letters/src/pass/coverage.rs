@@ -2,7 +2,7 @@
 //!
 //! An ordered destination delivers a message only after the earlier ones with its key are removed.
 //! So a dead letter that the index knows and the broker doesn't deliver is either *blocked* by a
-//! message that the pass has leased, or *missing*.
+//! message that the pass has leased, or *overdue*.
 
 use std::collections::{HashMap, HashSet};
 
@@ -83,7 +83,7 @@ impl Coverage {
 
     /// The ids of the indexed dead letters that the broker hasn't delivered, although nothing keeps
     /// them back.
-    pub(super) fn missing(&self) -> Vec<&String> {
+    pub(super) fn overdue(&self) -> Vec<&String> {
         // For each key, the time of the first leased message. It blocks only the later ones.
         let mut blocked_since = HashMap::new();
         for (_, Position { ordering_key, rejected_at }) in self.blocking() {
@@ -91,15 +91,15 @@ impl Coverage {
             *since = (*since).min(*rejected_at);
         }
 
-        let mut missing = Vec::new();
+        let mut overdue = Vec::new();
         for (id, position) in &self.indexed {
             let since = blocked_since.get(&position.ordering_key);
             let is_blocked = since.is_some_and(|since| position.rejected_at >= *since);
             if !self.received.contains_key(id) && !is_blocked {
-                missing.push(id);
+                overdue.push(id);
             }
         }
-        missing
+        overdue
     }
 
     /// The number of messages that the pass knows to have been in the destination at this time.
@@ -114,7 +114,7 @@ impl Coverage {
     }
 
     fn count_blocked(&self) -> usize {
-        let not_received = self.indexed.keys().filter(|id| !self.received.contains_key(*id));
-        not_received.count() - self.missing().len()
+        let blocked_or_overdue = self.indexed.keys().filter(|id| !self.received.contains_key(*id));
+        blocked_or_overdue.count() - self.overdue().len()
     }
 }

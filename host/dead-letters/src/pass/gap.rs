@@ -25,15 +25,15 @@ pub(super) enum InitialDepth {
 pub(super) enum Gap {
     /// The index had no room for some entries.
     DiskFull,
-    /// A discard has kept some that appeared only after it had removed others.
-    SparedUnblocked,
-    /// A discard has kept some that the index didn't list at the start.
-    SparedUnlisted,
-    /// The index lists some that the broker didn't deliver.
+    /// A discard has kept dead letters that appeared only after it had removed others.
+    KeptNewlyVisible,
+    /// A discard has kept dead letters that the index didn't list at the start.
+    KeptUnindexed,
+    /// The index lists dead letters that the broker didn't deliver.
     Missing,
     /// The broker didn't answer the request for the depth.
     NotCounted,
-    /// Some may wait behind a leased message with the same ordering key.
+    /// Dead letters may wait behind a leased message with the same ordering key.
     Blocked,
     /// The broker counts more than it has delivered, although nothing blocks them.
     Leased,
@@ -43,10 +43,10 @@ impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::DiskFull => "the disk of host.state is too full to list them all",
-            Self::SparedUnblocked => {
+            Self::KeptNewlyVisible => {
                 "some were hidden behind the discarded ones, and were kept; --save discards those too"
             }
-            Self::SparedUnlisted => {
+            Self::KeptUnindexed => {
                 "some were new to this host, and were kept, because an export may lack them; use --save, or repeat the command"
             }
             Self::Missing => {

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The minimum idle time. It ends a pass when new dead letters keep every receive from being empty.
+/// A pass becomes idle after at least this long without progress. New rejections don't count as
+/// progress, so that happens even if no receive is ever empty.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
 /// How long a pass waits for dead letters that the index knows. Some brokers need several seconds
 /// to deliver a released message again.
-const MISSING_TIMEOUT: Duration = Duration::from_secs(15);
+const OVERDUE_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct IdleTimer {
     idle_time: Duration,
@@ -44,9 +45,9 @@ impl IdleTimer {
         now >= self.old_leases_end
     }
 
-    /// How much longer an idle pass waits for missing dead letters.
-    pub(super) fn wait_for_missing(&self, now: Instant) -> Duration {
-        let end = self.last_progress.max(self.old_leases_end) + MISSING_TIMEOUT;
+    /// How much longer an idle pass waits for overdue dead letters.
+    pub(super) fn wait_for_overdue(&self, now: Instant) -> Duration {
+        let end = self.last_progress.max(self.old_leases_end) + OVERDUE_TIMEOUT;
         end.saturating_duration_since(now)
     }
 }
@@ -75,7 +76,7 @@ mod tests {
             timer.reset(start + seconds(progress));
 
             let at = start + seconds(now);
-            let actual = (timer.is_idle(at), timer.wait_for_missing(at).as_secs());
+            let actual = (timer.is_idle(at), timer.wait_for_overdue(at).as_secs());
             assert_eq!(actual, (is_idle, wait), "{max_silence} {old_lease} {progress} {now}");
         }
     }

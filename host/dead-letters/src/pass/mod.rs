@@ -22,9 +22,10 @@
 //! | `Waiting`          | It hasn't been redriven or discarded.      | processes it, if selected      |
 //! | `Resolved`         | A *leftover*: only its removal is missing. | removes it                     |
 //! | `Removed`          | The broker has confirmed the removal.      | removes it again if it arrives |
-//! | `Missing`          | An earlier pass has waited for it in vain. | doesn't wait for it            |
+//! | `Missing`          | An earlier pass didn't find it.            | doesn't wait for it            |
 //!
-//! The index also stores a copy of each message, so a job can redrive one that doesn't arrive:
+//! A redrive uses the index's copy of the message, or a copy in memory if the index is full. So a
+//! job can also redrive a dead letter that the index has, but that doesn't arrive:
 //!
 //! - A *blocked* dead letter waits at the broker, behind a leased one with the same ordering key.
 //! - A job with `--missing` is *index-only*. It processes `Missing` entries, and receives nothing.
@@ -47,7 +48,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::DeadLetterResult;
-use pumphouse_store::dead_letters::{DeadLetter, DeadLetterReport, Entry, EntryState, Stored};
+use pumphouse_store::dead_letters::{
+    DeadLetter, DeadLetterReport, Entry, EntryState, Operation, Stored,
+};
 use tokio::time::{Instant, timeout};
 
 use self::checklist::{Checklist, Received};
@@ -56,7 +59,7 @@ use self::idle::IdleTimer;
 use self::reader::{Reader, RemovalError};
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
-use crate::job::{Job, Resolution, Unresolved};
+use crate::job::{EntryResult, Job, Unresolved};
 use crate::lock::DestinationLock;
 use crate::owner::OwnerCheck;
 use crate::redrive::Redriver;
@@ -66,6 +69,7 @@ use crate::selection::Selection;
 const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 
+const LEFTOVER: &str = "after an earlier redrive or discard";
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
     program has removed or leased it; the index keeps a copy, which --missing selects";
 
@@ -95,7 +99,7 @@ pub(crate) async fn run(
         if let Err(error) = pass.run().await {
             job.progress.add_error(format!("{name}: {error}"));
             for entry in pass.checklist.remaining() {
-                pass.finish(&entry, Resolution::new(DeadLetterResult::Failed, error.to_string()));
+                pass.finish(&entry, EntryResult::new(DeadLetterResult::Failed, error.to_string()));
             }
             return;
         }
@@ -138,9 +142,9 @@ struct Pass<'a> {
 }
 
 /// A dead letter that only needs to be removed.
-struct Resolved {
+struct ReadyToRemove {
     entry: Entry,
-    resolution: Resolution,
+    resolution: EntryResult,
 }
 
 impl<'a> Pass<'a> {
@@ -189,8 +193,8 @@ impl<'a> Pass<'a> {
 
         let result = self.read_all(&mut reader, &mut timer, depth).await;
 
-        // Clear the flag only if the old leases have expired, or if this pass has waited for every
-        // dead letter in the index.
+        // Clear the flag if this pass has succeeded and released its messages, and no old lease can
+        // be left. A pass without a filter has already waited for whatever an old lease hid.
         let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
         let are_own_leases_over = reader.release_all().await;
@@ -238,7 +242,7 @@ impl<'a> Pass<'a> {
         }
         self.job.progress.set_waiting_for(None);
 
-        self.finish_missing().await?;
+        self.finish_overdue().await?;
         self.report_gap(depth).await;
         // These are blocked, or could only be sorted after all had arrived.
         self.process(Some(reader), &self.checklist.remaining()).await
@@ -249,6 +253,10 @@ impl<'a> Pass<'a> {
         let source = timeout(BROKER_TIMEOUT, self.context.catalog.open_reader(name)).await;
         let source = source.map_err(|_| "its broker did not answer in time")??;
         Ok(Reader::new(self.context, name, source))
+    }
+
+    fn is_discard(&self) -> bool {
+        matches!(self.job.request.operation, Operation::Discard)
     }
 
     fn must_stop(&self) -> bool {
@@ -314,7 +322,7 @@ impl<'a> Pass<'a> {
         Ok(received)
     }
 
-    /// Whether to stop receiving. Shows the operator how long the pass will wait for missing dead
+    /// Whether to stop receiving. Shows the operator how long the pass will wait for overdue dead
     /// letters.
     fn has_waited_enough(&self, timer: &IdleTimer) -> bool {
         let now = Instant::now();
@@ -322,26 +330,26 @@ impl<'a> Pass<'a> {
             return false;
         }
 
-        let (missing, wait) = (self.checklist.missing().len(), timer.wait_for_missing(now));
+        let (overdue, wait) = (self.checklist.overdue().len(), timer.wait_for_overdue(now));
         self.job.progress.set_waiting_for(Some(format!(
-            "{missing} dead letters that may still be leased, for up to {} s",
+            "{overdue} dead letters that may still be leased, for up to {} s",
             wait.as_secs()
         )));
-        missing == 0 || wait.is_zero()
+        overdue == 0 || wait.is_zero()
     }
 
-    /// Gives up on the missing dead letters. If one is resolved, an earlier job must have removed
+    /// Gives up on the overdue dead letters. If one is resolved, an earlier job must have removed
     /// it without recording that.
-    async fn finish_missing(&mut self) -> JobResult {
+    async fn finish_overdue(&mut self) -> JobResult {
         let (mut not_found, mut removed) = (Vec::new(), Vec::new());
-        for entry in self.checklist.missing() {
+        for entry in self.checklist.overdue() {
             if entry.state == EntryState::Waiting {
-                self.finish(&entry, Resolution::new(DeadLetterResult::NotFound, NOT_FOUND));
+                self.finish(&entry, EntryResult::new(DeadLetterResult::NotFound, NOT_FOUND));
                 not_found.push(entry.id);
             } else {
                 self.finish(
                     &entry,
-                    Resolution::new(DeadLetterResult::Removed, "by an earlier job"),
+                    EntryResult::new(DeadLetterResult::Removed, "by an earlier job"),
                 );
                 removed.push(entry.id);
             }
@@ -351,7 +359,8 @@ impl<'a> Pass<'a> {
         self.set_state(removed, EntryState::Removed).await
     }
 
-    /// Fails the job if the destination may have dead letters that the pass has overlooked.
+    /// Adds an error to the job's result if the destination may have dead letters that the pass has
+    /// overlooked. The pass continues.
     async fn report_gap(&self, depth: InitialDepth) {
         let recount =
             if self.checklist.needs_recount(depth) { self.read_depth().await } else { None };
@@ -389,7 +398,9 @@ impl<'a> Pass<'a> {
             for (entry, attempt) in round.iter().zip(attempts) {
                 match attempt {
                     Ok(plan) if self.job.request.dry_run => self.finish(entry, plan),
-                    Ok(resolution) => resolved.push(Resolved { entry: entry.clone(), resolution }),
+                    Ok(resolution) => {
+                        resolved.push(ReadyToRemove { entry: entry.clone(), resolution })
+                    }
                     Err(why) => self.finish(entry, why.into()),
                 }
             }
@@ -403,7 +414,7 @@ impl<'a> Pass<'a> {
         &self,
         reader: Option<&Reader<'_>>,
         entry: &Entry,
-    ) -> Result<Resolution, Unresolved> {
+    ) -> Result<EntryResult, Unresolved> {
         if let Some(first) = self.checklist.failed_predecessor(entry) {
             let why = format!("{first} has the same ordering key and must succeed first");
             return Err(Unresolved::Failed(why));
@@ -412,10 +423,12 @@ impl<'a> Pass<'a> {
         self.job.wait_for_rate().await;
         // Another host may have received it meanwhile.
         if reader.is_some_and(|reader| reader.has_lost(&entry.id)) {
-            return Err(Unresolved::failed("its lease ended before its turn; repeat the command"));
+            return Err(Unresolved::failed(
+                "its lease ended before the job reached it; repeat the command",
+            ));
         }
         // A discard must not hit another tenant's dead letter. A redrive has its own check.
-        if self.redriver.is_none() && entry.state != EntryState::Resolved {
+        if self.is_discard() && entry.state != EntryState::Resolved {
             let filter = &self.job.request.filter;
             self.owners.check_selection(filter, entry).await.map_err(Unresolved::failed)?;
         }
@@ -432,7 +445,7 @@ impl<'a> Pass<'a> {
             }
         };
 
-        if !self.job.request.dry_run && !self.discards_copies() {
+        if !self.job.request.dry_run && !self.is_discard_of_missing() {
             // The message is handled, so a failure here must not prevent its removal. `remove`
             // writes the state again.
             let _ = self.set_state(vec![entry.id.clone()], EntryState::Resolved).await;
@@ -440,16 +453,16 @@ impl<'a> Pass<'a> {
         Ok(resolution)
     }
 
-    /// Whether the job discards only the index's copies. The index must then forget them, and not
-    /// list them as resolved. Otherwise, if the broker delivers one after all, the next job would
-    /// remove it as a leftover, although the operator has only asked to discard the copy.
-    fn discards_copies(&self) -> bool {
-        self.checklist.is_index_only() && self.redriver.is_none()
+    /// Whether the job is `discard --missing`, which only deletes entries of the index. It must not
+    /// mark them `Resolved`. If the broker delivered such a message after all, the next job would
+    /// remove it as a leftover, although the operator has only asked to delete its entry.
+    fn is_discard_of_missing(&self) -> bool {
+        self.checklist.is_index_only() && self.is_discard()
     }
 
     /// The result of a dead letter that is removed without a redrive. The operator sees the detail
     /// after the result, as in "discarded from the index".
-    fn describe_removal(&self, entry: &Entry) -> Resolution {
+    fn describe_removal(&self, entry: &Entry) -> EntryResult {
         let place = match entry.state {
             EntryState::Missing => "the index",
             _ => &self.destination.name,
@@ -457,14 +470,13 @@ impl<'a> Pass<'a> {
 
         match entry.state {
             _ if self.job.request.dry_run => {
-                Resolution::new(DeadLetterResult::Planned, format!("to remove it from {place}"))
+                EntryResult::new(DeadLetterResult::Planned, format!("to remove it from {place}"))
             }
             EntryState::Waiting | EntryState::Missing => {
-                Resolution::new(DeadLetterResult::Discarded, format!("from {place}"))
+                EntryResult::new(DeadLetterResult::Discarded, format!("from {place}"))
             }
-            // A leftover: an earlier job took it off the list of waiting dead letters.
             EntryState::Resolved | EntryState::Removed => {
-                Resolution::new(DeadLetterResult::Removed, "from the list earlier")
+                EntryResult::new(DeadLetterResult::Removed, LEFTOVER)
             }
         }
     }
@@ -478,9 +490,9 @@ impl<'a> Pass<'a> {
             return Ok(());
         }
 
-        let resolved = entries.into_iter().map(|entry| {
-            let detail = "after an earlier redrive or discard";
-            Resolved { entry, resolution: Resolution::new(DeadLetterResult::Removed, detail) }
+        let resolved = entries.into_iter().map(|entry| ReadyToRemove {
+            entry,
+            resolution: EntryResult::new(DeadLetterResult::Removed, LEFTOVER),
         });
         self.remove(Some(reader), resolved.collect()).await
     }
@@ -489,10 +501,10 @@ impl<'a> Pass<'a> {
     async fn remove(
         &mut self,
         reader: Option<&mut Reader<'_>>,
-        resolved: Vec<Resolved>,
+        resolved: Vec<ReadyToRemove>,
     ) -> JobResult {
         if let Err(error) = self.lock.confirm().await {
-            for Resolved { entry, resolution } in resolved {
+            for ReadyToRemove { entry, resolution } in resolved {
                 self.finish(&entry, not_removed(&resolution, &RemovalError::NotAttempted));
             }
             return Err(error);
@@ -505,7 +517,7 @@ impl<'a> Pass<'a> {
         };
 
         let (mut leftovers, mut removed) = (Vec::new(), Vec::new());
-        for Resolved { entry, resolution } in resolved {
+        for ReadyToRemove { entry, resolution } in resolved {
             if let Some(error) = errors.get(&entry.id) {
                 self.finish(&entry, not_removed(&resolution, error));
                 leftovers.push(entry.id);
@@ -516,7 +528,7 @@ impl<'a> Pass<'a> {
             }
         }
 
-        if self.discards_copies() {
+        if self.is_discard_of_missing() {
             return Ok(self.context.index.forget(self.lock.key_lock(), removed).await?);
         }
         self.set_state(leftovers, EntryState::Resolved).await?;
@@ -531,7 +543,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Ends the work on a dead letter. Reports its result if the job selects it.
-    fn finish(&mut self, entry: &Entry, Resolution { result, detail }: Resolution) {
+    fn finish(&mut self, entry: &Entry, EntryResult { result, detail }: EntryResult) {
         self.context.overflow.lock().remove(&entry.id);
         let is_selected = self.checklist.finish(entry, result);
         if !is_selected {
@@ -551,8 +563,8 @@ impl<'a> Pass<'a> {
 }
 
 /// The result of a dead letter that was redriven or discarded, but whose removal failed.
-fn not_removed(Resolution { result, detail }: &Resolution, error: &RemovalError) -> Resolution {
+fn not_removed(EntryResult { result, detail }: &EntryResult, error: &RemovalError) -> EntryResult {
     let result = result.label();
     let detail = format!("{result} {detail}, but {error}; don't redrive it, discard it later");
-    Resolution::new(DeadLetterResult::NotRemoved, detail)
+    EntryResult::new(DeadLetterResult::NotRemoved, detail)
 }

@@ -143,10 +143,9 @@ impl<'a> Reader<'a> {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
         }
 
-        // A delivery has a `position` only if senders choose message ids, as on RocketMQ. Other
-        // senders can then reuse an id, so identify their messages by all fields. A host's messages
-        // have unique ids. We recognize them by their rejection metadata or, if there was no room
-        // for that, by their entry in the index.
+        // On RocketMQ, which alone sets `position`, two messages may share an id. So derive an id
+        // from all fields there. Pumphouse's own messages don't need that: they have rejection
+        // metadata, or are already in the index.
         let senders_choose_ids = delivery.position.is_some();
         let may_share_id = senders_choose_ids && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {
@@ -155,7 +154,7 @@ impl<'a> Reader<'a> {
         letter
     }
 
-    /// If the index fails, the pass ends at its next step.
+    /// Returns false if the index fails. The pass then ends at its next write to the index.
     async fn is_indexed(&self, id: &str) -> bool {
         let stored = self.context.index.stored(vec![id.to_owned()]).await;
         stored.is_ok_and(|stored| stored != [Stored::Nothing])
@@ -182,7 +181,7 @@ impl<'a> Reader<'a> {
             }
         }
 
-        let results = self.leases.settle_all(&deliveries, Action::Ack).await;
+        let results = self.leases.settle_all(&deliveries, Action::Remove).await;
         for (id, result) in removable_ids.into_iter().zip(results) {
             if let Err(unsettled) = result {
                 errors.insert(id, unsettled.into());

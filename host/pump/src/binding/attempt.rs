@@ -11,8 +11,7 @@ use crate::lanes::Place;
 use crate::record::attempt::AttemptRecord;
 use crate::waiter::Waiter;
 
-/// What the steps of an attempt share. Keep it until the message is settled, because its lock
-/// makes duplicates wait.
+/// What the steps of an attempt share. Dropping it frees the locks that it still has.
 pub(crate) struct Attempt<'a> {
     pub(super) incoming: &'a Incoming<'a>,
     pub(crate) waiter: Waiter<'a>,
@@ -21,7 +20,7 @@ pub(crate) struct Attempt<'a> {
     /// Makes duplicates wait on all hosts, if the marks are in the store.
     pub(super) key_lock: Option<KeyLock>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
-    pub(super) key_turn: Option<Place>,
+    pub(super) place_among_duplicates: Option<Place>,
     /// Locks the crash guard's counter during the call, until the counter is reset.
     pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
@@ -31,7 +30,7 @@ pub(crate) struct Attempt<'a> {
     pub(super) conflicts: u8,
     /// How many of its transactions an outage has cut off.
     pub(super) outages: u8,
-    /// Describes the last of those outages. The status shows the text until it is dropped.
+    /// Describes the last of those outages. The status shows the text while this `Arc` is alive.
     pub(super) transaction_problem: Option<Arc<String>>,
 }
 
@@ -42,7 +41,7 @@ impl<'a> Attempt<'a> {
             waiter,
             record: AttemptRecord::new(incoming),
             key_lock: None,
-            key_turn: None,
+            place_among_duplicates: None,
             counter_lock: None,
             suspect_lock: None,
             conflicts: 0,
@@ -51,9 +50,9 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Lets the next duplicate begin its transaction, and clears this attempt's problem in the
-    /// status.
-    pub(super) fn end_key_turn(&mut self) {
-        (self.key_turn, self.transaction_problem) = (None, None);
+    /// Lets the next duplicate begin its transaction. This attempt has none now, so the status no
+    /// longer shows a problem with it.
+    pub(super) fn unblock_duplicates(&mut self) {
+        (self.place_among_duplicates, self.transaction_problem) = (None, None);
     }
 }

@@ -64,7 +64,7 @@ impl Caller {
         self.limits.expect_call(slot);
         loop {
             if is_held() {
-                slot.lend();
+                slot.free_shared();
                 Box::pin(self.carryover.hold.wait_until_over()).await;
             }
 
@@ -76,8 +76,8 @@ impl Caller {
         }
     }
 
-    /// Begins the transaction, chooses the version, and waits for its instance. Spends the permits
-    /// of the rate limits only then, so that calls are evenly spaced. Cancel-safe.
+    /// Begins the transaction, chooses the version, and waits for its instance. The permits of the
+    /// rate limits are spent last, so that calls start evenly spaced. Cancel-safe.
     async fn acquire_instance(
         &self,
         permits: Vec<CallPermit<'_>>,
@@ -115,7 +115,7 @@ impl Caller {
         if canary.accepts(record.incoming.message) && !self.committer.is_canary_waiting() {
             Role::Canary(canary)
         } else {
-            Role::Baseline(canary)
+            Role::Baseline(canary) // the active version runs, and the canary is compared with it
         }
     }
 
@@ -137,7 +137,7 @@ impl Caller {
 
         let CallEnd::Finished(call) = &end else { return Ok(end) };
         if let Role::Baseline(canary) = role {
-            canary.recorder.record_current(call.is_ack());
+            canary.recorder.record_active(call.is_ack());
         }
         if let Some(hold) = call.report.hold {
             self.carryover.hold_for(hold, self.subscription.clock.mono());
@@ -175,7 +175,8 @@ impl Caller {
         let origin = self.subscription.origin();
         let message = for_handler(record.incoming.message, origin, settings.reads_dead_letters);
 
-        // The handler gets such a dead letter as an ordinary message (C-7).
+        // If the subscription isn't configured to read dead letters, the handler gets one as an
+        // ordinary message. Warn about that once (C-7).
         if !settings.reads_dead_letters
             && is_dead_letter(&message.headers)
             && self.unexpected_dead_letter.is_first()
@@ -194,7 +195,7 @@ impl Caller {
         }
     }
 
-    /// Calls a canary and scores it. If the canary doesn't acknowledge, calls the current version
+    /// Calls a canary and scores it. If the canary doesn't acknowledge, calls the active version
     /// too, and returns that second result.
     async fn run_canary(
         &self,
@@ -203,36 +204,37 @@ impl Caller {
         attempt: &mut Attempt<'_>,
     ) -> Result<CallEnd, Recalled> {
         let (score, message) = (&canary.recorder, attempt.incoming.message);
-        let began_in_outage = score.is_current_failing();
+        let began_in_outage = score.is_active_failing();
 
         let mut call = match self.run(prepared, attempt).await? {
             CallEnd::Finished(call) => call,
-            // The current version can't take over, because it would repeat the transaction.
+            // The active version can't take over, because it would repeat the transaction.
             CallEnd::Unpublished(why) => {
                 score.record_failure(describe_unpublished(&why, message));
                 return Ok(CallEnd::Unpublished(why));
             }
-            // That says nothing about the canary. The next try goes to the current version.
+            // That says nothing about the canary. The next try goes to the active version.
             end @ (CallEnd::Interrupted(..) | CallEnd::NoCall(_)) => return Ok(end),
         };
 
         let Some(failure) = describe_failure(&call.report.result, message) else {
             score.record_success();
-            call.report.hold = None; // it would also stop the messages of the current version
+            call.report.hold = None; // a hold would stop the whole subscription
             return Ok(CallEnd::Finished(call));
         };
         let fault = call.fault().map(|fault| fault.kind);
         self.recorder.retry_after_canary(&attempt.record, &failure, fault);
 
-        // The canary is to blame only if the current version does better. At the end of an outage,
-        // that proves nothing: the second call may succeed just because it comes later.
+        // Blame the canary only if the active version handles this message, and wasn't failing on
+        // other messages. Otherwise, an outage that affects both may have ended between the two
+        // calls.
         let is_excused = began_in_outage
-            || score.is_current_failing()
+            || score.is_active_failing()
             || fault.is_some_and(|kind| kind.is_host_fault());
 
         let second = self.run_after_canary(attempt).await;
         let is_handled = second.as_ref().is_ok_and(CallEnd::is_ack);
-        score.record_current(is_handled);
+        score.record_active(is_handled);
 
         if is_handled && !is_excused {
             score.record_failure(failure);
@@ -242,7 +244,7 @@ impl Caller {
         second
     }
 
-    /// The current version's call continues the canary's. It keeps the slot, and no pause, hold or
+    /// The active version's call continues the canary's. It keeps the slot, and no pause, hold or
     /// drain stops it. But it counts towards the rate limits, which protect the services that both
     /// versions call.
     async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {

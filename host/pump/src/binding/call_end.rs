@@ -25,8 +25,8 @@ pub(super) enum NoCall {
     DatabaseUnavailable,
     /// The store didn't confirm that the message still has its lock.
     LockUnconfirmed,
-    /// The crash guard rejects the message.
-    KillsHost(Reason, RejectionCause),
+    /// The message has crashed hosts too often, so the crash guard rejects it.
+    CrashesHosts(Reason, RejectionCause),
 }
 
 impl CallEnd {

@@ -30,7 +30,7 @@ pub(super) enum Role {
     Ordinary,
     /// The canary gets the message.
     Canary(Arc<RunningCanary>),
-    /// The current version gets it. If such calls fail too, the canary isn't to blame.
+    /// The active version gets it. If such calls fail too, the canary isn't to blame.
     Baseline(Arc<RunningCanary>),
 }
 

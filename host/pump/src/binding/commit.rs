@@ -102,7 +102,7 @@ impl Committer {
             let span = attempt.record.span.get().map(|span| &**span as &dyn ParentSpan);
             let end = transaction.end(&mut call.report, call.took, stored, span);
 
-            match attempt.waiter.finish(end).await? {
+            match attempt.waiter.work_with_grace(end).await? {
                 TransactionEnd::Committed => {
                     attempt.record.has_committed = true;
                     database.record_commit();
@@ -111,10 +111,10 @@ impl Committer {
                 TransactionEnd::RolledBack => {}
             }
 
-            // Noticing that a server is silent takes a while. So an outage may be the real cause of
-            // a missed deadline (T-4).
+            // If the database stops answering, the call can miss its deadline before the connection
+            // reports an error. So check whether an outage is the real cause (T-4).
             if call.fault().is_some_and(|fault| fault.kind == FaultKind::Deadline)
-                && let Some(outage) = attempt.waiter.finish(database.find_outage()).await?
+                && let Some(outage) = attempt.waiter.work_with_grace(database.find_outage()).await?
             {
                 return Ok(CallEnd::Interrupted(call, outage));
             }
@@ -133,10 +133,9 @@ impl Committer {
 
     /// Takes the handler's messages out of its outbox.
     ///
-    /// If the marks are in the store, a duplicate may have published the same messages, and its
-    /// host may have died before it wrote the mark. The messages then get the identities
-    /// (`idempotency-key` headers) that they had the first time, so that their readers recognize
-    /// them as repeats (P-3).
+    /// If the marks are in the store, an earlier duplicate may have published its outgoing
+    /// messages, and crashed before it wrote the mark. So reuse its `idempotency-key` headers,
+    /// which let consumers recognize our messages as repeats (P-3).
     async fn take_messages(
         &self,
         outbox: &CallOutbox,
@@ -176,7 +175,8 @@ impl Committer {
         attempt: &mut Attempt<'_>,
     ) -> Result<Result<(), TextError>, Recalled> {
         let is_canary = strip_canary_prefix(&mut mark.messages);
-        attempt.record.is_duplicate_of_other = mark.id != deduplicate::id_hash(attempt.incoming);
+        attempt.record.mark_may_be_of_other_message =
+            mark.id != deduplicate::id_hash(attempt.incoming);
 
         let outbox = self.new_outbox(attempt.incoming, mark.id);
         match outbox.restore(mark.messages) {
@@ -186,8 +186,8 @@ impl Committer {
     }
 
     /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
-    /// (P-7). The inner error says why a destination refuses a message, or why a canary's new
-    /// destination doesn't work.
+    /// (P-7). The inner error says why a destination refuses a message. A canary also gives up on a
+    /// destination that has never worked.
     async fn publish(
         &self,
         messages: Vec<AddressedMessage>,
@@ -196,7 +196,7 @@ impl Committer {
     ) -> Result<Result<(), TextError>, Recalled> {
         if self.database.is_some() {
             // The transaction has ended, so the next message can have its key and its connection.
-            attempt.end_key_turn();
+            attempt.unblock_duplicates();
             attempt.waiter.slot.end_call();
         }
 
@@ -212,14 +212,14 @@ impl Committer {
         let mut failures = Count(0);
         loop {
             let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
-            let result = attempt.waiter.finish(published).await;
+            let result = attempt.waiter.work_with_grace(published).await;
             attempt.record.published = pending.confirmed();
 
             match result? {
                 Ok(()) => return Ok(Ok(())),
                 Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
                 Err(PublishFailure::Outage) => {}
-                Err(PublishFailure::NewDestination(why)) => {
+                Err(PublishFailure::NeverWorked(why)) => {
                     if failures.0 >= MAX_NEW_DESTINATION_RETRIES {
                         return Ok(Err(why));
                     }
@@ -227,7 +227,8 @@ impl Committer {
                 }
             }
 
-            // All subscriptions share this lock, and must not wait for this outage.
+            // Free the crash guard's lock. Otherwise, the suspect messages of all subscriptions
+            // would wait for this destination.
             attempt.suspect_lock = None;
 
             // A drain ends this wait, because a reload may have replaced the destination.
@@ -237,13 +238,14 @@ impl Committer {
         }
     }
 
-    /// `first` is the id of the message that began the work: this one, or an earlier duplicate.
-    fn new_outbox(&self, incoming: &Incoming<'_>, first: IdHash) -> CallOutbox {
-        // A sender may reuse a key after its mark has expired. Add the message id, so that readers
-        // don't drop the new outgoing messages as duplicates (P-3).
+    /// `original_id` belongs to the message that began the work: this one, or an earlier duplicate.
+    fn new_outbox(&self, incoming: &Incoming<'_>, original_id: IdHash) -> CallOutbox {
+        // Each outgoing message gets an `idempotency-key` header that is derived from `identity`.
+        // That includes `original_id`, because a sender may reuse a deduplication key after its
+        // mark has expired. Consumers must not drop the new messages as repeats (P-3).
         let key = deduplicate::identity(&self.settings, incoming);
-        let is_id = IdHash::of(&key) == first;
-        let identity = if is_id { key } else { format!("{key} {}", first.0).into() };
+        let is_key_the_id = IdHash::of(&key) == original_id;
+        let identity = if is_key_the_id { key } else { format!("{key} {}", original_id.0).into() };
         self.publisher.new_outbox(incoming.message.clone(), &identity)
     }
 }

@@ -50,7 +50,7 @@ pub(super) async fn call_suspect(
         {
             return Ok(CallEnd::NoCall(why));
         }
-        return Ok(CallEnd::NoCall(NoCall::KillsHost(reason, cause)));
+        return Ok(CallEnd::NoCall(NoCall::CrashesHosts(reason, cause)));
     }
 
     // The messages that were in progress during a crash take turns, so that the next crash counts

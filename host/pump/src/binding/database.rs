@@ -175,13 +175,12 @@ impl HandlerDatabase {
     }
 
     fn report(&self, error: Option<&DatabaseUnavailable>) {
-        let (name, dependency) = (&self.subscription, &self.dependency);
         match error {
             Some(error) => {
                 let problem = format!("the handler's database is unavailable: {error}");
-                self.health.record_outage(name, dependency, &problem);
+                self.health.record_outage(&self.dependency, &problem);
             }
-            None => self.health.end_outage(name, dependency),
+            None => self.health.end_outage(&self.dependency),
         }
     }
 }

@@ -5,9 +5,9 @@
 //! mark get no call. If the handler has a database, the mark is written there, as a part of the
 //! call's transaction. Otherwise, it is written to the store after the call.
 //!
-//! To avoid deadlocks, a message acquires resources in this order: its key, its slot, the rate
-//! limits, a database connection, the row of its mark, an instance. It ends its transaction before
-//! it waits again for a resource earlier in that list.
+//! To avoid deadlocks, a message waits for resources in this order: its deduplication key, the
+//! permits that its slot lacks, the rate limits, a database connection, the row of its mark, an
+//! instance. It ends its transaction before it waits again for a resource earlier in that list.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
 
@@ -27,8 +27,8 @@ mod store;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::decide::COMMITTED_MARKER;
-use pumphouse_contract::hold::retries_after_hold;
+use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
+use pumphouse_contract::hold::should_retry_after_hold;
 use pumphouse_contract::ports::{Event, Interruption};
 use pumphouse_contract::{
     Admission, CallReport, Decision, Fault, FaultKind, Reason, RejectionCause, TextError, admit,
@@ -54,12 +54,12 @@ use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{Recalled, Until, Waiter};
 
 /// If a message waits longer than this for its call, it checks that it still has its key's lock.
-/// Another host may have handled a duplicate while this one couldn't reach the store.
+/// The lock expires if this host can't reach the store, and another host may then handle a
+/// duplicate.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
-/// The result of one try.
 #[derive(PartialEq, Eq)]
-enum Step {
+enum TryResult {
     Decided(Decision),
     /// The message stays in the host, so the next try doesn't count as a delivery.
     TryAgain,
@@ -67,7 +67,7 @@ enum Step {
 
 #[derive(PartialEq, Eq)]
 enum KeyStatus {
-    Locked,
+    Acquired,
     AlreadyHandled,
 }
 
@@ -88,31 +88,28 @@ impl Binding {
 
         let result = loop {
             match self.try_once(attempt).await {
-                Ok(Step::Decided(decision)) => break Ok(decision),
-                Ok(Step::TryAgain) => attempt.key_lock = None, // the next try locks the key again
+                Ok(TryResult::Decided(decision)) => break Ok(decision),
+                Ok(TryResult::TryAgain) => attempt.key_lock = None, // the next try locks it again
                 Err(Recalled) => break Err(Recalled),
             }
         };
-        attempt.end_key_turn();
+        attempt.unblock_duplicates();
         result
     }
 
     /// Takes the message through the five steps of a binding.
-    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Step, Recalled> {
-        // 1. Reject a message that couldn't be decoded. Assume no crashes here: in step 3, the
-        // crash guard reads their number from the store, and calls `admit` again.
-        let known_crashes = 0;
-        if let Admission::Reject(reason, cause) =
-            admit(attempt.incoming.decode_error(), known_crashes)
-        {
-            return Ok(Step::Decided(Decision::Reject(reason, cause)));
+    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<TryResult, Recalled> {
+        // 1. Reject a message that couldn't be decoded. `admit` can also reject one that has
+        //    crashed hosts, but only the crash guard in step 3 knows that number.
+        if let Admission::Reject(reason, cause) = admit(attempt.incoming.decode_error(), 0) {
+            return Ok(TryResult::Decided(Decision::Reject(reason, cause)));
         }
 
         // 2. Wait for duplicates in progress, and skip the message if the store has its mark.
         if self.settings.deduplicate.is_some()
             && Box::pin(self.lock_key(attempt)).await? == KeyStatus::AlreadyHandled
         {
-            return Ok(Step::Decided(Decision::Ack));
+            return Ok(TryResult::Decided(Decision::Ack));
         }
 
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
@@ -127,26 +124,26 @@ impl Binding {
         };
 
         // 4. Decide.
-        let step = match end {
+        let result = match end {
             CallEnd::Finished(call) => {
-                let step = self.decide_after_call(call, attempt);
+                let result = self.decide_after_call(call, attempt);
                 if let Some(guard) = guard {
                     Box::pin(crash_guard::reset_counter(guard, &self.store, attempt)).await;
                 }
-                step?
+                result?
             }
             CallEnd::Interrupted(call, cause) => {
                 Box::pin(self.decide_interrupted(call, cause, attempt)).await?
             }
-            CallEnd::Unpublished(why) => Step::Decided(self.decide_unpublished(&why, attempt)),
+            CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
 
         // 5. Write the mark, if it belongs in the store.
-        if step == Step::Decided(Decision::Ack) && attempt.key_lock.is_some() {
+        if result == TryResult::Decided(Decision::Ack) && attempt.key_lock.is_some() {
             Box::pin(self.mark_in_store(attempt)).await?;
         }
-        Ok(step)
+        Ok(result)
     }
 
     /// Waits until no duplicate is in progress (S-5), and looks for a mark in the store. A mark in
@@ -160,15 +157,16 @@ impl Binding {
             attempt.key_lock = self.store.before_call(&mut attempt.waiter, lock).await?;
 
             if attempt.key_lock.is_none() {
-                attempt.record.is_duplicate_of_other = key.name != incoming.message.id;
+                // If the key isn't the message id, other messages can have the same key.
+                attempt.record.mark_may_be_of_other_message = key.name != incoming.message.id;
                 return Ok(KeyStatus::AlreadyHandled);
             }
         } else if let Some(database) = self.database() {
             let enter = || database.lanes.enter(&deduplicate::identity(&self.settings, incoming));
-            let place = attempt.key_turn.get_or_insert_with(enter);
+            let place = attempt.place_among_duplicates.get_or_insert_with(enter);
             attempt.waiter.idle(Until::Drain, place.wait_for_turn()).await?;
         }
-        Ok(KeyStatus::Locked)
+        Ok(KeyStatus::Acquired)
     }
 
     /// Waits for the limits, a transaction and an instance, and calls the handler.
@@ -194,27 +192,27 @@ impl Binding {
         &self,
         call: TimedReport,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Step, Recalled> {
+    ) -> Result<TryResult, Recalled> {
         let (incoming, policy) = (attempt.incoming, &self.subscription.settings.policy);
         let allows_retry = |hold: &Duration| {
-            retries_after_hold(&call.report.result, *hold, &incoming.info(), policy)
+            should_retry_after_hold(&call.report.result, *hold, &incoming.info(), policy)
         };
         let Some(hold) = call.report.hold.filter(allows_retry) else {
-            return Ok(Step::Decided(self.apply_policy(call, attempt)));
+            return Ok(TryResult::Decided(self.apply_policy(call, attempt)));
         };
 
         let deferral = Decision::Release { delay: hold, is_shortened: false };
         self.recorder.call_ended(&mut attempt.record, call, &deferral);
         if incoming.is_redriven() {
-            return Ok(Step::Decided(deferral)); // the dead letter waits in its destination instead
+            return Ok(TryResult::Decided(deferral)); // it waits in its destination instead
         }
 
         self.recorder.retry_after_hold(&mut attempt.record, &deferral);
         // The message keeps no lock during the hold.
         attempt.key_lock = None;
-        attempt.end_key_turn();
+        attempt.unblock_duplicates();
         attempt.waiter.recall.check()?;
-        Ok(Step::TryAgain)
+        Ok(TryResult::TryAgain)
     }
 
     /// Applies the subscription's retry policy to the result of a call.
@@ -235,16 +233,16 @@ impl Binding {
         mut call: TimedReport,
         cause: Interruption,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Step, Recalled> {
+    ) -> Result<TryResult, Recalled> {
         match count_interruption(&cause, self.database(), attempt).await? {
             AfterInterruption::RetryIn(delay) => {
                 self.recorder.retry_after_interruption(&mut attempt.record, call, cause, delay);
                 attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
-                Ok(Step::TryAgain)
+                Ok(TryResult::TryAgain)
             }
             AfterInterruption::Fail(fault) => {
                 call.report.result = Err(fault);
-                Ok(Step::Decided(self.apply_policy(call, attempt)))
+                Ok(TryResult::Decided(self.apply_policy(call, attempt)))
             }
         }
     }
@@ -253,21 +251,24 @@ impl Binding {
         &self,
         why: NoCall,
         attempt: &mut Attempt<'_>,
-    ) -> Result<Step, Recalled> {
+    ) -> Result<TryResult, Recalled> {
         match why {
-            // The earlier call may have ended between its commit and its last publish (T-2).
+            // An earlier delivery has committed, but may have been cut off before it published
+            // everything. Publish the messages that its mark contains (T-2).
             NoCall::Marked(mark) => {
                 match self.caller.committer.publish_stored(mark, attempt).await? {
-                    Ok(()) => Ok(Step::Decided(Decision::Ack)),
-                    Err(why) => Ok(Step::Decided(self.decide_unpublished(&why, attempt))),
+                    Ok(()) => Ok(TryResult::Decided(Decision::Ack)),
+                    Err(why) => Ok(TryResult::Decided(self.decide_unpublished(&why, attempt))),
                 }
             }
             NoCall::DatabaseUnavailable => {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
-                Ok(Step::TryAgain)
+                Ok(TryResult::TryAgain)
             }
-            NoCall::LockUnconfirmed => Ok(Step::TryAgain),
-            NoCall::KillsHost(reason, cause) => Ok(Step::Decided(Decision::Reject(reason, cause))),
+            NoCall::LockUnconfirmed => Ok(TryResult::TryAgain),
+            NoCall::CrashesHosts(reason, cause) => {
+                Ok(TryResult::Decided(Decision::Reject(reason, cause)))
+            }
         }
     }
 
@@ -275,10 +276,10 @@ impl Binding {
     /// be published (T-6).
     fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
-        let detail = if attempt.record.is_duplicate_of_other {
+        let detail = if attempt.record.mark_may_be_of_other_message {
             format!("it is a duplicate, and the messages of its original can't be published: {why}")
         } else {
-            format!("{COMMITTED_MARKER}{why}")
+            format!("{COMMITTED_ERROR_PREFIX}{why}")
         };
 
         // Keep the message at its source if a rejection would discard it. That is safe only with a
@@ -378,7 +379,7 @@ impl Binding {
         self.database()?.transaction_problem()
     }
 
-    /// Says that calls wait for a lock in the handler's database, if they do.
+    /// A text for the status, while a call is blocked by a lock in the handler's database.
     pub(crate) fn lock_problem(&self) -> Option<String> {
         Some(format!("a call {}", self.settings.grants.database.as_ref()?.lock_wait()?))
     }

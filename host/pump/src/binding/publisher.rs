@@ -18,15 +18,14 @@ use crate::settings::{BindingSettings, Subscription};
 pub(super) enum PublishFailure {
     /// A destination is unavailable, missing or full.
     Outage,
-    /// The same for a canary's message, if the destination is new. It may never work.
-    NewDestination(TextError),
+    /// Like `Outage`, but for a canary's message to a destination that has never worked.
+    NeverWorked(TextError),
     /// A destination refuses a message, although the message has passed its check.
     Refused(TextError),
 }
 
 /// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
 pub(super) struct Publisher {
-    subscription: Arc<str>,
     handler: Arc<str>,
     observer: Arc<dyn Observer>,
     destinations: Arc<NamedSinks>,
@@ -35,7 +34,7 @@ pub(super) struct Publisher {
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
     failed: Mutex<BTreeMap<Arc<str>, Arc<AddressedMessage>>>,
-    /// The destinations that have confirmed no message, and that the current version hasn't used.
+    /// The destinations that have confirmed no message, and that the active version hasn't used.
     new_destinations: Mutex<BTreeSet<Arc<str>>>,
 }
 
@@ -47,7 +46,6 @@ impl Publisher {
     ) -> Self {
         let handler = binding.handler_name();
         Self {
-            subscription: subscription.name.clone(),
             scope: format!("{}/{handler}", subscription.name),
             handler,
             observer: binding.observer.clone(),
@@ -66,7 +64,7 @@ impl Publisher {
         CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
     }
 
-    /// Records that the current version needs the destinations of these messages.
+    /// Records that the active version needs the destinations of these messages.
     pub(super) fn require_destinations(&self, pending: &PendingMessages) {
         self.new_destinations.lock().retain(|name| !pending.has_destination(name));
     }
@@ -117,8 +115,8 @@ impl Publisher {
         let result = send(&self.destinations, addressed, span).await;
 
         self.observer.record(match result {
-            Ok(()) => Event::Published { destination },
-            Err(_) => Event::PublishFailed { destination },
+            Ok(()) => Event::Published,
+            Err(_) => Event::PublishFailed,
         });
 
         let Err(error) = result else {
@@ -134,7 +132,7 @@ impl Publisher {
             }
             PublishError::Unavailable(..) | PublishError::Missing(..) | PublishError::Full(..) => {
                 if self.new_destinations.lock().contains(destination) {
-                    return Err(PublishFailure::NewDestination(problem));
+                    return Err(PublishFailure::NeverWorked(problem));
                 }
                 self.record_outage(addressed, &problem.to_string());
                 Err(PublishFailure::Outage)
@@ -151,16 +149,13 @@ impl Publisher {
     fn record_outage(&self, addressed: &Arc<AddressedMessage>, problem: &str) {
         let mut failed = self.failed.lock();
         failed.insert(addressed.destination.clone(), addressed.clone());
-
-        let dependency = self.dependency(&addressed.destination);
-        self.health.record_outage(&self.subscription, &dependency, problem);
+        self.health.record_outage(&self.dependency(&addressed.destination), problem);
     }
 
     fn end_outage(&self, destination: &Arc<str>) {
         let mut failed = self.failed.lock();
         if failed.remove(destination).is_some() {
-            let dependency = self.dependency(destination);
-            self.health.end_outage(&self.subscription, &dependency);
+            self.health.end_outage(&self.dependency(destination));
         }
     }
 }

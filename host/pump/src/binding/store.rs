@@ -124,7 +124,7 @@ impl StoreClient {
             sleep(RETRY_DELAY).await;
             match request().await {
                 Ok(value) => {
-                    self.health.end_outage(&self.subscription, &Dependency::KeyStore);
+                    self.health.end_outage(&Dependency::KeyStore);
                     return value;
                 }
                 Err(next) => error = next,
@@ -154,7 +154,7 @@ impl StoreClient {
         waiter: &mut Waiter<'_>,
         requests: impl Future<Output = T>,
     ) -> Result<T, Recalled> {
-        waiter.slot.lend(); // the call has ended, so others can use the slot
+        waiter.slot.free_shared(); // the call has ended, so others can use the slot
         let mut requests = pin!(requests);
         if let Ok(value) = timeout(GRACE, &mut requests).await {
             return Ok(value);
@@ -174,7 +174,7 @@ impl StoreClient {
             && (store.has_failed() || self.health.is_unavailable(&Dependency::KeyStore))
         {
             self.wait_and_check(&**store).await;
-            self.health.end_outage(&self.subscription, &Dependency::KeyStore);
+            self.health.end_outage(&Dependency::KeyStore);
         }
     }
 
@@ -204,11 +204,7 @@ impl StoreClient {
     /// dropped.
     fn report(&self, error: &StoreError) -> Option<Arc<String>> {
         if self.required.is_some() {
-            self.health.record_outage(
-                &self.subscription,
-                &Dependency::KeyStore,
-                &error.to_string(),
-            );
+            self.health.record_outage(&Dependency::KeyStore, &error.to_string());
             return None;
         }
 

@@ -29,7 +29,8 @@ pub struct LeaseSettings {
     pub reserve: Duration,
     /// The timeout of a request to extend or to settle.
     pub request_timeout: Duration,
-    /// The delay before retrying a refused extension. It ends early when `reserve` begins.
+    /// The delay before retrying a refused extension. The retry comes sooner if only `reserve` is
+    /// left of the lease.
     pub delay_after_refusal: Duration,
     /// How many times a settlement is tried.
     pub settle_tries: u32,
@@ -40,8 +41,8 @@ pub struct LeaseSettings {
 /// What a delivery's handle shares with the task that extends its lease.
 pub(super) struct Entry {
     pub(super) delivery: Delivery,
-    /// Keeps extensions and releases apart. SQS and Pub/Sub extend and release with the
-    /// same request, so an extension that arrived after a release would replace its delay.
+    /// Keeps an extension from overlapping a release. SQS and Pub/Sub extend and release with
+    /// the same request, so an extension that arrived after a release would replace its delay.
     pub(super) request_lock: tokio::sync::Mutex<()>,
     lease_end: Mutex<Mono>,
     /// Whether the lease gets no more extensions, because they fail or are no longer needed.
@@ -180,7 +181,8 @@ impl Keeper {
                 Ok(()) => self.time_until_extension(self.time_left(&entry)),
                 Err(SettleFailure::Retry) => RETRY_DELAY,
                 Err(_) if usable_time.is_zero() => return entry.stop_extending(),
-                // The work may still end in time. If it doesn't, ask the broker again.
+                // The broker has refused, but the lease hasn't ended, so let the work continue. Ask
+                // again after the delay, or when only the reserve is left.
                 Err(SettleFailure::Gone | SettleFailure::Refused) => {
                     usable_time.min(self.settings.delay_after_refusal)
                 }

@@ -1,12 +1,11 @@
 //! The table that keeps the lease of every message that the host has received.
 //!
 //! A broker hides a delivered message from other readers until its lease ends. Pumps and
-//! dead-letter jobs insert each delivery here, and get a [`LeasedDelivery`]. As long as that handle
-//! exists, the table extends the lease, whatever the message waits for. The handle also *settles*
+//! dead-letter jobs insert each delivery here, and get a [`LeasedDelivery`]. Whatever the message
+//! waits for, the table extends its lease for as long as the broker allows. The handle *settles*
 //! the delivery: it tells the broker to remove the message, or to deliver it again.
 //!
-//! Two background tasks talk to the broker: `keeper.rs` extends leases, and `settler.rs` sends
-//! settlements in batches.
+//! `keeper.rs` extends the leases, and `settler.rs` sends settlements in batches.
 
 mod keeper;
 mod settler;
@@ -49,8 +48,8 @@ impl LeaseTable {
         Self::start_with_progress(source, clock, settings, Arc::default())
     }
 
-    /// Starts a table whose settlements wait briefly for the messages that `progress` counts as
-    /// undecided, so that they can share a request.
+    /// Starts a table whose settlements wait briefly for those that `progress` expects, so that
+    /// they can share a request.
     pub(crate) fn start_with_progress(
         source: Arc<dyn Source>,
         clock: Arc<dyn Clock>,
@@ -74,13 +73,14 @@ impl LeaseTable {
     /// Settles many different deliveries, and returns the result of each. Unlike concurrent calls
     /// of [`LeasedDelivery::settle`], it fills the batches and starts them in the given order.
     ///
-    /// A release ends all their extensions immediately. An ack ends them only if it succeeds.
+    /// For a release, the table stops extending these leases before it sends anything. For a
+    /// removal, it keeps extending each lease until the broker confirms.
     pub async fn settle_all(
         &self,
         deliveries: &[&LeasedDelivery],
         action: Action,
     ) -> Vec<Result<(), Unsettled>> {
-        if action != Action::Ack {
+        if action != Action::Remove {
             deliveries.iter().for_each(|delivery| delivery.entry.stop_extending());
         }
 
@@ -104,7 +104,7 @@ impl LeaseTable {
         for LeasedDelivery { entry, .. } in batch {
             // An extension that is under way could undo a release, so wait for it. `unconstrained`
             // keeps Tokio from yielding at a free lock, which would reorder the batches.
-            if action != Action::Ack {
+            if action != Action::Remove {
                 drop(unconstrained(entry.request_lock.lock()).await);
             }
             let receipt = entry.delivery.receipt.clone();
@@ -166,10 +166,12 @@ impl LeasedDelivery {
         self.time_left().is_zero() || self.lost_by_source().now_or_never().is_some()
     }
 
-    /// Whether work that takes this long may start. A lease that can be extended covers any work.
-    /// But if it has nearly ended, for example because the host was frozen, this function waits to
-    /// see whether the extension succeeds. Cancel-safe.
-    pub async fn covers(&self, work: Duration) -> bool {
+    /// Whether the lease allows work that takes this long. Cancel-safe.
+    ///
+    /// A fixed lease must have more than that left. A lease that can be extended allows any work,
+    /// unless it is lost or its extensions have stopped. If it has nearly ended, for example
+    /// because the host was frozen, this function waits for the result of the next extension.
+    pub async fn confirm_time_for(&self, work: Duration) -> bool {
         if self.lost_by_source().now_or_never().is_some() {
             return false;
         }
@@ -184,8 +186,9 @@ impl LeasedDelivery {
         !self.entry.is_extending_stopped()
     }
 
-    /// Waits until it is time to ask [`Self::covers`] again: the lease is about to end, or the
-    /// source has lost the message. Ignores extensions during the wait. Cancel-safe.
+    /// Waits until it is time to call [`Self::confirm_time_for`] again: the lease is about to end,
+    /// or the source has lost the message. The time is computed at the start, so this may return
+    /// although the lease has since been extended. Cancel-safe.
     pub async fn wait_until_in_doubt(&self, work: Duration) {
         let needed = if self.is_extendable() { Duration::ZERO } else { work };
         let _ = timeout(self.usable_time().saturating_sub(needed), self.lost_by_source()).await;
@@ -194,19 +197,12 @@ impl LeasedDelivery {
     /// Removes or releases the message, and waits for the broker's confirmation. Concurrent
     /// settlements share requests.
     ///
+    /// Calls `on_queued` as soon as the settlement is in the queue for the broker. That takes a
+    /// while only if the broker is far behind.
+    ///
     /// # Errors
     /// The broker refuses, or all tries have failed. The table then still keeps the lease.
-    pub async fn settle(&self, action: Action) -> Result<(), Unsettled> {
-        self.settle_and_notify(action, || ()).await
-    }
-
-    /// Like [`Self::settle`], but calls `on_queued` as soon as the settlement is in the queue for
-    /// the broker. That takes a while only if the broker is far behind.
-    pub(crate) async fn settle_and_notify(
-        &self,
-        action: Action,
-        on_queued: impl FnOnce(),
-    ) -> Result<(), Unsettled> {
+    pub async fn settle(&self, action: Action, on_queued: impl FnOnce()) -> Result<(), Unsettled> {
         let _no_extension = self.entry.request_lock.lock().await;
 
         let settlement = Settlement { receipt: self.delivery().receipt.clone(), action };

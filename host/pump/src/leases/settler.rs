@@ -136,15 +136,15 @@ impl Settler {
         }
     }
 
-    /// Collects a batch. Waits briefly for more settlements while messages are still undecided.
+    /// Collects a batch. Waits briefly for more settlements, if some are expected.
     async fn collect(&self, first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
         let capabilities = *self.source.capabilities();
         let until = Instant::now() + capabilities.settle_linger;
         let mut batch = Vec::with_capacity(capabilities.settle_batch.min(64));
         batch.push(first);
 
-        // Yield, so that finished calls are collected together. With a linger, the wait below does
-        // that, and yielding here too would cost about a tenth of the rate on SQS.
+        // Yield, so that finished calls are collected together. If `settle_linger` is set, the wait
+        // below collects them. Yielding here too would cut the throughput on SQS by a tenth.
         if capabilities.settle_linger.is_zero() {
             yield_now().await;
         }
@@ -152,7 +152,9 @@ impl Settler {
         while batch.len() < capabilities.settle_batch {
             if let Ok(next) = queue.try_recv() {
                 batch.push(next);
-            } else if capabilities.settle_linger.is_zero() || self.progress.undecided() == 0 {
+            } else if capabilities.settle_linger.is_zero()
+                || self.progress.expected_settlements() == 0
+            {
                 break;
             } else {
                 match timeout_at(until, queue.recv()).await {

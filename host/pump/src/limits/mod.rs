@@ -2,8 +2,8 @@
 //!
 //! A receive reserves a [`Slot`] for each message that it asks for, so that the message can start
 //! as soon as it arrives. Some of a slot's permits belong to limits that other subscriptions share.
-//! A message that has to wait *lends* its slot: it returns those permits, and acquires them again
-//! before its call. It still counts towards its own subscription's `concurrency`.
+//! A message that has to wait frees those permits, and acquires them again before its call. It
+//! still counts towards its own subscription's `concurrency`.
 
 pub(crate) mod hold;
 pub(crate) mod rate;
@@ -29,7 +29,7 @@ pub(crate) struct Slot {
     call: Option<OwnedSemaphorePermit>,
     /// A permit of [`BindingLimits::handler`], from just before the call.
     handler: Option<OwnedSemaphorePermit>,
-    /// One permit of each shared limit. `None` while they are lent.
+    /// One permit of each shared limit. `None` while the message waits without them.
     shared: Option<Vec<OwnedSemaphorePermit>>,
     /// Whether the rate limits already expect the message's next call. A receive announces one call
     /// for each of its messages, and [`BindingLimits::expect_call`] announces all others.
@@ -45,13 +45,13 @@ impl Slot {
     }
 
     /// Lets other subscriptions use the shared permits until [`BindingLimits::acquire`]. A message
-    /// that waits for another one must lend its slot, because the other one may need it.
-    pub(crate) fn lend(&mut self) {
+    /// that waits for another one must call this, because the other one may need them.
+    pub(crate) fn free_shared(&mut self) {
         self.end_call();
         self.shared = None;
     }
 
-    /// Returns all permits.
+    /// Frees all permits.
     pub(crate) fn free(&mut self) {
         *self = Self::default();
     }
@@ -62,7 +62,7 @@ impl Slot {
         self.is_call_expected = false;
     }
 
-    /// Returns the permits of the call, so that another message can start its call.
+    /// Frees the permits of the call, so that another message can start its call.
     pub(crate) fn end_call(&mut self) {
         (self.call, self.handler) = (None, None);
     }
@@ -117,7 +117,7 @@ impl BindingLimits {
             slot.call = self.calls.try_acquire();
         }
         if slot.call.is_none() {
-            slot.lend(); // other subscriptions must not wait for this one's connections
+            slot.free_shared(); // other subscriptions must not wait for this one's connections
             slot.call = Some(Box::pin(self.calls.acquire()).await);
         }
 

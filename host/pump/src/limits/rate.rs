@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::settings::Rate;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -93,7 +93,7 @@ impl RateLimiter {
         loop {
             let shortened = self.shortened.notified(); // before the check, so that none is missed
             let now = Instant::now();
-            let backlog = self.busy_until().saturating_duration_since(now);
+            let backlog = self.busy_until.lock().saturating_duration_since(now);
             match LOOKAHEAD.checked_sub(backlog) {
                 Some(free) => return self.calls_within(free),
                 None => _ = timeout_at(now + backlog - LOOKAHEAD, shortened).await,
@@ -104,13 +104,13 @@ impl RateLimiter {
     /// Counts messages that will need a call.
     pub fn add_received(&self, messages: usize) {
         let time = self.interval().saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
-        let mut busy_until = self.busy_until();
+        let mut busy_until = self.busy_until.lock();
         *busy_until = (*busy_until).max(Instant::now()) + time;
     }
 
     /// Takes back one message of [`Self::add_received`], because it needs no call.
     pub(crate) fn remove_received(&self) {
-        let mut busy_until = self.busy_until();
+        let mut busy_until = self.busy_until.lock();
         *busy_until = busy_until.checked_sub(self.interval()).unwrap_or(*busy_until);
         self.shortened.notify_waiters();
     }
@@ -128,10 +128,6 @@ impl RateLimiter {
     /// The time between two calls on this host.
     fn interval(&self) -> Duration {
         self.base_interval * self.hosts.load(Ordering::Relaxed).max(1)
-    }
-
-    fn busy_until(&self) -> MutexGuard<'_, Instant> {
-        self.busy_until.lock()
     }
 }
 

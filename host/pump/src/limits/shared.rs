@@ -1,7 +1,6 @@
 //! A limit on concurrent calls that several subscriptions share.
 
 use std::future::pending;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -77,9 +76,7 @@ impl SharedLimit {
     /// Waits until someone waits for a permit.
     pub(crate) async fn wanted(&self) {
         loop {
-            let mut wanted = pin!(self.wanted.notified());
-            // Registers for notifications before the check, so that none is missed.
-            wanted.as_mut().enable();
+            let wanted = self.wanted.notified(); // before the check, so that none is missed
             if self.is_wanted() {
                 return;
             }

@@ -25,7 +25,7 @@ use crate::incoming::Incoming;
 use crate::lanes::Place;
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
-use crate::progress::Undecided;
+use crate::progress::ExpectedSettlement;
 use crate::record::attempt::AttemptRecord;
 use crate::record::{Recorder, log};
 use crate::router::{Route, route};
@@ -35,24 +35,25 @@ use crate::waiter::{Recall, Recalled, Until, Waiter};
 /// The delay of a message whose delivery count can't be read (C-6).
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
-/// If a message with several bindings returns up to this long before a binding's retry is due, it
-/// waits in the host. Releasing it would cost a delivery, and a broker's clock never agrees exactly
-/// with the store's.
+/// A message with several bindings can be redelivered slightly before a binding's retry is due,
+/// because a broker's clock never agrees exactly with the store's. If it is at most this early, it
+/// waits in the host. Releasing it again would cost a delivery.
 const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 
 /// Starts a task for each message of a receive.
 pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
-    // A settlement waits briefly for undecided messages, so that they can share one request to the
-    // broker. So count all of them before any task starts.
-    let undecided: Vec<_> = deliveries.iter().map(|_| context.progress.add_undecided()).collect();
+    // A settlement waits briefly for others that are expected soon, so that they can share one
+    // request to the broker. So announce all of them before any task starts.
+    let expected: Vec<_> =
+        deliveries.iter().map(|_| context.progress.expect_settlement()).collect();
 
-    for ((delivery, slot), undecided) in deliveries.into_iter().zip(slots).zip(undecided) {
+    for ((delivery, slot), expected) in deliveries.into_iter().zip(slots).zip(expected) {
         // Enter the lane before the task starts, because tasks start in any order.
         let place = context.enter_lane(&delivery.message);
         let leased = context.leases.insert(delivery);
 
         // Boxed, because spawning would copy the large future several times.
-        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, undecided)));
+        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, expected)));
     }
 }
 
@@ -62,14 +63,15 @@ async fn run_task(
     leased: LeasedDelivery,
     place: Option<Place>,
     mut slot: Slot,
-    undecided: Undecided,
+    expected_settlement: ExpectedSettlement,
 ) {
     let _in_progress = context.progress.begin(leased.message(), context.now());
     let recall = Recall::new(context.name(), &context.signals, Some(&leased));
     let mut waiter = Waiter { recall, slot: &mut slot };
 
     let incoming = Incoming::received(&context.subscription, &leased);
-    let mut processor = Processor { context: &context, leased: &leased, incoming, undecided };
+    let mut processor =
+        Processor { context: &context, leased: &leased, incoming, expected_settlement };
     match place {
         Some(place) => processor.process_in_order(place, &mut waiter).await,
         None => _ = processor.process(&mut waiter).await,
@@ -81,35 +83,35 @@ struct Processor<'a> {
     context: &'a Context,
     leased: &'a LeasedDelivery,
     incoming: Incoming<'a>,
-    undecided: Undecided,
+    expected_settlement: ExpectedSettlement,
 }
 
 impl Processor<'_> {
     /// Processes the message after the earlier ones with its ordering key.
     async fn process_in_order(&mut self, mut place: Place, waiter: &mut Waiter<'_>) {
         if !place.has_turn() {
-            // Avoids a deadlock: the message ahead may need this slot, and waits for as long as its
-            // lease can be extended.
+            // The message ahead may need our shared permits. Free them, or the two would deadlock.
+            // With fixed leases there is no deadlock, because the message ahead gives up in time.
             if self.leased.is_extendable() {
-                waiter.slot.lend();
+                waiter.slot.free_shared();
             }
             // No recall ends this wait, because messages must also be released in their order.
-            self.undecided.end();
+            self.expected_settlement.withdraw();
             place.wait_for_turn().await;
-            self.undecided = self.context.progress.add_undecided();
+            self.expected_settlement = self.context.progress.expect_settlement();
         }
 
-        // If an earlier message has returned to the source, release this one too, to keep their
-        // order. But if the ids are equal, this is the earlier message again, and it may run.
+        // If an earlier message was released, release this one too, to keep their order. But if the
+        // ids are equal, this is the earlier message again, and it may run.
         let message = self.leased.message();
-        if place.not_removed.as_ref().is_some_and(|earlier| earlier.id != message.id) {
+        if place.unfinished.as_ref().is_some_and(|earlier| earlier.id != message.id) {
             return Box::pin(self.release_without_call(Duration::ZERO, waiter)).await;
         }
 
-        // Assume that this message returns to the source, until its removal is confirmed.
-        place.not_removed = Some(message.clone());
+        // This message is unfinished until its removal is confirmed.
+        place.unfinished = Some(message.clone());
         if self.process(waiter).await {
-            place.not_removed = None;
+            place.unfinished = None;
         }
     }
 
@@ -136,7 +138,7 @@ impl Processor<'_> {
     /// Returns a delay if the message must go back to its source before a binding sees it.
     async fn early_release_delay(&self, waiter: &mut Waiter<'_>) -> Option<Duration> {
         // A receive that began before a pause or a shutdown can still return messages.
-        if self.must_release(waiter).await {
+        if self.wait_and_check_release(waiter).await {
             return Some(Duration::ZERO);
         }
 
@@ -180,10 +182,10 @@ impl Processor<'_> {
                 signals.abort.is_cancelled(),
             );
         } else if signals.is_releasing() {
-            Box::pin(self.wait_for_open_receives(&mut attempt.waiter)).await;
+            Box::pin(self.wait_for_pending_receives(&mut attempt.waiter)).await;
         }
 
-        recorder.released_without_call();
+        recorder.released_without_outcome();
         if signals.is_releasing() {
             return Decision::RELEASE_NOW; // another host can take it immediately
         }
@@ -201,7 +203,7 @@ impl Processor<'_> {
         waiter: &Waiter<'_>,
     ) -> Action {
         let action = match decision {
-            Decision::Ack => Action::Ack,
+            Decision::Ack => Action::Remove,
             Decision::Release { delay, .. } => Action::Release(*delay),
             Decision::Reject(reason, cause) => {
                 let Self { context, leased, incoming, .. } = self;
@@ -224,10 +226,10 @@ impl Processor<'_> {
     ) -> bool {
         let Context { recorder, signals, has_left_unsettled, .. } = self.context;
         let (message, started) = (self.leased.message(), self.context.now());
-        self.undecided.end();
+        self.expected_settlement.withdraw();
 
         // The next message can start while this one waits for the broker's answer.
-        let error = self.leased.settle_and_notify(action, || waiter.slot.free()).await.err();
+        let error = self.leased.settle(action, || waiter.slot.free()).await.err();
 
         recorder.settled(message, action, started, error.as_ref().map(|error| error.failure));
         if let Some(error) = error {
@@ -237,24 +239,24 @@ impl Processor<'_> {
             return false;
         }
 
-        if action == Action::Ack {
+        if action == Action::Remove {
             self.incoming.forget_retry_window();
         }
-        action == Action::Ack
+        action == Action::Remove
     }
 
     /// Releases the message without calling a handler. The broker still counts the delivery (C-18).
     async fn release_without_call(&self, delay: Duration, waiter: &mut Waiter<'_>) {
-        self.context.recorder.released_without_call();
+        self.context.recorder.released_without_outcome();
         waiter.slot.free();
         self.settle(Action::Release(delay), None, waiter).await;
     }
 
-    /// During a pause or a drain, waits for the open receives. Returns whether the message must
-    /// still be released after that.
-    async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
+    /// Returns true if the message must be released, because of a pause or a drain. Before that, it
+    /// waits until the broker has answered all receives.
+    async fn wait_and_check_release(&self, waiter: &mut Waiter<'_>) -> bool {
         if self.context.signals.is_releasing() {
-            Box::pin(self.wait_for_open_receives(waiter)).await;
+            Box::pin(self.wait_for_pending_receives(waiter)).await;
         }
         self.context.signals.is_releasing()
     }
@@ -262,7 +264,7 @@ impl Processor<'_> {
     /// Keeps a message that is about to be released until the broker has answered all receives of
     /// this pump. Otherwise, each of them would take the message again, and the broker would count
     /// each time. Also returns if the pump is resumed.
-    async fn wait_for_open_receives(&self, waiter: &mut Waiter<'_>) {
+    async fn wait_for_pending_receives(&self, waiter: &mut Waiter<'_>) {
         let Signals { pause, drain, .. } = &self.context.signals;
         let ended = async {
             tokio::select! {
@@ -314,7 +316,7 @@ impl Processor<'_> {
         let last = self.call_due_bindings(bindings, &mut schedule, waiter).await;
         let action = match schedule.action() {
             Action::Release(delay) => Action::Release(delay.min(self.leased.max_delay())),
-            Action::Ack => Action::Ack,
+            Action::Remove => Action::Remove,
         };
 
         let is_removed = self.settle(action, None, waiter).await;
@@ -344,7 +346,7 @@ impl Processor<'_> {
                 BindingState::DueIn(_) | BindingState::Done => continue,
             };
             if self.wait_until_due(wait, waiter).await.is_err() {
-                self.context.recorder.released_without_call();
+                self.context.recorder.released_without_outcome();
                 break;
             }
 
@@ -362,14 +364,14 @@ impl Processor<'_> {
             }
             waiter.slot.end_call();
 
-            if schedule.action() == Action::Ack {
+            if schedule.action() == Action::Remove {
                 return Some((binding, decision));
             }
             if schedule.save(binding, waiter).await.is_err() {
                 log::state_not_saved(self.context.name(), binding.name(), self.leased.message());
                 break;
             }
-            if action == Action::Ack {
+            if action == Action::Remove {
                 binding.recorder().confirmed(&decision);
             }
         }
@@ -385,6 +387,6 @@ impl Processor<'_> {
         if !wait.is_zero() {
             waiter.idle(Until::Abort, sleep(wait)).await?;
         }
-        if self.must_release(waiter).await { Err(Recalled) } else { Ok(()) }
+        if self.wait_and_check_release(waiter).await { Err(Recalled) } else { Ok(()) }
     }
 }

@@ -46,20 +46,21 @@ impl Rejected<'_> {
         record: &mut AttemptRecord<'_>,
         waiter: &Waiter<'_>,
     ) -> Action {
-        self.slow_down_loop(waiter).await;
+        self.throttle_rejection_cycle(waiter).await;
         self.recorder.start_span(record);
 
         let published = self.publish_or_discard(record).instrument(record.log_span()).await;
-        let Err(error) = published else { return Action::Ack };
+        let Err(error) = published else { return Action::Remove };
 
         let (cause, delay) = (format!("it was rejected, but {error}"), self.retry_delay(&error));
         self.context.recorder.stuck(self.incoming.message, &cause, delay);
         Action::Release(delay)
     }
 
-    /// Delays a message that was rejected a moment ago. Its destination may lead back to its source
-    /// in a way that the configuration doesn't show (F-5).
-    async fn slow_down_loop(&self, waiter: &Waiter<'_>) {
+    /// Waits if the message's headers show an earlier rejection, less than a second ago. The
+    /// destination for dead letters may lead back to the source in a way that the configuration
+    /// doesn't show. The message would then cycle at full speed (F-5).
+    async fn throttle_rejection_cycle(&self, waiter: &Waiter<'_>) {
         let Some(rejected_at) = rejected_at(&self.incoming.message.headers) else { return };
         // Another host's clock may be ahead, so the difference counts in both directions.
         let now = self.context.subscription.clock.wall();
@@ -76,7 +77,7 @@ impl Rejected<'_> {
         let _ = waiter.work(sleep(delay)).await;
     }
 
-    /// When the original returns, if its copy couldn't be published.
+    /// The delay before the original is delivered again, if its copy couldn't be published.
     fn retry_delay(&self, error: &PublishError) -> Duration {
         match error {
             // Trying again soon would only repeat the call and the refusal.

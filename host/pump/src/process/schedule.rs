@@ -28,7 +28,7 @@ pub(crate) struct Schedule<'a> {
 }
 
 /// The backoff of all bindings that fail in one delivery. With separate backoffs, the message would
-/// return once for each binding, and use up its deliveries sooner.
+/// be redelivered once for each binding, and reach `max_deliveries` sooner.
 struct SharedBackoff {
     delay: Duration,
     /// The time that is saved for each of these bindings: `delay` after the first failure. They all
@@ -36,7 +36,7 @@ struct SharedBackoff {
     due: Instant,
     /// When the broker should deliver the message again: `delay` after the last failure, so that
     /// the last binding gets its full backoff too.
-    returns: Instant,
+    redeliver_at: Instant,
 }
 
 impl<'a> Schedule<'a> {
@@ -81,16 +81,16 @@ impl<'a> Schedule<'a> {
     pub(crate) fn back_off(&mut self, binding: &'a Binding, delay: Duration) {
         let now = Instant::now();
         let due = now + delay;
-        let backoff = self.backoff.get_or_insert(SharedBackoff { delay, due, returns: due });
+        let backoff = self.backoff.get_or_insert(SharedBackoff { delay, due, redeliver_at: due });
 
-        backoff.returns = now + backoff.delay;
+        backoff.redeliver_at = now + backoff.delay;
         self.due.insert(binding.name(), backoff.due);
     }
 
     /// How to settle the message now.
     pub(crate) fn action(&self) -> Action {
         combine(self.due.values().map(|due| match &self.backoff {
-            Some(backoff) if backoff.due == *due => state_if_due_at(&backoff.returns),
+            Some(backoff) if backoff.due == *due => state_if_due_at(&backoff.redeliver_at),
             Some(_) | None => state_if_due_at(due),
         }))
     }
@@ -99,7 +99,6 @@ impl<'a> Schedule<'a> {
     pub(crate) async fn save(
         &mut self,
         binding: &Binding,
-
         waiter: &mut Waiter<'_>,
     ) -> Result<(), Recalled> {
         let Some(states) = self.states() else { return Ok(()) };
@@ -133,23 +132,23 @@ pub(crate) async fn wait_until_store_works(context: &Context) {
     {
         sleep(OUTAGE_RETRY_DELAY).await;
 
-        // In a separate scope, so that the probe never looks like the state of a removed handler.
+        // Test the store with a dummy write. Its key has an empty `scope`, so that no subscription
+        // takes it for a real state.
         let probe = MessageKey { scope: "".into(), hash: rand::random() };
         retry(context, || states.save(&probe, "", BindingState::Done)).await;
         states.forget(probe);
-        context.health.end_outage(context.name(), &Dependency::BindingStates);
+        context.health.end_outage(&Dependency::BindingStates);
     }
 }
 
 /// Repeats a request until it succeeds. The first failure stops the subscription from receiving,
-/// until [`wait_until_store_works`] has passed.
+/// until [`wait_until_store_works`] returns.
 async fn retry<'a, T>(context: &Context, request: impl Fn() -> StoreResult<'a, T>) -> T {
     loop {
         match request().await {
             Ok(value) => return value,
             Err(error) => {
-                let (dependency, problem) = (Dependency::BindingStates, error.to_string());
-                context.health.record_outage(context.name(), &dependency, &problem);
+                context.health.record_outage(&Dependency::BindingStates, &error.to_string());
                 sleep(OUTAGE_RETRY_DELAY).await;
             }
         }

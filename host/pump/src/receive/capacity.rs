@@ -16,12 +16,12 @@ use crate::limits::shared::acquire;
 use crate::limits::{Limits, Slot};
 use crate::settings::BindingSettings;
 
-/// After this time without messages, a receive lends its slots to other subscriptions.
-const LEND_AFTER: Duration = Duration::from_millis(50);
-/// Maximum wait of a receive that can't lend its slots.
+/// After this time without messages, a receive frees its shared permits for other subscriptions.
+const FREE_SHARED_AFTER: Duration = Duration::from_millis(50);
+/// Maximum wait of a receive that must keep its shared permits.
 const SHORT_POLL: Duration = Duration::from_secs(1);
-/// Pause after an empty receive that couldn't lend its slots, so that other subscriptions get a
-/// turn.
+/// The pause after an empty receive that has kept its shared permits, so that other subscriptions
+/// get a turn.
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
 /// Lets the calls of the previous receive start, so that the handler's `wait_for_room` counts them.
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
@@ -146,7 +146,8 @@ impl Capacity {
             yield_now().await;
             self.add_free(slots, max);
 
-            let may_wait = !self.linger.is_zero() && self.context.progress.undecided() > 0;
+            let may_wait =
+                !self.linger.is_zero() && self.context.progress.expected_settlements() > 0;
             if slots.len() >= max || !may_wait {
                 break;
             }
@@ -166,9 +167,9 @@ impl Capacity {
         }
     }
 
-    /// Runs a receive. If it waits for messages while other subscriptions need its slots, lends the
-    /// slots.
-    pub(crate) async fn lend_during<T>(
+    /// Runs a receive. Frees its shared permits if it waits for messages while other subscriptions
+    /// need them. A source that can't extend leases keeps them, because its messages can't wait.
+    pub(crate) async fn run_receive<T>(
         &self,
         slots: &mut [Slot],
         receive: impl Future<Output = T>,
@@ -184,24 +185,23 @@ impl Capacity {
             () = self.wanted_by_others() => {}
         }
 
-        slots.iter_mut().for_each(Slot::lend);
+        slots.iter_mut().for_each(Slot::free_shared);
         receive.await
     }
 
     async fn wanted_by_others(&self) {
-        sleep(LEND_AFTER).await;
+        sleep(FREE_SHARED_AFTER).await;
         self.limits().wait_until_wanted().await;
     }
 
-    /// The maximum wait of a receive that can't lend its slots. `None` if it can, or if nothing is
-    /// shared.
+    /// The maximum wait of a receive that must keep its shared permits. `None` for other receives.
     pub(crate) fn max_wait(&self) -> Option<Duration> {
         let keeps_slots = self.limits().are_shared() && !self.extends_lease;
         keeps_slots.then(|| if self.limits().are_wanted() { Duration::ZERO } else { SHORT_POLL })
     }
 
-    /// Leaves the slots to other subscriptions for a while after an empty receive that couldn't
-    /// lend them.
+    /// Leaves the shared permits to other subscriptions for a while, after an empty receive has
+    /// kept them.
     pub(crate) async fn yield_to_others(&self) {
         if !self.extends_lease && self.limits().are_wanted() {
             sleep(EMPTY_PAUSE).await;

@@ -10,14 +10,13 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
+use pumphouse_contract::{Backoff, Delivery, Jitter};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
 use self::capacity::{Capacity, Reservation};
 use crate::context::Context;
-use crate::health::receive_backoff;
 use crate::limits::Slot;
 use crate::process::schedule;
 use crate::settings::Subscription;
@@ -32,6 +31,12 @@ const MAX_LOOPS: usize = 64;
 const RATE_WINDOW: Duration = Duration::from_millis(100);
 /// Lets the removal of one probe fail before the next probe is received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
+/// The delays between failed receives.
+const RECEIVE_BACKOFF: Backoff = Backoff {
+    base: Duration::from_millis(200),
+    max: Duration::from_secs(10),
+    jitter: Jitter::Equal,
+};
 
 /// Allows one receive of one message, while the pump is slowed down.
 type Probe<'a> = MutexGuard<'a, ()>;
@@ -133,8 +138,7 @@ impl Receiver {
         permit: &mut ReceivePermit<'_>,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         let Context { subscription, limits, receives, health, .. } = &*self.context;
-        let Subscription { name, source, source_name, settings, observer, clock, .. } =
-            &**subscription;
+        let Subscription { source, source_name, settings, observer, clock, .. } = &**subscription;
         let slots = &mut permit.reservation.slots;
         let wait = self.receive_wait();
         let request = ReceiveRequest { max: slots.len(), wait, lease: self.lease_length() };
@@ -142,7 +146,7 @@ impl Receiver {
         let _open = receives.open();
         let started = clock.mono();
         let receive = timeout(wait + settings.receive_margin, source.receive(request));
-        let result = self.capacity.lend_during(slots, receive).await.unwrap_or_else(|_| {
+        let result = self.capacity.run_receive(slots, receive).await.unwrap_or_else(|_| {
             observer.record(Event::ReceiveTimedOut);
             let cause = "a receive was not answered in time".to_owned();
             Err(ReceiveError::Unavailable(source_name.to_string(), cause))
@@ -154,7 +158,7 @@ impl Receiver {
         })?;
         limits.expect_calls(deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
-        health.receive_succeeded(name, clock.mono());
+        health.receive_succeeded(clock.mono());
         Ok(deliveries)
     }
 
@@ -182,13 +186,10 @@ impl Receiver {
         failures: u32,
     ) {
         drop(permit.reservation);
-        self.context.health.receive_failed(self.context.name(), error);
+        self.context.health.receive_failed(error);
 
-        self.context
-            .signals
-            .stop_receiving
-            .run_until_cancelled(sleep(receive_backoff(failures)))
-            .await;
+        let delay = RECEIVE_BACKOFF.reconnect_delay(failures, rand::random());
+        self.context.signals.stop_receiving.run_until_cancelled(sleep(delay)).await;
         drop(permit.probe);
     }
 

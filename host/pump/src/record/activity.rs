@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::{Decision, Fault, FaultKind, Timestamp};
@@ -37,15 +37,11 @@ pub(crate) struct ActivityRecorder {
 }
 
 impl ActivityRecorder {
-    fn errors(&self) -> MutexGuard<'_, VecDeque<(String, RecentError)>> {
-        self.errors.lock()
-    }
-
     /// Returns how often this version has failed this way.
     pub(crate) fn record_fault(&self, fault: &Fault, digest: &str, at: Timestamp) -> u64 {
         self.failed.increment();
 
-        let mut errors = self.errors();
+        let mut errors = self.errors.lock();
         let index = errors.iter().position(|(of, error)| of == digest && is_same(error, fault));
         let earlier = index.and_then(|index| errors.remove(index));
         let times = earlier.map_or(1, |(_, error)| error.times + 1);
@@ -90,10 +86,9 @@ impl ActivityRecorder {
 
     /// The counts, and the last error of the version with this digest.
     pub(crate) fn snapshot(&self, digest: &str) -> Activity {
-        let Counts { handled, deferred, failed, rejected } = self.counts();
-        let errors = self.errors();
+        let errors = self.errors.lock();
         let last_error = errors.iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone());
-        Activity { handled, deferred, failed, rejected, last_error }
+        Activity { counts: self.counts(), last_error }
     }
 }
 

@@ -41,9 +41,9 @@ pub(crate) struct AttemptRecord<'a> {
     pub(crate) has_committed: bool,
     /// The handler's messages that their destinations have confirmed.
     pub(crate) published: Vec<PublishedMessage>,
-    /// Whether the attempt found a mark that a different message with the same key may have
-    /// written.
-    pub(crate) is_duplicate_of_other: bool,
+    /// Whether the mark that the attempt found may come from a different message with the same key,
+    /// and not from an earlier delivery of this one.
+    pub(crate) mark_may_be_of_other_message: bool,
 }
 
 impl<'a> AttemptRecord<'a> {
@@ -56,7 +56,7 @@ impl<'a> AttemptRecord<'a> {
             call: None,
             has_committed: false,
             published: Vec::new(),
-            is_duplicate_of_other: false,
+            mark_may_be_of_other_message: false,
         }
     }
 

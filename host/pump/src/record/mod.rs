@@ -116,7 +116,7 @@ impl Recorder {
             (_, Some(Action::Release(delay))) => Outcome::Defer(Some(delay)),
             (Decision::Release { .. }, _) => Outcome::Defer(None),
             // The dead letter of a redriven duplicate stays in its destination.
-            (Decision::Ack, None) if record.is_duplicate_of_other => Outcome::Defer(None),
+            (Decision::Ack, None) if record.mark_may_be_of_other_message => Outcome::Defer(None),
             (Decision::Ack, _) => Outcome::Ack,
             (Decision::Reject(reason, cause), _) => {
                 let description = shorten(&cause.to_string(), MAX_TEXT_BYTES);

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::Mono;
 
 /// A subscription is stalled if it has made no progress for this long.
@@ -108,10 +108,6 @@ pub(crate) struct StallDetector {
 }
 
 impl StallDetector {
-    fn state(&self) -> MutexGuard<'_, Setbacks> {
-        self.state.lock()
-    }
-
     pub(crate) fn last_removal(&self) -> Mono {
         Mono(Duration::from_secs(self.last_removal.load(Ordering::Relaxed)))
     }
@@ -122,7 +118,7 @@ impl StallDetector {
             return;
         }
 
-        let mut state = self.state();
+        let mut state = self.state.lock();
         // A removal resets everything except a stuck message. `take_if` forgets that too if it is
         // the removed message, or if it hasn't come back in time.
         let mut stuck = state.stuck.take();
@@ -134,7 +130,7 @@ impl StallDetector {
     }
 
     pub(crate) fn record_setback(&self, setback: Setback) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.streak = Some(setback.streak().after(state.streak));
         state.last_cause = setback.cause;
         self.has_setbacks.store(true, Ordering::Relaxed);
@@ -142,13 +138,13 @@ impl StallDetector {
 
     /// Records a setback that is a problem immediately, even if other messages are removed.
     pub(crate) fn record_stuck(&self, message_id: &str, setback: Setback) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.stuck = Some(Stuck { message_id: message_id.to_owned(), setback });
         self.has_setbacks.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn record_failed_removal(&self, now: Mono) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.failed_removals = state.failed_removals.saturating_add(1);
         state.last_failed_removal = Some(now);
         self.has_setbacks.store(true, Ordering::Relaxed);
@@ -160,7 +156,7 @@ impl StallDetector {
             return None;
         }
 
-        let state = self.state();
+        let state = self.state.lock();
         if state.failed_removals < MAX_FAILED_REMOVALS {
             return None;
         }
@@ -169,7 +165,7 @@ impl StallDetector {
 
     /// Why no messages are removed. `None` unless the subscription is stalled.
     pub(crate) fn stall_reason(&self, now: Mono) -> Option<String> {
-        let state = self.state();
+        let state = self.state.lock();
         let streak = state.streak?;
         let removals_fail =
             state.failed_removals >= MAX_FAILED_REMOVALS && !streak.has_expired(now);
@@ -183,7 +179,7 @@ impl StallDetector {
 
     /// Why a message is stuck, if one is.
     pub(crate) fn stuck_message(&self, now: Mono) -> Option<String> {
-        let state = self.state();
+        let state = self.state.lock();
         let Stuck { setback, .. } = state.stuck.as_ref()?;
         (!setback.streak().has_expired(now)).then(|| setback.cause.clone())
     }

@@ -72,7 +72,7 @@ impl SubscriptionRecorder {
     }
 
     /// Counts a delivery that is used up without an answer from its handler (C-18).
-    pub(crate) fn released_without_call(&self) {
+    pub(crate) fn released_without_outcome(&self) {
         self.subscription.observer.record(Event::ReleasedWithoutCall);
     }
 
@@ -89,9 +89,9 @@ impl SubscriptionRecorder {
         self.subscription.observer.record(event);
 
         match (action, failure) {
-            (Action::Ack, None) => self.carryover.stalls.record_removal(&message.id, now),
-            (Action::Ack, Some(SettleFailure::Gone)) | (Action::Release(_), _) => {}
-            (Action::Ack, Some(_)) => self.carryover.stalls.record_failed_removal(now),
+            (Action::Remove, None) => self.carryover.stalls.record_removal(&message.id, now),
+            (Action::Remove, Some(SettleFailure::Gone)) | (Action::Release(_), _) => {}
+            (Action::Remove, Some(_)) => self.carryover.stalls.record_failed_removal(now),
         }
     }
 
@@ -106,7 +106,7 @@ impl SubscriptionRecorder {
         let Unsettled { failure, text, .. } = error;
         log::unsettled(&self.subscription.name, message, action, *failure, text);
 
-        let verb = if action == Action::Ack { "remove" } else { "release" };
+        let verb = if action == Action::Remove { "remove" } else { "release" };
         let cause = format!("the broker didn't {verb} a message: {text}");
         self.carryover.stalls.record_setback(self.setback(&cause, redelivery_in));
 

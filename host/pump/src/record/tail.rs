@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
 use tokio::time::Instant;
 
@@ -33,16 +33,12 @@ struct Buffer {
 }
 
 impl Tail {
-    fn state(&self) -> MutexGuard<'_, Buffer> {
-        self.state.lock()
-    }
-
     pub(crate) fn is_watching(&self, subscription: &Arc<str>) -> bool {
         if !self.is_watched.load(Ordering::Relaxed) {
             return false;
         }
 
-        let (now, mut state) = (Instant::now(), self.state());
+        let (now, mut state) = (Instant::now(), self.state.lock());
         state.watched.retain(|_, until| now < *until);
         if state.watched.is_empty() {
             self.is_watched.store(false, Ordering::Relaxed);
@@ -52,7 +48,7 @@ impl Tail {
     }
 
     pub(crate) fn push(&self, record: DeliveryRecord) {
-        let (record, mut state) = (Arc::new(record), self.state());
+        let (record, mut state) = (Arc::new(record), self.state.lock());
         if state.records.len() == MAX_RECORDS {
             state.records.pop_front();
         }
@@ -63,7 +59,7 @@ impl Tail {
 
 impl Deliveries for Tail {
     fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.watched.insert(subscription.map(Arc::from), Instant::now() + WATCH_TIME);
         self.is_watched.store(true, Ordering::Relaxed);
 

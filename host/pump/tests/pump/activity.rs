@@ -3,6 +3,7 @@
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
+use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::Deliveries;
 use pumphouse_contract::{Fault, FaultKind, Outcome, Reason, Rejection};
 use tokio::time::sleep;
@@ -73,7 +74,7 @@ async fn the_status_and_the_tail_show_each_outcome() {
         () = async { handle_all(&setup, ["late"]).await; handle_all(&setup, ["bad"]).await } => {}
     }
     let seen = pump.status().activity;
-    assert_eq!((seen.handled, seen.deferred, seen.failed, seen.rejected), (1, 1, 2, 1));
+    assert_eq!(seen.counts, Counts { handled: 1, deferred: 1, failed: 2, rejected: 1 });
     assert_eq!(seen.last_error.map(|error| (error.detail, error.times)), Some(("boom".into(), 2)));
 
     let records = tail.read(None, Some(0)).deliveries;

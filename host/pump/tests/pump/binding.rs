@@ -29,7 +29,7 @@ async fn a_redrive_works_during_a_pause_and_never_uses_the_source() {
     pump.redrive(message("m", None), Unfinished).await.unwrap();
 
     assert_eq!(setup.handler.calls(), [("m".to_owned(), 0)]);
-    assert_eq!(pump.status().activity.handled, 1);
+    assert_eq!(pump.status().activity.counts.handled, 1);
     assert!(setup.source.extended.lock().unwrap().is_empty());
     assert!(setup.source.settled.lock().unwrap().is_empty());
 }
@@ -42,7 +42,7 @@ async fn d_4_a_redrive_fails_unless_the_handler_acknowledges() {
     let result = pump.redrive(message("m", None), Unfinished).await;
 
     assert!(matches!(result, Err(RedriveError::Handler(_))), "{result:?}");
-    assert_eq!((setup.handler.calls().len(), pump.status().activity.handled), (1, 0));
+    assert_eq!((setup.handler.calls().len(), pump.status().activity.counts.handled), (1, 0));
 }
 
 #[tokio::test(start_paused = true)]

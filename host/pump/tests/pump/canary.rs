@@ -143,7 +143,11 @@ async fn a_bad_canary_costs_no_delivery_and_gets_no_messages_after_three_failure
         eventually("all handled", || setup.source.left() == 0).await;
 
         let activity = pump.status().activity;
-        assert_eq!((activity.handled, activity.failed, activity.deferred), (10, 0, 0), "{error}");
+        assert_eq!(
+            (activity.counts.handled, activity.counts.failed, activity.counts.deferred),
+            (10, 0, 0),
+            "{error}"
+        );
         assert!(setup.handler.calls().iter().all(|(_, count)| *count == 0));
         assert_eq!((new.calls().len(), counts(&canary)), (3, (0, 3, 0)));
 

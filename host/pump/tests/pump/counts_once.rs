@@ -123,7 +123,7 @@ impl World {
     /// A message is removed only if its work is complete, or it has a dead letter (P-2).
     fn check_removals(&mut self, setup: &Setup) {
         for (transfer, action, _) in setup.source.settled.lock().unwrap().iter() {
-            if *action == Action::Ack {
+            if *action == Action::Remove {
                 assert!(
                     self.rejected.contains(transfer) || self.is_complete(transfer),
                     "{transfer}"

@@ -38,7 +38,7 @@ async fn a_long_call_finishes_while_the_new_pump_works_and_no_message_loses_a_de
 
     old.wait_until_finished().await;
     stop(&old).await;
-    eventually("all handled", || new.status().activity.handled == 52).await;
+    eventually("all handled", || new.status().activity.counts.handled == 52).await;
     assert!(setup.handler.calls().iter().all(|(_, count)| *count == 0));
     stop(&new).await;
 }

@@ -88,7 +88,7 @@ async fn a_pump_that_may_not_remove_messages_slows_down_and_counts_none_as_handl
     sleep(Duration::from_mins(1)).await;
     let calls = setup.handler.calls().len() - before;
     assert!((6..=13).contains(&calls), "{calls}");
-    assert_eq!(pump.status().activity.handled, 0);
+    assert_eq!(pump.status().activity.counts.handled, 0);
 
     // The permission is granted.
     (0..60).for_each(|number| setup.source.fail(&format!("second {number}"), &[]));

@@ -50,7 +50,7 @@ async fn a_throttled_handler_loses_no_message() {
         let pump = setup.start();
         eventually("all handled", || setup.source.left() == 0).await;
 
-        assert_eq!((pump.status().activity.handled, dead_letters(&setup)), (200, 0));
+        assert_eq!((pump.status().activity.counts.handled, dead_letters(&setup)), (200, 0));
         let calls = setup.handler.calls();
         assert!(calls.len() <= 200 + 20 * CONCURRENT, "{}", calls.len());
         assert!(!extends_lease || calls.iter().all(|(_, count)| *count == 0));

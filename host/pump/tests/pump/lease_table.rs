@@ -38,7 +38,7 @@ async fn all_leases_outlast_acks_that_get_no_answer() {
     *setup.source.settle_delay.lock().unwrap() = 100 * SECOND;
     sleep(25 * SECOND).await;
 
-    table.settle_all(&Vec::from_iter(&leased[..32]), Action::Ack).await;
+    table.settle_all(&Vec::from_iter(&leased[..32]), Action::Remove).await;
     assert!(!leased.iter().any(LeasedDelivery::has_expired));
 }
 
@@ -48,7 +48,7 @@ async fn an_ack_does_not_wait_for_an_extension() {
     *setup.source.extend_delay.lock().unwrap() = 100 * SECOND;
     sleep(55 * SECOND).await;
 
-    let results = timeout(SECOND, table.settle_all(&[&leased[0]], Action::Ack)).await;
+    let results = timeout(SECOND, table.settle_all(&[&leased[0]], Action::Remove)).await;
     assert_eq!(results.unwrap(), [Ok(())]);
 }
 

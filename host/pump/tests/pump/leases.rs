@@ -61,7 +61,7 @@ async fn a_call_is_aborted_if_its_message_is_gone() {
     setup.source.delete("m");
 
     sleep(Duration::from_mins(61)).await;
-    assert_eq!((pump.status().activity.handled, failed_settlements(&setup)), (0, 1));
+    assert_eq!((pump.status().activity.counts.handled, failed_settlements(&setup)), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]

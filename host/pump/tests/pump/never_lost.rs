@@ -137,7 +137,7 @@ async fn run(case: Case) -> (Pairs, BTreeSet<String>) {
         done.insert((rejection.original_message_id, (*handler).to_owned()));
     }
     let settled = setup.source.settled.lock().unwrap();
-    let removed = settled.iter().filter(|(_, action, done)| *action == Action::Ack && *done);
+    let removed = settled.iter().filter(|(_, action, done)| *action == Action::Remove && *done);
     (done, removed.map(|(id, ..)| id.clone()).collect())
 }
 

@@ -230,7 +230,7 @@ async fn c_9_the_original_stays_until_its_copy_is_confirmed() {
         let settled = setup.source.settled.lock().unwrap().clone();
         let actions: Vec<Action> = settled.into_iter().map(|(_, action, _)| action).collect();
         let release = |seconds| Action::Release(Duration::from_secs(seconds));
-        assert_eq!(actions, [release(1), release(2), release(4), Action::Ack]);
+        assert_eq!(actions, [release(1), release(2), release(4), Action::Remove]);
     }
 }
 

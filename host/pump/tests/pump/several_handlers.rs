@@ -73,13 +73,16 @@ async fn each_handler_has_its_delay_and_all_share_the_count() {
         assert_eq!((counts(&a), counts(&b)), (vec![0, 1, 2], vec![0, 3]));
         let in_seconds = |(_, action, _): &(_, Action, _)| match action {
             Action::Release(delay) => Some(delay.as_secs_f64().round() as u64),
-            Action::Ack => None,
+            Action::Remove => None,
         };
         let delays: Vec<_> = setup.source.settled.lock().unwrap().iter().map(in_seconds).collect();
         assert_eq!(delays, [Some(1), Some(1), Some(8), None]);
 
         let status = pump.status();
-        let each = status.bindings.iter().map(|it| (it.activity.deferred, it.activity.rejected));
+        let each = status
+            .bindings
+            .iter()
+            .map(|it| (it.activity.counts.deferred, it.activity.counts.rejected));
         assert_eq!(each.collect::<Vec<_>>(), [(3, 1), (2, 1)]);
         assert!(states.rows.lock().unwrap().is_empty());
     }

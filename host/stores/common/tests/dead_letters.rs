@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use pumphouse_contract::decide::COMMITTED_MARKER;
+use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::{
     Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
     to_dead_letter,
@@ -177,7 +177,7 @@ fn c_11_an_empty_description_is_omitted_from_the_copy_and_empty_in_its_entry() {
 
 #[test]
 fn t_7_an_error_that_only_quotes_the_host_is_not_a_commit() {
-    let text = format!("handler failed (host): {COMMITTED_MARKER}refused");
+    let text = format!("handler failed (host): {COMMITTED_ERROR_PREFIX}refused");
     let entry = DeadLetter::new("dead", Message::default(), Timestamp(0)).entry;
 
     for (prefix, is_committed) in [("", true), ("unknown order: ", false)] {

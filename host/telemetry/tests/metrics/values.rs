@@ -130,11 +130,8 @@ fn each_event_increments_its_metrics() {
             Event::ReleasedWithoutCall,
             &[(DELIVERIES, r#"outcome="released""#), ("pumphouse_released_total", "")],
         ),
-        (Event::Published { destination: "events" }, &[("pumphouse_published_messages_total", "")]),
-        (
-            Event::PublishFailed { destination: "events" },
-            &[("pumphouse_publish_failures_total", "")],
-        ),
+        (Event::Published, &[("pumphouse_published_messages_total", "")]),
+        (Event::PublishFailed, &[("pumphouse_publish_failures_total", "")]),
         (
             Event::TransactionEnded { result: "conflict" },
             &[("pumphouse_transactions_total", r#"result="conflict""#)],

@@ -54,7 +54,7 @@ impl TimedSource {
     }
 
     fn age_of(&self, settlement: &Settlement) -> Result<Duration> {
-        ensure!(settlement.action == Action::Ack, "a message wasn't acknowledged");
+        ensure!(settlement.action == Action::Remove, "a message wasn't acknowledged");
         let body = self.bodies.lock().remove(&settlement.receipt.0);
         self.timer.age(&body.context("unknown receipt")?)
     }

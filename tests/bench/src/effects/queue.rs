@@ -102,7 +102,8 @@ impl Queue for EmbeddedQueue {
     }
 
     async fn ack(&self, receipts: Vec<Receipt>) -> Result<()> {
-        let acks = receipts.into_iter().map(|receipt| Settlement { receipt, action: Action::Ack });
+        let acks =
+            receipts.into_iter().map(|receipt| Settlement { receipt, action: Action::Remove });
         let results = self.source.settle(acks.collect()).await;
         ensure!(results.iter().all(Result::is_ok), "an acknowledgement failed");
         Ok(())

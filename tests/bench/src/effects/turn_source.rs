@@ -73,7 +73,7 @@ impl Source for TurnSource {
             let results = self.inner.settle(batch).await;
 
             let settled = || actions.iter().zip(&results).filter(|(_, result)| result.is_ok());
-            let acks = settled().filter(|(action, _)| **action == Action::Ack).count();
+            let acks = settled().filter(|(action, _)| **action == Action::Remove).count();
             self.progress.to_receive.add_permits(settled().count() - acks);
             self.progress.acknowledged.add_permits(acks);
             results

@@ -101,7 +101,7 @@ impl Loop {
             let done = batch.extract_if(.., |(key, _)| marked.contains(key));
             let acks = Vec::from_iter(done.map(|(_, delivery)| Settlement {
                 receipt: delivery.receipt,
-                action: Action::Ack,
+                action: Action::Remove,
             }));
             for acks in acks.chunks(source.capabilities().settle_batch) {
                 let results = source.settle(acks.to_vec()).await;

@@ -94,7 +94,7 @@ async fn confirmed_first(fixture: Fixture) -> Result<Verdict> {
     let actions: Vec<Action> =
         host.source.settled().iter().map(|settlement| settlement.action).collect();
     let release = Action::Release(Duration::ZERO);
-    ensure_eq("the settlements", actions, vec![release, release, Action::Ack])?;
+    ensure_eq("the settlements", actions, vec![release, release, Action::Remove])?;
     ensure_eq("errors", errors(&host, COPY_FAILED, "m")?.len(), 2)?;
     queues.take_copy(Role::DeadLetter).await?;
     Ok(Holds)

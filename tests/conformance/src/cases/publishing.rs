@@ -115,7 +115,7 @@ fn attempted_bodies(host: &Host) -> Vec<String> {
 }
 
 fn is_acknowledged(host: &Host, tag: &str) -> bool {
-    host.source.settled().iter().any(|it| it.tag == tag && it.action == Action::Ack)
+    host.source.settled().iter().any(|it| it.tag == tag && it.action == Action::Remove)
 }
 
 async fn wait_until_acknowledged(host: &Host, tag: &str) -> Result<()> {

@@ -121,7 +121,7 @@ async fn long_poll(queues: &Queues, source: &dyn Source) -> Result<()> {
     let (polled, ()) = both(poll, send).await?;
     ensure!(started.elapsed() < max, "a message did not end a wait of {max:?}");
     let late = polled.first().context("the wait ended without its message")?;
-    settle(source, late, Action::Ack).await
+    settle(source, late, Action::Remove).await
 }
 
 /// Settles all deliveries in one request. Every second one is released, and must come back.
@@ -133,7 +133,7 @@ async fn settle_together(
     ensure!(deliveries.len() <= batch, "a batch of {batch} is too small for this case");
     let settlements = deliveries.iter().enumerate().map(|(number, delivery)| Settlement {
         receipt: delivery.receipt.clone(),
-        action: if number % 2 == 0 { Action::Ack } else { Action::Release(Duration::ZERO) },
+        action: if number % 2 == 0 { Action::Remove } else { Action::Release(Duration::ZERO) },
     });
     let answers = source.settle(settlements.collect()).await;
     ensure_eq("answers", answers.len(), deliveries.len())?;
@@ -141,7 +141,7 @@ async fn settle_together(
     for _ in 0..deliveries.len() / 2 {
         let again = receive_some(source, 1).await?;
         let again = again.first().context("nothing came back")?;
-        settle(source, again, Action::Ack).await?;
+        settle(source, again, Action::Remove).await?;
     }
     Ok(())
 }
@@ -167,7 +167,7 @@ async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
     let from = Instant::now();
     let delivery = receive_with_lease(&*source, lease).await?;
     check_elapsed("a lease", from, lease - Duration::from_millis(500))?;
-    settle(&*source, &delivery, Action::Ack).await?;
+    settle(&*source, &delivery, Action::Remove).await?;
     source.close().await;
     queues.wait_for_depth(Role::Source, 0).await?;
     Ok(Holds)

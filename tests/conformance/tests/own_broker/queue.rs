@@ -100,7 +100,7 @@ impl Queue {
             && let Some(stored) = queue.iter_mut().find(|stored| is_settled(stored))
         {
             match settlement.action {
-                Action::Ack => queue.retain(|stored| !is_settled(stored)),
+                Action::Remove => queue.retain(|stored| !is_settled(stored)),
                 Action::Release(delay) => stored.visible_at = Instant::now() + delay,
             }
             return Ok(());

@@ -175,7 +175,9 @@ impl Disk {
 
         let removes_dead_letter = queue.read(|index| {
             let mut valid = results.iter().flatten();
-            valid.any(|&(sequence, action)| action == Action::Ack && index.is_dead_letter(sequence))
+            valid.any(|&(sequence, action)| {
+                action == Action::Remove && index.is_dead_letter(sequence)
+            })
         });
 
         let queue = Arc::clone(queue);
@@ -186,7 +188,7 @@ impl Disk {
                     transaction.request_erasing();
                 }
                 results.iter().flatten().try_for_each(|&(sequence, action)| match action {
-                    Action::Ack => transaction.remove(sequence),
+                    Action::Remove => transaction.remove(sequence),
                     Action::Release(delay) => transaction.release(sequence, wall, delay),
                 })
             },

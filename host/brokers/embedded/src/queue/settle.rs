@@ -81,7 +81,7 @@ pub(crate) fn begin(
 pub(crate) fn confirm(index: &mut Index, results: &[SettleResult], now: Mono) {
     for &(sequence, action) in results.iter().flatten() {
         match action {
-            Action::Ack => index.remove(sequence),
+            Action::Remove => index.remove(sequence),
             Action::Release(delay) if delay.is_zero() => index.release(sequence, None),
             Action::Release(delay) => index.release(sequence, Some(now.plus(delay))),
         }

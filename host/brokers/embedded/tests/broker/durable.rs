@@ -93,7 +93,7 @@ async fn receipts_are_invalid_after_a_restart() {
     queue.publish(None, "a").await;
     let leased = queue.receive_one(LONG).await;
     let queue = queue.reopen().await;
-    assert_eq!(queue.settle(&leased, Action::Ack).await, Err(SettleFailure::Gone));
+    assert_eq!(queue.settle(&leased, Action::Remove).await, Err(SettleFailure::Gone));
     assert_eq!(queue.depth(), 1);
 }
 
@@ -171,7 +171,7 @@ async fn a_dropped_call_loses_nothing() {
         assert!(received.iter().all(|delivery| count(delivery) <= 1));
         seen += received.len() as u64;
         for delivery in &received {
-            let ack = Settlement { receipt: delivery.receipt.clone(), action: Action::Ack };
+            let ack = Settlement { receipt: delivery.receipt.clone(), action: Action::Remove };
             poll_once(queue.source.settle(vec![ack])).await;
         }
     }

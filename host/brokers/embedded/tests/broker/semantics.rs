@@ -120,9 +120,9 @@ async fn each_settlement_of_a_batch_has_its_own_result(queue: TestQueue) {
     let deliveries = queue.receive(3, NOW, LONG).await;
     queue.ack(&deliveries[1]).await;
     let batch = vec![
-        Settlement { receipt: deliveries[0].receipt.clone(), action: Action::Ack },
-        Settlement { receipt: deliveries[1].receipt.clone(), action: Action::Ack },
-        Settlement { receipt: Receipt::from("rubbish".to_owned()), action: Action::Ack },
+        Settlement { receipt: deliveries[0].receipt.clone(), action: Action::Remove },
+        Settlement { receipt: deliveries[1].receipt.clone(), action: Action::Remove },
+        Settlement { receipt: Receipt::from("rubbish".to_owned()), action: Action::Remove },
         Settlement { receipt: deliveries[2].receipt.clone(), action: Action::Release(NOW) },
     ];
     let results = queue.source.settle(batch.clone()).await;
@@ -139,17 +139,17 @@ async fn a_receipt_is_valid_for_one_settlement_within_the_lease(queue: TestQueue
     queue.publish(None, "a").await;
     let expired = queue.receive_one(SHORT).await;
     tokio::time::sleep(SHORT * 2).await;
-    assert_eq!(queue.settle(&expired, Action::Ack).await, Err(SettleFailure::Gone), "expired");
+    assert_eq!(queue.settle(&expired, Action::Remove).await, Err(SettleFailure::Gone), "expired");
     let again = queue.receive_one(LONG).await;
-    for action in [Action::Ack, Action::Release(NOW)] {
+    for action in [Action::Remove, Action::Release(NOW)] {
         assert_eq!(queue.settle(&expired, action).await, Err(SettleFailure::Gone), "redelivered");
     }
     queue.assert_none_ready().await;
     queue.release(&again, NOW).await;
-    assert_eq!(queue.settle(&again, Action::Ack).await, Err(SettleFailure::Gone), "released");
+    assert_eq!(queue.settle(&again, Action::Remove).await, Err(SettleFailure::Gone), "released");
     let last = queue.receive_one(LONG).await;
     queue.ack(&last).await;
-    assert_eq!(queue.settle(&last, Action::Ack).await, Err(SettleFailure::Gone), "acknowledged");
+    assert_eq!(queue.settle(&last, Action::Remove).await, Err(SettleFailure::Gone), "acknowledged");
     assert_eq!(queue.depth(), 0);
 }
 
@@ -158,13 +158,13 @@ async fn a_receipt_from_another_queue_or_broker_is_invalid(queue: TestQueue) {
     let other = queue.broker.source("other").unwrap();
     queue.publish(None, "a").await;
     let delivery = queue.receive_one(LONG).await;
-    assert_eq!(settle(other.as_ref(), &delivery, Action::Ack).await, Err(SettleFailure::Gone));
+    assert_eq!(settle(other.as_ref(), &delivery, Action::Remove).await, Err(SettleFailure::Gone));
     let missing = queue.broker.source("missing").unwrap();
-    assert_eq!(settle(missing.as_ref(), &delivery, Action::Ack).await, Err(SettleFailure::Gone));
+    assert_eq!(settle(missing.as_ref(), &delivery, Action::Remove).await, Err(SettleFailure::Gone));
     let elsewhere = TestQueue::memory().await;
     elsewhere.publish(None, "b").await;
     let foreign = elsewhere.receive_one(LONG).await;
-    assert_eq!(queue.settle(&foreign, Action::Ack).await, Err(SettleFailure::Gone));
+    assert_eq!(queue.settle(&foreign, Action::Remove).await, Err(SettleFailure::Gone));
     assert_eq!(queue.depth(), 1);
     queue.ack(&delivery).await;
 }
@@ -381,7 +381,7 @@ async fn all_operations_fail_after_closing(queue: TestQueue) {
 
     let received = queue.source.receive(ReceiveRequest { max: 1, wait: NOW, lease: LONG }).await;
     assert!(matches!(received, Err(ReceiveError::Unavailable(_, text)) if text.contains("closed")));
-    assert_eq!(queue.settle(&leased, Action::Ack).await, Err(SettleFailure::Refused));
+    assert_eq!(queue.settle(&leased, Action::Remove).await, Err(SettleFailure::Refused));
     let published = queue.sink.publish(outgoing(None, "b")).await;
     assert!(matches!(published, Err(PublishError::Unavailable(..))));
     assert!(queue.broker.source(QUEUE).is_err());

@@ -168,7 +168,7 @@ impl TestQueue {
     }
 
     pub(crate) async fn ack(&self, delivery: &Delivery) {
-        assert_eq!(self.settle(delivery, Action::Ack).await, Ok(()));
+        assert_eq!(self.settle(delivery, Action::Remove).await, Ok(()));
     }
 
     pub(crate) async fn release(&self, delivery: &Delivery, delay: Duration) {
@@ -205,7 +205,7 @@ impl TestQueue {
         let source = self.broker.source(queue).unwrap();
         let request = ReceiveRequest { max: 1, wait: NOW, lease: LONG };
         while let Some(delivery) = source.receive(request).await.unwrap().pop() {
-            settle(source.as_ref(), &delivery, Action::Ack).await.unwrap();
+            settle(source.as_ref(), &delivery, Action::Remove).await.unwrap();
         }
     }
 

@@ -297,12 +297,12 @@ impl Stream {
     async fn record_settlement(&self, settlement: &Settlement, failure: Option<SettleFailure>) {
         let id = ack_id(&settlement.receipt);
         match (settlement.action, failure) {
-            (Action::Ack, None) => self.state.lock().backlog.acknowledge(&id, self.now()),
-            (Action::Ack, Some(SettleFailure::Retry)) => {}
-            (Action::Ack, Some(SettleFailure::Gone)) => {
+            (Action::Remove, None) => self.state.lock().backlog.acknowledge(&id, self.now()),
+            (Action::Remove, Some(SettleFailure::Retry)) => {}
+            (Action::Remove, Some(SettleFailure::Gone)) => {
                 self.abandon(&[id], LeaseState::Expired).await
             }
-            (Action::Ack, Some(SettleFailure::Refused)) => {
+            (Action::Remove, Some(SettleFailure::Refused)) => {
                 self.abandon(&[id], LeaseState::Active).await
             }
             (Action::Release(_), Some(SettleFailure::Retry)) => {

@@ -27,7 +27,7 @@ async fn a_batch_is_one_request_for_each_kind_of_action() {
     }
     proxy.reset();
     let (soon, later) = (Duration::ZERO, Duration::from_secs(60));
-    let actions = [Action::Ack, Action::Release(soon), Action::Ack, Action::Release(later)];
+    let actions = [Action::Remove, Action::Release(soon), Action::Remove, Action::Release(later)];
     let settlements = got.iter().zip(actions);
     let settlements = settlements
         .map(|(one, action)| Settlement { receipt: one.receipt.clone(), action })
@@ -53,7 +53,7 @@ async fn a_failed_settlement_is_reported_and_can_be_retried() {
     sink(&pubsub, &name).await.publish(outgoing("body")).await.expect("published");
     let got = receive_one(source.as_ref()).await;
     for (method, action) in
-        [("Acknowledge", Action::Ack), ("ModifyAckDeadline", Action::Release(Duration::ZERO))]
+        [("Acknowledge", Action::Remove), ("ModifyAckDeadline", Action::Release(Duration::ZERO))]
     {
         for (status, failure) in [
             (code::UNAVAILABLE, SettleFailure::Retry),
@@ -86,10 +86,10 @@ async fn c_9_a_lost_or_late_answer_is_a_failed_settlement() {
     sink(&pubsub, &name).await.publish(outgoing("body")).await.expect("published");
     let got = receive_one(source.as_ref()).await;
     let late = proxy.on("Acknowledge").times(1).hang();
-    let error = settle(source.as_ref(), &got, Action::Ack).await.expect_err("no answer");
+    let error = settle(source.as_ref(), &got, Action::Remove).await.expect_err("no answer");
     assert!(error.failure == SettleFailure::Retry && late.count() == 1, "{}", error.text);
     let lost = proxy.on("Acknowledge").times(1).drop_after();
-    let error = settle(source.as_ref(), &got, Action::Ack).await.expect_err("no answer");
+    let error = settle(source.as_ref(), &got, Action::Remove).await.expect_err("no answer");
     assert!(error.failure == SettleFailure::Retry && lost.count() == 1, "{}", error.text);
     ack(source.as_ref(), &got).await;
     assert!(is_empty(source.as_ref()).await);
@@ -105,7 +105,7 @@ async fn a_stale_receipt_harms_nothing() {
     release(source.as_ref(), &stale, Duration::ZERO).await;
     let got = receive_one(source.as_ref()).await;
     ack(source.as_ref(), &got).await;
-    for action in [Action::Ack, Action::Release(Duration::ZERO)] {
+    for action in [Action::Remove, Action::Release(Duration::ZERO)] {
         settle(source.as_ref(), &stale, action).await.expect("tolerated");
         settle(source.as_ref(), &got, action).await.expect("tolerated");
     }
@@ -117,7 +117,7 @@ async fn a_stale_receipt_harms_nothing() {
 async fn an_invalid_receipt_is_refused() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("nobody"));
     let source = open(&pubsub, spec(&name)).await;
-    let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Ack };
+    let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Remove };
     let response = source.settle(vec![settlement]).await.pop().expect("an answer");
     assert_eq!(response.expect_err("no receipt").failure, SettleFailure::Refused);
 }

@@ -142,7 +142,7 @@ impl PopSource {
             delivery.message.headers.text(TAGS).is_none_or(|tag| tags.contains(tag))
         });
         let acks =
-            others.into_iter().map(|it| Settlement { receipt: it.receipt, action: Action::Ack });
+            others.into_iter().map(|it| Settlement { receipt: it.receipt, action: Action::Remove });
         // If an acknowledgement fails or takes too long, the message comes back and is skipped
         // again.
         let _ = tokio::time::timeout(SKIP_TIMEOUT, self.settler.settle(acks.collect())).await;

@@ -95,7 +95,7 @@ impl Settler {
                 text: "invalid receipt".to_owned(),
                 may_have_succeeded: false,
             }),
-            (Some(receipt), Action::Ack) => self.send(receipt, Action::Ack).await,
+            (Some(receipt), Action::Remove) => self.send(receipt, Action::Remove).await,
             (Some(receipt), Action::Release(delay)) => self.release(receipt, delay).await,
         };
         drop(text);
@@ -161,7 +161,7 @@ impl Settler {
         let consumer_group = CheetahString::from_slice(&self.group);
         let extra_info = CheetahString::from_slice(checkpoint);
         match action {
-            Action::Ack => RemotingCommand::create_request_command(
+            Action::Remove => RemotingCommand::create_request_command(
                 RequestCode::AckMessage,
                 AckMessageRequestHeader {
                     consumer_group,

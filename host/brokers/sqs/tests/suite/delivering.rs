@@ -96,7 +96,7 @@ async fn a_stale_receipt_harms_nothing(endpoint: &str) {
         assert_eq!(error.failure, SettleFailure::Gone, "{}", error.text);
     }
     ack(source.as_ref(), &current).await;
-    for action in [Action::Ack, Action::Release(Duration::ZERO)] {
+    for action in [Action::Remove, Action::Release(Duration::ZERO)] {
         if let Err(error) = settle(source.as_ref(), &stale, action).await {
             assert_eq!(error.failure, SettleFailure::Gone, "{}", error.text);
         }
@@ -142,10 +142,11 @@ async fn a_batch_has_one_result_per_entry_in_order(endpoint: &str) {
         .enumerate()
         .map(|(at, delivery)| Settlement {
             receipt: delivery.receipt.clone(),
-            action: if at % 2 == 0 { Action::Ack } else { Action::Release(Duration::ZERO) },
+            action: if at % 2 == 0 { Action::Remove } else { Action::Release(Duration::ZERO) },
         })
         .collect();
-    let foreign = Settlement { receipt: Receipt::from("foreign".to_owned()), action: Action::Ack };
+    let foreign =
+        Settlement { receipt: Receipt::from("foreign".to_owned()), action: Action::Remove };
     batch.insert(1, foreign.clone());
     let results = source.settle(batch).await;
     let oks: Vec<bool> = results.iter().map(Result::is_ok).collect();

@@ -80,7 +80,7 @@ fn batch(got: &[pumphouse_contract::Delivery], action: Action) -> Vec<Settlement
 
 async fn entries_of_a_batch_fail_separately(endpoint: &str) {
     for (operation, action) in [
-        ("DeleteMessageBatch", Action::Ack),
+        ("DeleteMessageBatch", Action::Remove),
         ("ChangeMessageVisibilityBatch", Action::Release(Duration::ZERO)),
     ] {
         for (code, is_sender_fault, failure) in [
@@ -143,14 +143,14 @@ async fn an_unanswered_receive_times_out(endpoint: &str) {
 async fn an_unanswered_settlement_times_out(endpoint: &str) {
     let (fixture, got) = Fixture::with_deliveries(endpoint, 2).await;
     let hung = fixture.proxy.on("DeleteMessageBatch").nth(1).hang();
-    let results = within_a_minute(fixture.source.settle(batch(&got, Action::Ack))).await;
+    let results = within_a_minute(fixture.source.settle(batch(&got, Action::Remove))).await;
     assert_eq!(hung.count(), 1);
     for response in results {
         let error = response.expect_err("no answer");
         assert_eq!(error.failure, SettleFailure::Retry, "{}", error.text);
         assert!(error.text.contains("no answer within 5s"), "{}", error.text);
     }
-    assert!(fixture.source.settle(batch(&got, Action::Ack)).await.iter().all(Result::is_ok));
+    assert!(fixture.source.settle(batch(&got, Action::Remove)).await.iter().all(Result::is_ok));
 }
 
 /// C-9: an unknown result counts as a failure, even if the message was published.
@@ -184,7 +184,7 @@ async fn a_failed_request_fails_every_entry(endpoint: &str) {
         (400, "AWS.SimpleQueueService.NonExistentQueue", SettleFailure::Gone),
     ] {
         fixture.proxy.on("DeleteMessageBatch").times(1).error(status, code, "scripted");
-        for response in fixture.source.settle(batch(&got, Action::Ack)).await {
+        for response in fixture.source.settle(batch(&got, Action::Remove)).await {
             let error = response.expect_err("it failed");
             assert_eq!(error.failure, failure, "{}", error.text);
         }
@@ -213,7 +213,7 @@ async fn the_same_message_twice_in_one_receive_is_two_deliveries(endpoint: &str)
     fixture.proxy.on("ReceiveMessage").nth(1).rewrite(edit::twice);
     let got = fixture.source.receive(request(10, ARRIVAL_TIMEOUT, LEASE)).await.expect("a receive");
     assert_eq!(got.len(), 2);
-    for response in fixture.source.settle(batch(&got, Action::Ack)).await {
+    for response in fixture.source.settle(batch(&got, Action::Remove)).await {
         if let Err(error) = response {
             assert_eq!(error.failure, SettleFailure::Gone, "{}", error.text);
         }
@@ -230,7 +230,7 @@ async fn polls_never_keep_a_settlement_waiting(endpoint: &str) {
     };
     let polls: Vec<_> = (0..20).map(|_| tokio::spawn(poll(fixture.source.clone()))).collect();
     assert!(fixture.proxy.wait_for("ReceiveMessage", 21, Duration::from_secs(60)).await);
-    assert!(fixture.source.settle(batch(&got, Action::Ack)).await.iter().all(Result::is_ok));
+    assert!(fixture.source.settle(batch(&got, Action::Remove)).await.iter().all(Result::is_ok));
     for poll in polls {
         assert!(!poll.is_finished(), "a poll ended before the settlement");
         poll.abort();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use pumphouse_contract::copy::{clean, is_dead_letter, names, shorten};
-use pumphouse_contract::decide::{COMMITTED_MARKER, RejectionCause, UNDECODABLE_MARKER};
+use pumphouse_contract::decide::{COMMITTED_ERROR_PREFIX, RejectionCause, UNDECODABLE_MARKER};
 use pumphouse_contract::names::hash;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::routing::is_all_handlers;
@@ -88,7 +88,8 @@ impl Entry {
     #[must_use]
     pub fn is_committed(&self) -> bool {
         // Only the start counts, because a handler's error may quote its message.
-        let start = RejectionCause::Fault(FaultKind::Host, COMMITTED_MARKER.to_owned()).to_string();
+        let start =
+            RejectionCause::Fault(FaultKind::Host, COMMITTED_ERROR_PREFIX.to_owned()).to_string();
         let redrive_error = self.redrive_error.as_deref().unwrap_or_default();
         let redrive_error = match redrive_error.split_once(": ") {
             // A redrive to several handlers names the one that failed.

@@ -20,8 +20,8 @@ pub use group::{Group, common_cause};
 pub use job::{
     DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
 };
-use pumphouse_contract::ports::{BoxFuture, StoreError};
-use pumphouse_contract::store::KeyLock;
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{KeyLock, StoreResult};
 use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 pub use storage::{
@@ -33,9 +33,6 @@ use utoipa::ToSchema;
 /// Why a job stops if another one may have taken over its destination.
 pub const LOCK_LOST: &str = "the job lost its lock, because its host was frozen or couldn't \
     reach the store; repeat the command";
-
-/// The result of a request to the [`Index`].
-pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 
 /// What the [`Index`] has of a dead letter. That depends on the room on its disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,14 +62,14 @@ pub trait Index: Send + Sync {
         lock: &'a KeyLock,
         tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
-    ) -> IndexResult<'a, Vec<Entry>>;
+    ) -> StoreResult<'a, Vec<Entry>>;
 
     /// Adds the contents of another index, even if they exceed a share. If both have a dead letter,
     /// resolved and removed replace waiting, and all replace missing.
-    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()>;
+    fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()>;
 
     /// Returns what the index has for each id, in order.
-    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>>;
+    fn stored(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Stored>>;
 
     /// Returns the next `limit` entries of one destination or of all, after the one with the id
     /// `after`, oldest first. Omits those that are [`EntryState::Removed`].
@@ -81,7 +78,7 @@ pub trait Index: Send + Sync {
         destination: Option<String>,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>>;
+    ) -> StoreResult<'_, Vec<Entry>>;
 
     /// Like [`page`](Self::page), with only the entries that match.
     fn list(
@@ -89,17 +86,17 @@ pub trait Index: Send + Sync {
         query: Query,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>>;
+    ) -> StoreResult<'_, Vec<Entry>>;
 
     /// Groups the entries that match. The largest group comes first.
-    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>>;
+    fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>>;
 
     /// Counts the entries by destination and state.
-    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>>;
+    fn counts(&self) -> StoreResult<'_, Vec<EntryCount>>;
 
     /// Returns a waiting or missing dead letter with its message. `id` is the dead letter's id, or
     /// that of the original message.
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;
 
     /// Changes the state of dead letters. Deletes the messages of resolved and removed ones.
     fn set_state<'a>(
@@ -107,17 +104,17 @@ pub trait Index: Send + Sync {
         lock: &'a KeyLock,
         ids: Vec<String>,
         state: EntryState,
-    ) -> IndexResult<'a, ()>;
+    ) -> StoreResult<'a, ()>;
 
     /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
-    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()>;
+    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> StoreResult<'a, ()>;
 
     /// Deletes the entries that name a handler of this tenant or use its [`job_share`], with their
     /// messages. Returns whether there were any.
-    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool>;
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool>;
 
     /// Erases what is left of deleted messages on the host's disk.
-    fn erase_deleted(&self) -> IndexResult<'_, ()>;
+    fn erase_deleted(&self) -> StoreResult<'_, ()>;
 
     /// Records that the handler didn't acknowledge a redriven message.
     fn add_failure<'a>(
@@ -125,7 +122,7 @@ pub trait Index: Send + Sync {
         lock: &'a KeyLock,
         id: String,
         error: String,
-    ) -> IndexResult<'a, ()>;
+    ) -> StoreResult<'a, ()>;
 
     /// Records whether this host may hold leases in a destination. Returns the previous value.
     fn set_leased<'a>(
@@ -133,7 +130,7 @@ pub trait Index: Send + Sync {
         lock: &'a KeyLock,
         destination: String,
         is_leased: bool,
-    ) -> IndexResult<'a, bool>;
+    ) -> StoreResult<'a, bool>;
 
     /// Waits until the recorded messages are stored, for at most a second.
     fn flush(&self) -> BoxFuture<'_, ()>;
@@ -145,21 +142,21 @@ pub trait DeadLetters: Send + Sync {
     fn owner(&self, tenant: &str) -> Owner;
 
     /// Groups the dead letters that match.
-    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary>;
+    fn summary(&self, filter: Filter) -> StoreResult<'_, Summary>;
 
     /// Returns at most `limit` dead letters that match, after the one with the id `after`.
-    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page>;
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> StoreResult<'_, Page>;
 
     /// Like [`Index::get`].
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;
 
     /// Starts a job and returns its id. `None` if too many jobs are running, or the host is
     /// stopping. The job runs until it ends or is cancelled (D-6).
-    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>>;
+    fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>>;
 
     /// Returns the running jobs of all hosts that share the store, without their results. They are
     /// sorted by id.
-    fn running_jobs(&self) -> IndexResult<'_, Vec<JobStatus>>;
+    fn running_jobs(&self) -> StoreResult<'_, Vec<JobStatus>>;
 
     /// Waits until a job ends, for at most `wait`. Returns its status without the first `skip`
     /// results, or `None` if the job doesn't exist. Doesn't wait if it has a full page of results.
@@ -168,10 +165,10 @@ pub trait DeadLetters: Send + Sync {
         job: &'a str,
         skip: usize,
         wait: Duration,
-    ) -> IndexResult<'a, Option<JobStatus>>;
+    ) -> StoreResult<'a, Option<JobStatus>>;
 
     /// Stops a job after the dead letters that it has begun. Returns whether the job exists.
-    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool>;
+    fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool>;
 }
 
 /// The dead letters that a host knows, grouped by handler and cause.

@@ -17,10 +17,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use pumphouse_contract::ports::BoxFuture;
-use pumphouse_contract::store::KeyLock;
+use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
-    Query, Stored, StoredLetter, is_job_share, job_share, room_in_share, stored_size,
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query, Stored,
+    StoredLetter, is_job_share, job_share, room_in_share, stored_size,
 };
 use tokio::time::{sleep, timeout};
 
@@ -120,7 +120,7 @@ impl Index for PostgresIndex {
         lock: &'a KeyLock,
         tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
-    ) -> IndexResult<'a, Vec<Entry>> {
+    ) -> StoreResult<'a, Vec<Entry>> {
         Box::pin(async move {
             let database = self.caught_up().await;
             let mut shares = read_shares(database).await?;
@@ -145,11 +145,11 @@ impl Index for PostgresIndex {
         })
     }
 
-    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
+    fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()> {
         Box::pin(async move { insert(self.caught_up().await, None, None, &letters).await })
     }
 
-    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
+    fn stored(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Stored>> {
         Box::pin(async move { query::stored(self.caught_up().await, &ids).await })
     }
 
@@ -158,7 +158,7 @@ impl Index for PostgresIndex {
         destination: Option<String>,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>> {
+    ) -> StoreResult<'_, Vec<Entry>> {
         Box::pin(
             async move { query::page(self.caught_up().await, destination, after, limit).await },
         )
@@ -169,19 +169,19 @@ impl Index for PostgresIndex {
         query: Query,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>> {
+    ) -> StoreResult<'_, Vec<Entry>> {
         Box::pin(async move { query::list(self.caught_up().await, &query, after, limit).await })
     }
 
-    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>> {
+    fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {
         Box::pin(async move { query::groups(self.caught_up().await, &query).await })
     }
 
-    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>> {
+    fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {
         Box::pin(async { query::counts(self.caught_up().await).await })
     }
 
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
         Box::pin(async move { query::letter(self.caught_up().await, &id).await })
     }
 
@@ -190,21 +190,21 @@ impl Index for PostgresIndex {
         lock: &'a KeyLock,
         ids: Vec<String>,
         state: EntryState,
-    ) -> IndexResult<'a, ()> {
+    ) -> StoreResult<'a, ()> {
         Box::pin(async move {
             let (ids, state) = (all_as_bytes(&ids), state as i16);
             write_if_held(self.caught_up().await, lock, SET_STATE, &[&ids, &state]).await.map(drop)
         })
     }
 
-    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()> {
+    fn forget<'a>(&'a self, lock: &'a KeyLock, ids: Vec<String>) -> StoreResult<'a, ()> {
         Box::pin(async move {
             let ids = all_as_bytes(&ids);
             write_if_held(self.caught_up().await, lock, FORGET, &[&ids]).await.map(drop)
         })
     }
 
-    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool> {
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
         Box::pin(async move {
             let (prefix, share) = (format!("{tenant}/").into_bytes(), job_share(Some(&tenant)));
 
@@ -218,7 +218,7 @@ impl Index for PostgresIndex {
 
     /// Does nothing, because a client can't make PostgreSQL overwrite old rows, its write-ahead log
     /// or its backups.
-    fn erase_deleted(&self) -> IndexResult<'_, ()> {
+    fn erase_deleted(&self) -> StoreResult<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 
@@ -227,7 +227,7 @@ impl Index for PostgresIndex {
         lock: &'a KeyLock,
         id: String,
         error: String,
-    ) -> IndexResult<'a, ()> {
+    ) -> StoreResult<'a, ()> {
         Box::pin(async move {
             let (id, error) = (id.as_bytes(), error.as_bytes());
             write_if_held(self.caught_up().await, lock, ADD_FAILURE, &[&id, &error]).await.map(drop)
@@ -239,7 +239,7 @@ impl Index for PostgresIndex {
         lock: &'a KeyLock,
         destination: String,
         is_leased: bool,
-    ) -> IndexResult<'a, bool> {
+    ) -> StoreResult<'a, bool> {
         Box::pin(async move {
             let write = if is_leased { ADD_LEASED } else { REMOVE_LEASED };
             let has_changed = write_if_held(&self.database, lock, write, &[&destination]).await?;

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::BoxFuture;
-use pumphouse_contract::store::KeyLock;
+use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_disk::Schema;
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
-    Query, Stored, StoredLetter, job_share, room_in_share, stored_size,
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query, Stored,
+    StoredLetter, job_share, room_in_share, stored_size,
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, Result, params};
 use tokio::sync::{mpsc, oneshot};
@@ -133,14 +133,14 @@ impl SqliteIndex {
     fn transaction<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Connection) -> Result<T> + Send + 'static,
-    ) -> IndexResult<'_, T> {
+    ) -> StoreResult<'_, T> {
         self.request(|database| database.transaction(work))
     }
 
     fn request<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Database) -> Result<T> + Send + 'static,
-    ) -> IndexResult<'_, T> {
+    ) -> StoreResult<'_, T> {
         self.answer(self.send(|database| database.with_reserve(work)))
     }
 
@@ -149,7 +149,7 @@ impl SqliteIndex {
     fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Connection) -> Result<T> + Send + 'static,
-    ) -> IndexResult<'_, T> {
+    ) -> StoreResult<'_, T> {
         // A temporary database can't have a second connection.
         if self.path.as_os_str().is_empty() {
             return self.transaction(query);
@@ -173,7 +173,7 @@ impl SqliteIndex {
     fn answer<'a, T: Send + 'a>(
         &'a self,
         response: impl Future<Output = Option<Result<T>>> + Send + 'a,
-    ) -> IndexResult<'a, T> {
+    ) -> StoreResult<'a, T> {
         Box::pin(async {
             let text = match timeout(REQUEST_TIMEOUT, response).await {
                 Ok(Some(Ok(value))) => return Ok(value),
@@ -197,12 +197,12 @@ impl Index for SqliteIndex {
         _: &'a KeyLock,
         tenant: Option<&'a str>,
         letters: Vec<DeadLetter>,
-    ) -> IndexResult<'a, Vec<Entry>> {
+    ) -> StoreResult<'a, Vec<Entry>> {
         let share = job_share(tenant);
         self.request(move |database| database.add(&share, &letters))
     }
 
-    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
+    fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()> {
         self.transaction(|sql| {
             for StoredLetter { entry, message, is_own } in letters {
                 erase_unneeded(sql, &entry.id, insert_entry(sql, &entry)?.state)?;
@@ -215,7 +215,7 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
+    fn stored(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Stored>> {
         self.transaction(move |sql| ids.iter().map(|id| read_stored(sql, id)).collect())
     }
 
@@ -224,7 +224,7 @@ impl Index for SqliteIndex {
         destination: Option<String>,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>> {
+    ) -> StoreResult<'_, Vec<Entry>> {
         self.transaction(move |sql| query::page(sql, destination, after, limit))
     }
 
@@ -233,19 +233,19 @@ impl Index for SqliteIndex {
         query: Query,
         after: Option<String>,
         limit: usize,
-    ) -> IndexResult<'_, Vec<Entry>> {
+    ) -> StoreResult<'_, Vec<Entry>> {
         self.read(move |sql| query::list(sql, &query, after, limit))
     }
 
-    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>> {
+    fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {
         self.read(move |sql| query::groups(sql, &query))
     }
 
-    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>> {
+    fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {
         self.read(query::counts)
     }
 
-    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
         self.transaction(|sql| {
             sql.prepare_cached(SELECT_LETTER)?.query_row([id], read_letter).optional()
         })
@@ -256,7 +256,7 @@ impl Index for SqliteIndex {
         _: &'a KeyLock,
         ids: Vec<String>,
         state: EntryState,
-    ) -> IndexResult<'a, ()> {
+    ) -> StoreResult<'a, ()> {
         self.transaction(move |sql| {
             for id in ids {
                 sql.prepare_cached(SET_STATE)?.execute(params![state as u8, id])?;
@@ -266,13 +266,13 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn forget<'a>(&'a self, _: &'a KeyLock, ids: Vec<String>) -> IndexResult<'a, ()> {
+    fn forget<'a>(&'a self, _: &'a KeyLock, ids: Vec<String>) -> StoreResult<'a, ()> {
         self.transaction(move |sql| {
             ids.iter().try_for_each(|id| sql.prepare_cached(DELETE_ENTRY)?.execute([id]).map(drop))
         })
     }
 
-    fn erase_tenant(&self, tenant: String) -> IndexResult<'_, bool> {
+    fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
         Box::pin(async move {
             let mut had_entries = false;
             loop {
@@ -285,11 +285,11 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn erase_deleted(&self) -> IndexResult<'_, ()> {
+    fn erase_deleted(&self) -> StoreResult<'_, ()> {
         self.request(|database| database.connection.as_ref().map_or(Ok(()), truncate_log))
     }
 
-    fn add_failure<'a>(&'a self, _: &'a KeyLock, id: String, error: String) -> IndexResult<'a, ()> {
+    fn add_failure<'a>(&'a self, _: &'a KeyLock, id: String, error: String) -> StoreResult<'a, ()> {
         self.transaction(|sql| sql.prepare_cached(ADD_FAILURE)?.execute([error, id]).map(drop))
     }
 
@@ -298,7 +298,7 @@ impl Index for SqliteIndex {
         _: &'a KeyLock,
         destination: String,
         is_leased: bool,
-    ) -> IndexResult<'a, bool> {
+    ) -> StoreResult<'a, bool> {
         self.transaction(move |sql| {
             let rows = sql.execute("DELETE FROM leased WHERE destination = ?", [&destination])?;
             if is_leased {

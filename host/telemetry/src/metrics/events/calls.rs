@@ -103,8 +103,8 @@ impl CallMetrics {
             }
             Event::Duplicate => _ = self.dedup_hits.inc(),
             Event::KeyMissing => _ = self.missing_keys.inc(),
-            Event::Published { .. } => _ = self.published.inc(),
-            Event::PublishFailed { .. } => _ = self.publish_failures.inc(),
+            Event::Published => _ = self.published.inc(),
+            Event::PublishFailed => _ = self.publish_failures.inc(),
             Event::TransactionEnded { result } => self.transactions.inc([result]),
             _ => {}
         }

@@ -132,7 +132,7 @@ impl Reader {
     }
 
     pub(crate) async fn ack(&self, deliveries: Vec<Delivery>) {
-        self.settle_all(deliveries, Action::Ack).await;
+        self.settle_all(deliveries, Action::Remove).await;
     }
 
     pub(crate) async fn release(&self, deliveries: Vec<Delivery>, after: Duration) {

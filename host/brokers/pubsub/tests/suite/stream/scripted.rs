@@ -158,7 +158,7 @@ async fn a_key_is_blocked_until_the_acknowledgement_is_confirmed() {
     server.publish("k", &["a", "b"]);
     let head = reader.receive_one().await;
     server.script_acknowledge(Script::SucceedsButReturns(Code::Unavailable));
-    let response = reader.settle(vec![(&head, Action::Ack)]).await;
+    let response = reader.settle(vec![(&head, Action::Remove)]).await;
     assert_eq!(response[0].as_ref().unwrap_err().failure, SettleFailure::Retry);
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
     reader.ack(vec![head]).await;
@@ -171,7 +171,7 @@ async fn a_refused_acknowledgement_releases_the_rest_of_its_key() {
     server.publish("k", &["a", "b", "c"]);
     let head = reader.receive_one().await;
     server.script_acknowledge(Script::Fails(Code::PermissionDenied));
-    let response = reader.settle(vec![(&head, Action::Ack)]).await;
+    let response = reader.settle(vec![(&head, Action::Remove)]).await;
     assert_eq!(response[0].as_ref().unwrap_err().failure, SettleFailure::Refused);
     let (data, seconds) = server.modified()[0].clone();
     assert_eq!(data, ["b", "c"]);

@@ -81,7 +81,7 @@ impl Fixture {
     }
 
     pub(crate) async fn ack(&self, delivery: &Delivery) {
-        settle(self.source.as_ref(), delivery, Action::Ack).await.expect("an acknowledgement");
+        settle(self.source.as_ref(), delivery, Action::Remove).await.expect("an acknowledgement");
     }
 
     pub(crate) async fn release(&self, delivery: &Delivery, after: Duration) {

@@ -127,7 +127,7 @@ async fn c_9_an_unconfirmed_acknowledgement_can_be_retried() {
         fixture.send("body").await;
         let got = receive_with_lease(fixture.source.as_ref(), 15 * SECOND).await;
         let lost = proxy.on(code::ACK_MESSAGE).nth(1).drop_after();
-        let error = settle(fixture.source.as_ref(), &got, Action::Ack).await;
+        let error = settle(fixture.source.as_ref(), &got, Action::Remove).await;
         let error = error.expect_err("no answer");
         assert!(error.failure == SettleFailure::Retry && lost.count() == 1, "{}", error.text);
         fixture.ack(&got).await;
@@ -167,7 +167,7 @@ async fn a_failed_settlement_is_reported_and_can_be_retried() {
     let got = fixture.receive_one().await;
     let release = Action::Release(Duration::ZERO);
     for (request_code, action) in
-        [(code::ACK_MESSAGE, Action::Ack), (code::CHANGE_MESSAGE_INVISIBLETIME, release)]
+        [(code::ACK_MESSAGE, Action::Remove), (code::CHANGE_MESSAGE_INVISIBLETIME, release)]
     {
         for (response, failure) in [
             (code::SYSTEM_BUSY, SettleFailure::Retry),
@@ -249,7 +249,7 @@ async fn messages_and_counts_survive_a_broker_restart() {
             .expect_err("unavailable");
         assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
         let error =
-            settle(fixture.source.as_ref(), got, Action::Ack).await.expect_err("unavailable");
+            settle(fixture.source.as_ref(), got, Action::Remove).await.expect_err("unavailable");
         assert_eq!(error.failure, SettleFailure::Retry, "{}", error.text);
     }
     server.restart_broker(0).await.expect("it starts");
@@ -257,7 +257,7 @@ async fn messages_and_counts_survive_a_broker_restart() {
         let got = receive_with_retries(fixture.source.as_ref(), LONG_LEASE, 60 * SECOND).await;
         assert!(count(&got) >= Count(2), "{:?}", count(&got));
         let until = Instant::now() + ARRIVAL_TIMEOUT;
-        while settle(fixture.source.as_ref(), &got, Action::Ack).await.is_err() {
+        while settle(fixture.source.as_ref(), &got, Action::Remove).await.is_err() {
             assert!(Instant::now() < until, "acknowledgements keep failing");
             tokio::time::sleep(SECOND / 5).await;
         }

@@ -79,7 +79,7 @@ async fn tags_filter_messages() {
     while seen.len() < 4 {
         let got = receive_with_lease(source.as_ref(), LONG_LEASE).await;
         let again = got.broker_count.count().0 > 0;
-        let action = if again { Action::Ack } else { Action::Release(Duration::ZERO) };
+        let action = if again { Action::Remove } else { Action::Release(Duration::ZERO) };
         settle(source.as_ref(), &got, action).await.expect("settled");
         seen.push(body(&got).to_owned());
     }

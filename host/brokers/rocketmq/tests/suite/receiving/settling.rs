@@ -79,7 +79,7 @@ async fn a_release_after_the_lease_is_not_sent() {
 #[tokio::test]
 async fn an_invalid_receipt_is_refused() {
     let fixture = Fixture::open(Kind::Normal).await;
-    let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Ack };
+    let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Remove };
     let response = fixture.source.settle(vec![settlement.clone()]).await.pop().expect("an answer");
     let error = response.expect_err("no receipt");
     assert_eq!((error.failure, error.settlement), (SettleFailure::Refused, settlement));

@@ -31,7 +31,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     assert_eq!((seen.len(), all.len()), (20, 20));
     let settlements = all
         .iter()
-        .map(|it| Settlement { receipt: it.receipt.clone(), action: Action::Ack })
+        .map(|it| Settlement { receipt: it.receipt.clone(), action: Action::Remove })
         .collect();
     assert_eq!(fixture.source.settle(settlements).await, vec![Ok(()); 20]);
     assert!(fixture.is_empty_for(3 * SECOND).await);
@@ -77,7 +77,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     let got = fixture.receive_one().await;
     assert!(body(&got) == "other" && start.elapsed() < 5 * SECOND, "{:?}", start.elapsed());
     for one in [&leased, &got] {
-        settle(fixture.source.as_ref(), one, Action::Ack).await.expect("settled");
+        settle(fixture.source.as_ref(), one, Action::Remove).await.expect("settled");
     }
     assert!(fixture.is_empty_for(SECOND).await);
     server.restart_broker(0).await.expect("it starts");
