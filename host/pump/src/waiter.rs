@@ -59,8 +59,9 @@ impl<'a> Recall<'a> {
 
     /// Runs a future, unless the message is recalled first.
     ///
-    /// Near the end of the lease, the future isn't polled until an extension succeeds. Otherwise, a
-    /// call could go on when another host already has the message.
+    /// Near the end of the lease, the future isn't polled until an extension succeeds. So no call
+    /// or commit starts when another host is about to get the message. A running call continues in
+    /// its worker, until the end of the lease aborts it.
     pub(crate) async fn run<F: Future>(
         &self,
         until: Until,

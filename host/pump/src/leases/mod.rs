@@ -169,8 +169,8 @@ impl LeasedDelivery {
     /// Whether the lease allows work that takes this long. Cancel-safe.
     ///
     /// A fixed lease must have more than that left. A lease that can be extended allows any work,
-    /// unless it is lost or its extensions have stopped. If it has nearly ended, for example
-    /// because the host was frozen, this function waits for the result of the next extension.
+    /// unless it is lost or its extensions have stopped. If it has nearly ended, this function
+    /// waits for the result of the next extension, but not beyond the lease's end.
     pub async fn confirm_time_for(&self, work: Duration) -> bool {
         if self.lost_by_source().now_or_never().is_some() {
             return false;
@@ -181,7 +181,9 @@ impl LeasedDelivery {
 
         if self.usable_time().is_zero() {
             let is_known = || self.entry.is_extending_stopped() || !self.usable_time().is_zero();
-            Box::pin(self.entry.wait_until(is_known)).await;
+            if Box::pin(timeout(self.time_left(), self.entry.wait_until(is_known))).await.is_err() {
+                return false;
+            }
         }
         !self.entry.is_extending_stopped()
     }

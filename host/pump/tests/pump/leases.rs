@@ -1,5 +1,6 @@
 //! The leases of long calls, and the start of the retry window. Runs on paused time.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Capabilities;
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 
 use crate::common::{
     CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, Setup, always, counting_concurrency,
@@ -47,6 +49,30 @@ async fn a_call_survives_a_short_outage_but_not_the_end_of_its_lease() {
         sleep(Duration::from_mins(5)).await;
         assert_eq!(setup.handler.calls().len(), calls, "an outage of {outage} s");
     }
+}
+
+/// The lease ends after 60 s. The last extension is sent at 57 s, and would time out at 62 s.
+#[tokio::test(start_paused = true)]
+async fn a_call_ends_with_its_lease_although_an_extension_is_still_unanswered() {
+    let first_call = CancellationToken::new();
+    let token = first_call.clone();
+    let handler = FakeHandler::new(move |_, count| {
+        let cancel_when_dropped = (count == 0).then(|| token.clone().drop_guard());
+        async move {
+            let _guard = cancel_when_dropped;
+            pending().await
+        }
+    });
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+    setup.set_deadline(Duration::from_hours(2));
+    *setup.source.unavailable_until.lock().unwrap() =
+        Some(Instant::now() + Duration::from_secs(33));
+    *setup.source.extend_delay.lock().unwrap() = Duration::from_hours(1);
+    setup.source.publish("m", None);
+    let (started, _pump) = (Instant::now(), setup.start());
+
+    first_call.cancelled().await;
+    assert_eq!(started.elapsed().as_secs(), 60);
 }
 
 fn failed_settlements(setup: &Setup) -> usize {
