@@ -48,8 +48,8 @@ pub(crate) async fn connect(
 pub(crate) async fn publish(sinks: &NamedSinks, messages: &[AddressedMessage]) -> Result<()> {
     let pending = PendingMessages::new(messages.to_vec());
     pending.publish_to(sinks).await.with_context(|| {
-        let (confirmed, all) = (pending.confirmed().len(), messages.len());
-        format!("published only {confirmed} of {all} messages, not necessarily the first ones")
+        let numbers: Vec<_> = pending.unconfirmed().map(|index| (index + 1).to_string()).collect();
+        format!("can't publish message {} of {}", numbers.join(", "), messages.len())
     })
 }
 
@@ -112,5 +112,40 @@ impl Sink for EmbeddedQueue {
             return Err("`invoke --commit` can't delay a message in an embedded queue".into());
         }
         to_request(&to_message(message)).map(drop).map_err(TextError::new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Working;
+
+    impl Sink for Working {
+        fn name(&self) -> &str {
+            "working"
+        }
+
+        fn publish(&self, _: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+            Box::pin(ready(Ok("id".into())))
+        }
+
+        fn check(&self, _: &Outgoing) -> Result<(), TextError> {
+            Ok(())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_failure_says_which_messages_are_not_published() {
+        let mut sinks = NamedSinks::new();
+        sinks.insert("working".into(), Arc::new(Working));
+        sinks.insert("broken".into(), Arc::new(Unconnected("broken".into())));
+        let messages = ["broken", "working", "broken"].map(|name| AddressedMessage {
+            destination: name.into(),
+            message: Outgoing::default(),
+        });
+
+        let error = publish(&sinks, &messages).await.unwrap_err();
+        assert_eq!(error.to_string(), "can't publish message 1, 3 of 3");
     }
 }

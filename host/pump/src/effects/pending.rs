@@ -77,6 +77,12 @@ impl PendingMessages {
         confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
     }
 
+    /// The indexes of the messages that aren't confirmed.
+    pub fn unconfirmed(&self) -> impl Iterator<Item = usize> {
+        let entries = self.0.iter().enumerate();
+        entries.filter(|(_, entry)| !entry.is_confirmed.load(Ordering::Relaxed)).map(|(i, _)| i)
+    }
+
     /// The unconfirmed messages. Those with the same destination and key form a sequence (P-4).
     fn sequences(&self) -> Vec<Vec<&Entry>> {
         let mut sequences = Vec::new();
