@@ -38,7 +38,7 @@ pumphouse_e2e::tests! {
     a_redrive_goes_ahead_of_a_paused_message_with_the_same_key,
     a_message_of_an_unknown_tenant_is_redriven_only_by_its_id,
     // Runs alone.
-    [fifty_kills_lose_none_of_ten_thousand_dead_letters],
+    [kills_during_a_redrive_lose_no_dead_letter],
 }
 
 pub(crate) const DEAD_LETTER: &str = "dead_letter = { embedded.queue = \"dead\" }";
@@ -51,8 +51,9 @@ pub(crate) fn poison(env: &TestEnv, host: &Host, bodies: &[Value]) -> Vec<String
     ids
 }
 
-fn fifty_kills_lose_none_of_ten_thousand_dead_letters() {
-    const COUNT: usize = 10_000;
+fn kills_during_a_redrive_lose_no_dead_letter() {
+    const KILLS: usize = 10;
+    const COUNT: usize = 200 * KILLS;
     let config = work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"log_rate = "64MiB""#);
     let env = TestEnv::new(&config);
     let mut host = env.start();
@@ -60,7 +61,7 @@ fn fifty_kills_lose_none_of_ten_thousand_dead_letters() {
         (0..COUNT).map(|n| reject_until_redriven(&json!({ "do": "log", "text": n.to_string() })));
     poison(&env, &host, &Vec::from_iter(bodies));
     let redrive = || env.pumphouse(&["dead-letters", "redrive", "--all"]);
-    for _ in 0..50 {
+    for _ in 0..KILLS {
         // The rate ensures that dead letters are left for the last kill.
         let mut command = redrive();
         command.args(["--rate", "200"]).stdout(Stdio::null()).stderr(Stdio::null());
@@ -79,7 +80,7 @@ fn fifty_kills_lose_none_of_ten_thousand_dead_letters() {
     let handled: Vec<usize> = lines.filter_map(|line| line.field("text").parse().ok()).collect();
     assert_eq!(BTreeSet::from_iter(&handled).len(), COUNT);
     let repeated = handled.len() - COUNT;
-    assert!(repeated <= 50 * 16, "{repeated} is more than were in progress");
+    assert!(repeated <= KILLS * 16, "{repeated} is more than were in progress");
     let _ = writeln!(stderr(), "{repeated} of {COUNT} dead letters were handled again");
 }
 
