@@ -23,6 +23,8 @@ pub(crate) struct Evidence {
     /// The accounts whose balance differs from the sum of their entries.
     pub(crate) wrong_accounts: Vec<String>,
     pub(crate) worker_failures: Vec<Line>,
+    /// The log lines about calls that got no processor before their deadline.
+    starved_calls: Vec<Line>,
     pub(crate) journal: Journal,
 }
 
@@ -86,6 +88,7 @@ impl Run<'_> {
             histories: BTreeMap::new(),
             wrong_accounts: Vec::new(),
             worker_failures: Vec::new(),
+            starved_calls: Vec::new(),
             journal: std::mem::take(&mut self.journal.lock()),
         };
 
@@ -115,6 +118,13 @@ impl Evidence {
         &self.histories[&(self.messages[number].original, handler.to_owned())]
     }
 
+    /// Whether the call missed its deadline because the machine was busy. That is the host's fault,
+    /// and never rejects a message (C-18).
+    pub(crate) fn has_starved(&self, call: &Call) -> bool {
+        let start = format!(r#""began_at":{}"#, call.began_at);
+        self.starved_calls.iter().any(|line| line.field("last_logs").contains(&start))
+    }
+
     fn history_mut(&mut self, number: usize, handler: &str) -> &mut History {
         let history = self.histories.get_mut(&(self.messages[number].original, handler.to_owned()));
         history.unwrap_or_else(|| panic!("message {number} isn't for {handler}"))
@@ -139,6 +149,9 @@ impl Evidence {
     fn add_logs(&mut self, run: &Run<'_>) {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
             self.worker_failures.extend(log.with_message("worker failed"));
+            let faults = log.with_message("handler failed").into_iter();
+            self.starved_calls.extend(faults.filter(|line| line.field("fault") == "starved"));
+
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };
                 let Ok(call) = serde_json::from_str::<Call>(&text) else { continue };

@@ -71,6 +71,7 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
         let is_explained = checker.is_interrupted(life)
             || checker.is_affected(Effect::Releases, life)
             || checker.worker_faults(&failed.handler, between) > 0
+            || checker.evidence.has_starved(failed)
             || (failed.host != next.host && !features.shares_store);
         if was_last && next.count > failed.count && !is_explained {
             checker.fail_call("a handler was called after its last chance", next);
