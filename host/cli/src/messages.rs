@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Error, Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_admin::{JsonMessage, MessageList};
@@ -30,7 +30,7 @@ impl SavedMessage {
     #[cfg(feature = "sqs")]
     fn from_sqs(json: &Value) -> Result<Self> {
         let message: pumphouse_sqs::AwsCliMessage = serde::Deserialize::deserialize(json)?;
-        let delivery = message.decode().map_err(Error::msg)?;
+        let delivery = message.decode().map_err(anyhow::Error::msg)?;
         let message = Message::clone(&delivery.message);
         let count = delivery.broker_count.count();
         Ok(Self { message, source: String::new(), count })
