@@ -84,8 +84,9 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
                 let life = checker.period_since_sent(earlier.number, earlier.time());
                 if first.began_at < earlier.began_at && !checker.journal.has(Effect::Isolates, life)
                 {
-                    checker
-                        .fail_call("a later message with the same key overtook this one", earlier);
+                    let what = "a later message overtook an earlier one with its key";
+                    checker.fail_call(what, earlier);
+                    checker.fail_call(what, first);
                 }
             }
             if let Some(success) = history.successes.iter().find(is_own) {
