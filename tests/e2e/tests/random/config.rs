@@ -81,7 +81,7 @@ impl File<'_> {
     }
 
     fn add_tenants(&mut self) {
-        // The test needs every line that a handler logs.
+        // The test needs every line that a handler logs, and every `handler failed`.
         for tenant in ["globex", "acme"] {
             self.add(format!("[tenants.{tenant}.limits]\nmemory = '16MiB'\nlog_rate = '1GiB'"));
         }

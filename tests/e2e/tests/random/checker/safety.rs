@@ -84,14 +84,28 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
                 let life = checker.period_since_sent(earlier.number, earlier.time());
                 if first.began_at < earlier.began_at && !checker.journal.has(Effect::Isolates, life)
                 {
-                    let what = "a later message overtook an earlier one with its key";
-                    checker.fail_call(what, earlier);
-                    checker.fail_call(what, first);
+                    report_overtaking(checker, earlier, first);
                 }
             }
             if let Some(success) = history.successes.iter().find(is_own) {
                 latest.insert(key, success);
             }
         }
+    }
+}
+
+/// When a stream ends, Pub/Sub's emulator pushes a key's later messages to another stream, although
+/// an earlier one is still leased or delayed. A step after the later call is no excuse.
+fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
+    let wait = checker.period_since_sent(earlier.number, later.time());
+    let may_have_lost_stream = checker.features.uses_stream
+        && (checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait));
+
+    if may_have_lost_stream {
+        checker.figures.add("overtaken after a stream ended", 1);
+    } else {
+        let what = "a later message overtook an earlier one with its key";
+        checker.fail_call(what, earlier);
+        checker.fail_call(what, later);
     }
 }

@@ -25,16 +25,13 @@ const SECRET_LENGTH: usize = 16;
 pub(super) fn send_test_messages(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
     let issuer = if run.features.shares_store { run.any_machine(random) } else { machine };
-    let name = format!("acme/{}", unique("laptop"));
-    let mut token = String::new();
-    let has_token = run.expect_success(|| {
-        let output = issuer.command(&["tokens", "create", &name, "--role", "deploy"], "");
-        output.stdout.trim().clone_into(&mut token);
-        output
-    });
-    if !has_token {
-        return;
-    }
+    // On Pub/Sub, the test counts messages with a second subscription of the topic. The host takes
+    // it for another reader, so only the operator may publish.
+    let token = match run.features.is_on("pubsub") {
+        true => Some(machine.env.token()),
+        false => create_tenant_token(run, issuer),
+    };
+    let Some(token) = token else { return };
 
     for _ in 0..3 {
         let message = run.sender.lock().add_unconfirmed(Queue::Sibling);
@@ -43,6 +40,17 @@ pub(super) fn send_test_messages(run: &Run<'_>, random: &mut StdRng) {
         let is_confirmed = run.expect_success(|| run_within(RECOVERY_TIMEOUT, &mut command, ""));
         run.sender.lock().messages[message.body.number].is_confirmed = is_confirmed;
     }
+}
+
+fn create_tenant_token(run: &Run<'_>, issuer: &Machine) -> Option<String> {
+    let name = format!("acme/{}", unique("laptop"));
+    let mut token = String::new();
+    let has_token = run.expect_success(|| {
+        let output = issuer.command(&["tokens", "create", &name, "--role", "deploy"], "");
+        output.stdout.trim().clone_into(&mut token);
+        output
+    });
+    has_token.then_some(token)
 }
 
 /// Changes the limits of both tenants.
