@@ -92,7 +92,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
             state["only_for"] = imported
         state_file.write_text(json.dumps(state))
 
-    return Libraries(folder, digest(state, change_times([state_file])), state["native"])
+    return Libraries(folder, digest(state, state_file.stat().st_mtime_ns), state["native"])
 
 
 def lists_dependencies(path: Path) -> bool:
