@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::admin::{Metrics, get};
 use crate::log::{Line, Log};
-use crate::wait::{TIMEOUT, poll};
+use crate::wait::{TIMEOUT, poll, poll_with_backoff};
 
 pub use rustix::process::Signal;
 
@@ -152,7 +152,7 @@ impl Host {
         // The host may have to compile components first. It does so at low priority, which is slow
         // on a busy machine.
         let limit = Duration::from_secs(180);
-        let ready = poll(limit, POLL_INTERVAL, || {
+        let ready = poll_with_backoff(limit, POLL_INTERVAL, || {
             if !self.is_running() {
                 return Some(false);
             }
@@ -186,6 +186,13 @@ impl Host {
     /// Waits until `condition` returns true.
     pub fn wait_until(&self, limit: Duration, what: &str, mut condition: impl FnMut() -> bool) {
         self.wait_for(limit, what, || condition().then_some(()));
+    }
+
+    /// Like [`Host::wait_until`], but doesn't slow down. For conditions that measure something.
+    pub fn sample_until(&self, limit: Duration, what: &str, mut condition: impl FnMut() -> bool) {
+        if poll(limit, POLL_INTERVAL, || condition().then_some(())).is_none() {
+            self.fail(limit, what);
+        }
     }
 
     /// Waits until this host has called the conformance guest with each of these messages.
@@ -232,7 +239,7 @@ impl Host {
 
     /// Waits until `check` returns a value.
     pub fn wait_for<T>(&self, limit: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
-        poll(limit, POLL_INTERVAL, check).unwrap_or_else(|| self.fail(limit, what))
+        poll_with_backoff(limit, POLL_INTERVAL, check).unwrap_or_else(|| self.fail(limit, what))
     }
 
     fn fail(&self, limit: Duration, what: &str) -> ! {

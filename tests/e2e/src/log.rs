@@ -1,21 +1,28 @@
 //! Reads the log of a host.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 /// The log of one host process.
-#[derive(Debug, Clone)]
-pub struct Log(PathBuf);
+#[derive(Clone)]
+pub struct Log {
+    path: PathBuf,
+    /// The lines so far. Waits read the log many times, and parsing is slow in a debug build.
+    parsed: Arc<Mutex<Vec<Line>>>,
+}
 
 /// One line of a log: a JSON object or plain text.
 #[derive(Debug, Clone)]
 pub struct Line {
     /// The line as the host wrote it.
     pub text: String,
-    value: Value,
+    value: Arc<Value>,
 }
 
 /// A call that the conformance guest logged.
@@ -31,27 +38,33 @@ pub struct Call {
 
 impl Log {
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self(path)
+        Self { path, parsed: Arc::default() }
     }
 
     /// The log's file.
     #[must_use]
     pub fn path(&self) -> &Path {
-        &self.0
+        &self.path
     }
 
     /// The whole log, with invalid UTF-8 replaced.
     #[must_use]
     pub fn text(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(&self.0).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(&std::fs::read(&self.path).unwrap_or_default()).into_owned()
     }
 
     /// All complete lines. The host may still be writing the last one.
     #[must_use]
     pub fn lines(&self) -> Vec<Line> {
+        let mut parsed = self.parsed.lock();
         let text = self.text();
         let complete = text.rfind('\n').map_or("", |end| &text[..end]);
-        complete.split('\n').filter(|line| !line.is_empty()).map(Line::parse).collect()
+        let mut known = std::mem::take(&mut *parsed).into_iter();
+        for line in complete.split('\n').filter(|line| !line.is_empty()) {
+            let unchanged = known.next().filter(|known| known.text == line);
+            parsed.push(unchanged.unwrap_or_else(|| Line::parse(line)));
+        }
+        parsed.to_vec()
     }
 
     /// The lines with this message.
@@ -82,9 +95,16 @@ impl Log {
     }
 }
 
+impl fmt::Debug for Log {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Log").field(&self.path).finish()
+    }
+}
+
 impl Line {
     fn parse(text: &str) -> Self {
-        Self { text: text.to_owned(), value: serde_json::from_str(text).unwrap_or_default() }
+        let value: Value = serde_json::from_str(text).unwrap_or_default();
+        Self { text: text.to_owned(), value: Arc::new(value) }
     }
 
     /// A text field, or an empty string if the field is missing.

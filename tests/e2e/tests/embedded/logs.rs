@@ -109,7 +109,7 @@ fn metrics_count_each_outcome() {
     let env = TestEnv::new(&work(DESTINATIONS));
     let mut host = env.spawn();
     let mut statuses = Vec::new();
-    host.wait_until(TIMEOUT, "readiness", || {
+    host.sample_until(TIMEOUT, "readiness", || {
         statuses.push(host.readiness());
         statuses.last() == Some(&200)
     });

@@ -40,6 +40,7 @@ mod sandbox;
 mod secrets;
 mod shutdown;
 mod sign_in;
+mod snapshots;
 #[cfg(feature = "cloud")]
 mod sql_compiled;
 mod status;

@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, run_within, shared_user_cache};
 
+use crate::snapshots::{JAVASCRIPT, PYTHON};
+
+// The tests of the pages wait for the first two.
 pumphouse_e2e::tests! {
+    a_new_python_project_builds_and_runs,
+    a_new_javascript_project_builds_and_runs,
     a_new_rust_project_builds_and_runs,
     a_new_c_project_builds_and_runs,
     a_new_go_project_builds_and_runs,
-    a_new_javascript_project_builds_and_runs,
     a_new_typescript_project_builds_and_runs,
-    a_new_python_project_builds_and_runs,
 }
 
 /// Time for one command on a busy machine: it may download a compiler or compile Python's
@@ -48,7 +51,7 @@ fn a_new_go_project_builds_and_runs() {
 fn a_new_javascript_project_builds_and_runs() {
     assert!(is_installed("npm"), "npm is not installed, and a project in JavaScript needs it");
     let env = TestEnv::new("");
-    build(&env, "js", "# pass 3");
+    JAVASCRIPT.create(&env.path("orders"), || build(&env, "js", "# pass 3"));
     let rebuild = |source: &str| {
         fs::write(env.path("orders/handler.js"), source).unwrap();
         let commands = "pumphouse build 2>&1 && pumphouse invoke orders.wasm message.json 2>&1";
@@ -78,7 +81,7 @@ fn a_new_typescript_project_builds_and_runs() {
 fn a_new_python_project_builds_and_runs() {
     assert!(is_installed("python3"), "python3 is not installed");
     let env = TestEnv::new("");
-    build(&env, "python", "Ran 4 tests");
+    PYTHON.create(&env.path("orders"), || build(&env, "python", "Ran 4 tests"));
 
     let run = |command: &str| shell(&env, env.path("orders"), command).stdout;
     let write = |name: &str, text: &str| fs::write(env.path("orders").join(name), text).unwrap();

@@ -8,6 +8,7 @@ use pumphouse_e2e::{TIMEOUT, TestEnv, guest, publish_to, run};
 use serde_json::json;
 
 use crate::new_project::shell;
+use crate::snapshots::{JAVASCRIPT, PYTHON, Snapshot};
 use crate::terminal::{Terminal, code_blocks, read_page};
 use crate::tls::write_certificate;
 
@@ -57,7 +58,7 @@ fn the_readme_works_in_python() {
     let page = read_page("README.md");
     let (orders, _) = page.split_once(LAMBDA_HEADING).unwrap();
 
-    let mut terminal = Terminal::new(&env);
+    let mut terminal = Terminal::with_snapshot(&env, &PYTHON);
     for block in code_blocks(orders).filter(|(_, text)| !text.starts_with("cargo ")) {
         match block {
             ("sh", commands) => commands.lines().for_each(|it| run_from_readme(&mut terminal, it)),
@@ -78,7 +79,7 @@ fn the_readme_runs_a_lambda_function() {
     let page = read_page("README.md");
     let (_, lambda) = page.split_once(LAMBDA_HEADING).unwrap();
 
-    let mut terminal = Terminal::new(&env);
+    let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
     terminal.run("cd archive", "");
     for command in code_blocks(lambda).flat_map(|(_, text)| text.lines()) {
         run_from_readme(&mut terminal, command);
@@ -112,20 +113,20 @@ fn run_from_readme(terminal: &mut Terminal<'_>, line: &str) {
 }
 
 fn the_tutorial_works_in_python() {
-    follow_tutorial(&read_page("docs/tutorial.md"), "console.log(");
+    follow_tutorial(&read_page("docs/tutorial.md"), "console.log(", &PYTHON);
 }
 
 fn the_tutorial_works_in_typescript() {
     let page = read_page("docs/tutorial.md")
         .replace("--lang python", "--lang ts")
         .replace("KeyError: 'currency' (handler.py:13)", "TypeError: … (handler.ts:11)");
-    follow_tutorial(&page, "print(");
+    follow_tutorial(&page, "print(", &JAVASCRIPT);
 }
 
 /// Skips the code blocks that contain `other_language`.
-fn follow_tutorial(page: &str, other_language: &str) {
+fn follow_tutorial(page: &str, other_language: &str, snapshot: &'static Snapshot) {
     let env = TestEnv::new("");
-    let mut terminal = Terminal::new(&env);
+    let mut terminal = Terminal::with_snapshot(&env, snapshot);
     for block in code_blocks(page).filter(|(_, text)| !text.contains(other_language)) {
         terminal.follow(block);
     }
@@ -147,7 +148,7 @@ fn a_tenant_deploys_and_sees_a_bad_canary_rolled_back() {
         .replace("pumphouse.example.com:9180", &format!("localhost:{}", env.port()))
         .replace("ph_…", token.trim());
 
-    let mut terminal = Terminal::new(&env);
+    let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
     for block in code_blocks(&page) {
         // A canary needs traffic.
         scope(|scope| {

@@ -62,7 +62,7 @@ fn a_busy_tenant_starves_nobody() {
     let slow = env.publish_all("slow", &[], &vec![done_after(1_500); 4]);
     let quick = env.publish_all("quick", &[], &vec![done(); 100]);
     let mut latencies = Vec::new();
-    host.wait_until(TIMEOUT, "the quick tenant's messages", || {
+    host.sample_until(TIMEOUT, "the quick tenant's messages", || {
         let requested = Instant::now();
         for path in ["status", "metrics", "healthz"] {
             assert_eq!(get(&format!("{}/{path}", env.admin())).map(|a| a.status), Some(200));
@@ -97,7 +97,7 @@ fn the_memory_limit_bounds_the_process() {
     env.publish_all("greedy", &[], &vec![json!("memory"); 40]);
     let modest = env.publish_all("modest", &[], &vec![done(); 20]);
     let mut peak = 0;
-    host.wait_until(TIMEOUT, "every greedy call ended", || {
+    host.sample_until(TIMEOUT, "every greedy call ended", || {
         peak = peak.max(host.memory_with_workers());
         originals(&env, "dead").len() == 40
     });

@@ -293,7 +293,10 @@ fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     let start = Instant::now();
     let mut slow = env.publish_all("one", &[], &vec![done(); 60]);
     slow.extend(env.publish_all("two", &[], &vec![done(); 60]));
-    host.wait_until_done(TIMEOUT, &slow);
+    host.sample_until(TIMEOUT, "the slow tenant's messages", || {
+        let done = host.log.done_ids();
+        slow.iter().all(|id| done.contains(id))
+    });
     let elapsed = start.elapsed();
     // 120 messages at 20 per second.
     assert!(elapsed > Duration::from_secs(5), "{elapsed:?}");

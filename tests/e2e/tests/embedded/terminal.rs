@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, root, run_within};
 
 use crate::new_project::{COMMAND_TIMEOUT, shell_command};
+use crate::snapshots::Snapshot;
 
 pub(crate) fn read_page(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap()
@@ -36,11 +37,24 @@ pub(crate) struct Terminal<'a> {
     exports: String,
     ids: Ids,
     host: Option<Host>,
+    snapshot: Option<&'static Snapshot>,
 }
 
 impl<'a> Terminal<'a> {
     pub(crate) fn new(env: &'a TestEnv) -> Self {
-        Self { env, folder: env.path(""), exports: String::new(), ids: Ids::new(), host: None }
+        Self {
+            env,
+            folder: env.path(""),
+            exports: String::new(),
+            ids: Ids::new(),
+            host: None,
+            snapshot: None,
+        }
+    }
+
+    /// The project that `cd` enters gets this snapshot.
+    pub(crate) fn with_snapshot(env: &'a TestEnv, snapshot: &'static Snapshot) -> Self {
+        Self { snapshot: Some(snapshot), ..Self::new(env) }
     }
 
     /// The host that `pumphouse run` has started.
@@ -65,6 +79,9 @@ impl<'a> Terminal<'a> {
     pub(crate) fn run(&mut self, command: &str, expected: &str) {
         if let Some(folder) = command.strip_prefix("cd ") {
             self.folder.push(folder);
+            if let Some(snapshot) = self.snapshot {
+                snapshot.copy_to(&self.folder);
+            }
         } else if command.starts_with("export ") {
             self.exports.extend([command, "\n"]);
         } else if command == "pumphouse run" {
@@ -103,8 +120,14 @@ impl<'a> Terminal<'a> {
     fn execute(&self, command: &str, input: &str) -> Output {
         let words = command.split(' ').map(|word| self.ids.get(word).map_or(word, String::as_str));
         let script = format!("exec 2>&1\n{}{}", self.exports, Vec::from_iter(words).join(" "));
-        let mut shell = shell_command(self.env, self.folder.clone(), &script);
-        run_within(COMMAND_TIMEOUT, &mut shell, input)
+        let run = || {
+            let mut shell = shell_command(self.env, self.folder.clone(), &script);
+            run_within(COMMAND_TIMEOUT, &mut shell, input)
+        };
+        match self.snapshot {
+            Some(snapshot) if command == "pumphouse deploy" => snapshot.deploy(run),
+            _ => run(),
+        }
     }
 
     /// Gives the host the test's port and state folder, because tests run concurrently.

@@ -201,7 +201,7 @@ fn a_restart_begins_the_time_of_a_canary_again() {
     assert_eq!(setup.host.stop(), 0);
     let stopped = Instant::now();
     setup.host = start(&setup.env);
-    setup.host.wait_until(TIMEOUT, "the promotion", || {
+    setup.host.sample_until(TIMEOUT, "the promotion", || {
         setup.publish();
         setup.history().len() == 3
     });

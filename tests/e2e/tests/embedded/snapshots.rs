@@ -1,0 +1,86 @@
+//! Shares the snapshots of the interpreters between projects.
+//!
+//! No two snapshots are the same, so each is compiled again, which takes a minute for Python. The
+//! tests of `pumphouse new` build from nothing, and the tests of the pages start with their
+//! snapshots. A build still checks that a snapshot fits its project, and replaces it otherwise.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::time::SystemTime;
+
+use parking_lot::Mutex;
+
+const WORK_FOLDER: &str = ".pumphouse";
+
+pub(crate) static PYTHON: Snapshot =
+    Snapshot::new(&["component.wasm", "snapshot.json", "libraries.json", "files/0"]);
+
+/// TypeScript has the same snapshot.
+pub(crate) static JAVASCRIPT: Snapshot = Snapshot::new(&[
+    "component.wasm",
+    "snapshot.json",
+    "files/.pumphouse/libraries.files",
+    "files/.pumphouse/libraries.places",
+]);
+
+pub(crate) struct Snapshot {
+    /// Its files and folders in a project's work folder.
+    names: &'static [&'static str],
+    /// Empty until a test has built it.
+    contents: Mutex<Vec<SavedFile>>,
+    first_deployment: OnceLock<()>,
+}
+
+struct SavedFile {
+    name: PathBuf,
+    bytes: Vec<u8>,
+    /// A build compares it.
+    modified: SystemTime,
+}
+
+impl Snapshot {
+    const fn new(names: &'static [&'static str]) -> Self {
+        Self { names, contents: Mutex::new(Vec::new()), first_deployment: OnceLock::new() }
+    }
+
+    /// Runs `build`, and keeps the snapshot that it leaves in `project`.
+    pub(crate) fn create(&self, project: &Path, build: impl FnOnce()) {
+        let mut contents = self.contents.lock();
+        build();
+        let work = project.join(WORK_FOLDER);
+        *contents = self.names.iter().flat_map(|name| read_all(&work, Path::new(name))).collect();
+    }
+
+    /// Waits for a test that is creating the snapshot. Copies nothing if no test has created it.
+    pub(crate) fn copy_to(&self, project: &Path) {
+        let contents = self.contents.lock();
+        for SavedFile { name, bytes, modified } in contents.iter() {
+            let path = project.join(WORK_FOLDER).join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            let mut file = File::create(path).unwrap();
+            file.write_all(bytes).unwrap();
+            file.set_modified(*modified).unwrap();
+        }
+    }
+
+    /// Runs `deploy`. Later deployments wait for the first, and find its code in the hosts' cache.
+    pub(crate) fn deploy<T>(&self, deploy: impl Fn() -> T) -> T {
+        let mut result = None;
+        self.first_deployment.get_or_init(|| result = Some(deploy()));
+        result.unwrap_or_else(deploy)
+    }
+}
+
+/// Reads a file, or all files in a folder.
+fn read_all(work: &Path, name: &Path) -> Vec<SavedFile> {
+    let path = work.join(name);
+    if path.is_dir() {
+        let names = fs::read_dir(path).unwrap().map(|entry| name.join(entry.unwrap().file_name()));
+        return names.flat_map(|name| read_all(work, &name)).collect();
+    }
+
+    let modified = fs::metadata(&path).unwrap().modified().unwrap();
+    vec![SavedFile { name: name.to_owned(), bytes: fs::read(path).unwrap(), modified }]
+}
