@@ -11,7 +11,7 @@ use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use crate::calls::Call;
 use crate::effects;
 use crate::generated;
-use crate::harness::{Harness, guest, replace};
+use crate::harness::{Harness, replace};
 use crate::neighbour;
 use crate::row::{Answer, Component, Expected, Recovery, Row};
 use crate::rows::credentials::HIDDEN;
@@ -213,12 +213,13 @@ async fn check_accepted_or_refused(harness: &Harness, row: &Row) -> Result<()> {
 /// again.
 async fn check_poisoned_cache() -> Result<()> {
     let dir = tempfile::tempdir()?;
-    let folder = dir.path().join("compiled");
+    let (folder, component) = (dir.path().join("compiled"), dir.path().join("honest.wasm"));
+    std::fs::write(&component, generated::honest()?)?;
     let start = || {
         let cache = Some(folder.clone());
         Sandbox::new(SandboxSettings { cache, max_instances: 4, ..SandboxSettings::default() })
     };
-    check_handler_runs(&start()?).await?;
+    check_handler_runs(&start()?, &component).await?;
     for poison in [
         (|bytes| flip(bytes)) as fn(&mut Vec<u8>),
         |bytes| bytes.truncate(bytes.len() / 2),
@@ -231,7 +232,7 @@ async fn check_poisoned_cache() -> Result<()> {
             poison(&mut bytes);
             replace(&file, &bytes)?;
         }
-        check_handler_runs(&start()?).await?;
+        check_handler_runs(&start()?, &component).await?;
     }
     Ok(())
 }
@@ -243,8 +244,8 @@ fn flip(bytes: &mut [u8]) {
     }
 }
 
-async fn check_handler_runs(sandbox: &Sandbox) -> Result<()> {
-    let spec = HandlerSpec::new("acme/cached", guest("hostile")?);
+async fn check_handler_runs(sandbox: &Sandbox, component: &Path) -> Result<()> {
+    let spec = HandlerSpec::new("acme/cached", component);
     let subscription = TestSubscription::start(sandbox.load(spec).await?).await?;
     check_next_succeeds(&subscription).await?;
     subscription.stop().await?;

@@ -1,4 +1,4 @@
-//! Helpers for tests: waits with a time limit, and sample messages.
+//! Helpers for tests: waits with a time limit, sample messages, and a caching compile worker.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
@@ -9,6 +9,7 @@
 
 #![allow(clippy::expect_used, clippy::panic, reason = "helpers for tests")]
 
+mod compile;
 mod wait;
 
 use std::time::Duration;
@@ -22,6 +23,7 @@ use pumphouse_contract::{
     RejectionMetadata, RejectionOrigin, TextError, Timestamp, to_dead_letter,
 };
 
+pub use compile::caching_compile_worker;
 pub use wait::{TimedOut, eventually, eventually_some, wait_until, within_a_minute};
 
 /// Settles one delivery.

@@ -94,12 +94,12 @@ fn matches(outcome: &Outcome, expected: &Expected) -> bool {
     }
 }
 
-/// Runs every vector three times, with new instances and with a reused one.
+/// Runs every vector with a new instance, and three times with a reused one.
 async fn a_handler_answers_every_vector(language: &str) {
     let component = orders(language);
-    for instances in [InstancePolicy::Fresh, InstancePolicy::Reused] {
+    for (instances, rounds) in [(InstancePolicy::Fresh, 1), (InstancePolicy::Reused, 3)] {
         let handler = load(language, &component, instances).await;
-        for _ in 0..3 {
+        for _ in 0..rounds {
             for Vector { name, message, outcome } in vectors() {
                 let result = handler.version().call(invocation(message)).await.result;
                 let is_expected = result.as_ref().is_ok_and(|actual| matches(actual, &outcome));

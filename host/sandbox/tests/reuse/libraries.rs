@@ -8,7 +8,6 @@ mod javascript;
 mod python;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -18,9 +17,10 @@ use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, Limits,
-    LoadedHandler, SecretText,
+    SecretText,
 };
 
+use crate::borrowed::BorrowedHandler;
 use crate::common::{self, description, root};
 use crate::languages::{built, orders};
 
@@ -44,7 +44,7 @@ const TOKEN: &str = "s3cr3t-4711";
 struct Probe {
     language: &'static str,
     source: PathBuf,
-    handler: Arc<LoadedHandler>,
+    handler: BorrowedHandler,
 }
 
 impl Probe {
@@ -62,7 +62,7 @@ impl Probe {
             grants,
             ..common::spec(&format!("probe-{language}"), &component)
         };
-        let handler = common::shared().load(spec).await.unwrap();
+        let handler = BorrowedHandler::load(spec).await;
         Self { language, source: root().join("guests").join(source), handler }
     }
 

@@ -23,6 +23,7 @@ macro_rules! in_languages {
     };
 }
 
+mod borrowed;
 #[allow(dead_code, reason = "shared with the other tests of the sandbox")]
 #[path = "../sandbox/common.rs"]
 mod common;

@@ -46,15 +46,34 @@ fn ack() -> TempPath {
 }
 
 /// Creates a component with one large function. Compiling needs memory for a whole function.
+///
+/// The function is in binary, because a debug build takes long to parse megabytes of text.
 fn heavy(additions: usize) -> TempPath {
-    let body = "(local.set 1 (i32.add (i32.mul (local.get 1) (local.get 0)) (i32.const 7)))";
-    let fields = common::read_wat("handlers/ack.wat");
-    let (head, tail) = fields.split_once("(memory").expect("a memory in the guest");
-    let function = format!(
-        "(func (param i32) (result i32) (local i32) {} (local.get 1))",
-        body.repeat(additions)
-    );
-    component(&handler_with(&format!("{head}{function} (memory{tail}")))
+    // (local.set 1 (i32.add (i32.mul (local.get 1) (local.get 0)) (i32.const 7)))
+    let addition: [u8; 10] = [0x20, 1, 0x20, 0, 0x6c, 0x41, 7, 0x6a, 0x21, 1];
+    // (local i32) ADDITIONS (local.get 1)
+    let body = [vec![1, 1, 0x7f], addition.repeat(additions), vec![0x20, 1, 0x0b]].concat();
+    // The sections for types, functions and code, with one (func (param i32) (result i32)).
+    let module = [
+        b"\0asm\x01\0\0\0".to_vec(),
+        with_length(1, &[1, 0x60, 1, 0x7f, 1, 0x7f]),
+        with_length(3, &[1, 0]),
+        with_length(10, &with_length(1, &body)),
+    ];
+    // The engine compiles every module of a component, even an unused one.
+    common::file(&[fs::read(ack()).unwrap(), with_length(1, &module.concat())].concat())
+}
+
+/// Encodes a section or a list: its id or count, the content's length in LEB128, and the content.
+fn with_length(first: u8, content: &[u8]) -> Vec<u8> {
+    let (mut bytes, mut length) = (vec![first], content.len());
+    while length >= 0x80 {
+        bytes.push(length as u8 | 0x80);
+        length >>= 7;
+    }
+    bytes.push(length as u8);
+    bytes.extend_from_slice(content);
+    bytes
 }
 
 async fn compiler_failure(sandbox: &Sandbox, path: &Path) -> CompilerFailure {

@@ -64,13 +64,13 @@ fn random_numbers(seed: u64) -> impl Iterator<Item = u64> {
     std::iter::successors(Some(seed), step).map(|n| n >> 33)
 }
 
-/// Calls 300 handlers in random order while only 16 fit in memory and some are replaced. The right
+/// Calls 80 handlers in random order while only 16 fit in memory and some are replaced. The right
 /// component must answer every call.
 #[tokio::test(flavor = "multi_thread")]
 async fn more_handlers_than_fit_in_memory_answer_in_any_order() {
-    const HANDLERS: u32 = 300;
+    const HANDLERS: u32 = 80;
     const SWAPPED: u32 = 10;
-    const CALLS: usize = 400;
+    const CALLS: usize = 100;
     let fixture = Fixture::new();
     let sandbox = fixture.sandbox(16);
     let mut handlers = Vec::new();

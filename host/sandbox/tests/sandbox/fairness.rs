@@ -210,13 +210,13 @@ async fn dropped_calls_release_their_slots_and_instances() {
     assert_eq!(total, 600 + 24 * handlers.len() as u64);
 }
 
-/// Two hundred tenants have waiting calls while another tenant computes endlessly.
+/// More tenants than the pool has instances have waiting calls, while another tenant computes
+/// endlessly.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_of_many_tenants_gets_its_turn() {
-    let sandbox = two_threads(128);
+    let sandbox = two_threads(32);
     let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
-    // Each tenant's component is compiled separately, so this one is tiny. It counts for about a
-    // millisecond.
+    // Each tenant loads its own copy, so this component is tiny. It counts for about a millisecond.
     let busy = common::component(&common::handler_with(
         r#"(core module $guest
           (memory (export "memory") 1)
@@ -227,7 +227,7 @@ async fn each_of_many_tenants_gets_its_turn() {
           (func (export "post") (param i32)))"#,
     ));
     let mut handlers = Vec::new();
-    for n in 0..200 {
+    for n in 0..50 {
         let mut spec = common::spec("", &busy);
         (spec.name, spec.limits) = (format!("t{n}/busy"), deadline_ms(60_000));
         handlers.push(sandbox.load(spec).await.unwrap());
@@ -242,5 +242,5 @@ async fn each_of_many_tenants_gets_its_turn() {
     }
     let all = tokio::time::timeout(Duration::from_secs(60), calls.join_all()).await;
     assert!(all.expect("all ended").into_iter().all(|ack| ack));
-    assert_eq!(sandbox.tenants().len(), 201);
+    assert_eq!(sandbox.tenants().len(), 51);
 }

@@ -14,6 +14,7 @@ use pumphouse_sandbox::{
 };
 use tokio::sync::Barrier;
 
+use crate::borrowed::BorrowedHandler;
 use crate::common::{self, description};
 use crate::languages::built;
 
@@ -58,7 +59,7 @@ async fn call(handler: &LoadedHandler, probe: &str) -> String {
     description(&handler.version().call(common::invocation(probe, "")).await).to_owned()
 }
 
-async fn load() -> Arc<LoadedHandler> {
+async fn load() -> BorrowedHandler {
     let server = start_server().await;
     let methods = vec!["GET".into(), "POST".into()];
     let rules = vec![HttpRule { methods, private: true, ..HttpRule::parse(&server).unwrap() }];
@@ -74,7 +75,7 @@ async fn load() -> Arc<LoadedHandler> {
         grants,
         ..common::spec("http-go", &built("http-go.wasm"))
     };
-    common::shared().load(spec).await.unwrap()
+    BorrowedHandler::load(spec).await
 }
 
 /// Returns the server's URL.
