@@ -3,7 +3,7 @@ pub(crate) const USAGE: &str =
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
-  --quick    do a tenth of the work: shows that it runs, not how fast
+  --quick    do a tenth of the work or less: shows that it runs, not how fast
   --json     print JSON instead of a table
   --strict   exit with 1 if a target is missed
   --write    only for `store`, `deploy` and `effects`: replace the table in docs/results/benchmarks.md
@@ -106,6 +106,11 @@ impl Options {
     /// Reduces the amount of work for `--quick`, to at least 1.
     pub(crate) fn scaled(&self, work: usize) -> usize {
         if self.quick { work.div_ceil(10) } else { work }
+    }
+
+    /// Chooses the amount of work if a tenth is too much. CI runs `--quick` without optimization.
+    pub(crate) fn choose(&self, full: usize, quick: usize) -> usize {
+        if self.quick { quick } else { full }
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
         fill(&*sqlite.dead_letters, total).await?;
         let on_sqlite = measure("SQLite", &*sqlite.dead_letters, total).await?;
 
-        let server = Postgres::start().await?;
+        let server = Postgres::start_with_fsync().await?;
         let url = server.create_database().await?;
         let client = Postgres::connect(&url).await?;
         let index = pumphouse_postgres::open(move || Ok(url.clone())).await?.dead_letters;

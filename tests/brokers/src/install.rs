@@ -22,9 +22,17 @@ const LOCK_POLL: Duration = Duration::from_millis(200);
 
 const OUTPUT_TAIL: usize = 2_000;
 
-/// Little memory and only the fast compiler, because a test's Java program runs for seconds.
-pub(crate) const JVM_OPTIONS: [&str; 4] =
-    ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+/// Only the fast compiler and no check of the bytecode, because a test's Java program runs for
+/// seconds.
+pub(crate) const JVM_OPTIONS: [&str; 4] = [
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+];
+
+/// Enough for most Java programs of the tests.
+pub(crate) const JVM_MEMORY: [&str; 2] = ["-Xms32m", "-Xmx256m"];
 
 /// How to install a server into an empty folder.
 #[derive(Debug)]

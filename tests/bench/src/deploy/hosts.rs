@@ -28,7 +28,7 @@ pub(super) struct Hosts {
 
 impl Hosts {
     pub(super) async fn start(sqs: &Server, timer: &Timer) -> Result<Self> {
-        let postgres = Postgres::start().await?;
+        let postgres = Postgres::start_with_fsync().await?;
         let (url, disks) = (postgres.create_database().await?, tempfile::tempdir()?);
 
         let mut running = Vec::new();

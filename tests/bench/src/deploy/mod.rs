@@ -28,6 +28,8 @@ const HANDLER: &str = "bench/deploy";
 const MESSAGES_PER_SECOND: usize = 200;
 /// No round begins after this time.
 const DURATION: Duration = Duration::from_secs(60);
+/// With `--quick`, the measurement without deployments ends after this time.
+const QUICK_QUIET_TIME: Duration = Duration::from_secs(1);
 const MAX_P99_RATIO: f64 = 2.0;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -66,42 +68,45 @@ fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Mea
     tenant.deploy()?;
     let mut measured = Measurements::default();
     if options.quick {
-        measured.add_round(stream, &mut tenant)?;
+        measured.add_round(stream, &mut tenant, options)?;
         return Ok(measured);
     }
 
     // The first round only warms up the servers.
-    Measurements::default().add_round(stream, &mut tenant)?;
+    Measurements::default().add_round(stream, &mut tenant, options)?;
     let start = Instant::now();
     while start.elapsed() < DURATION {
-        measured.add_round(stream, &mut tenant)?;
+        measured.add_round(stream, &mut tenant, options)?;
     }
     Ok(measured)
 }
 
 /// Returns the number of changes.
-fn deploy_and_roll_back(tenant: &mut Tenant) -> Result<usize> {
-    tenant.deploy()?;
-    tenant.deploy()?;
+fn deploy_and_roll_back(tenant: &mut Tenant, deployments: usize) -> Result<usize> {
+    for _ in 0..deployments {
+        tenant.deploy()?;
+    }
     tenant.roll_back()?;
-    Ok(3)
+    Ok(deployments + 1)
 }
 
 impl Measurements {
     /// Measures with deployments, and then equally long without, so that other load affects both
     /// alike.
-    fn add_round(&mut self, stream: &Stream, tenant: &mut Tenant) -> Result<()> {
+    fn add_round(&mut self, stream: &Stream, tenant: &mut Tenant, options: &Options) -> Result<()> {
+        let deployments = options.choose(2, 1);
         let start = Instant::now();
         self.changes += thread::scope(|scope| {
-            let changes = scope.spawn(|| deploy_and_roll_back(tenant));
+            let changes = scope.spawn(|| deploy_and_roll_back(tenant, deployments));
             self.busy.extend(stream.publish_until(|| changes.is_finished())?);
             changes.join().map_err(|_| anyhow!("the deployments panicked"))?
         })?;
         let took = start.elapsed();
         self.changing += took;
 
+        let quiet_time = if options.quick { QUICK_QUIET_TIME } else { took };
         let start = Instant::now();
-        self.quiet.extend(stream.publish_until(|| start.elapsed() >= took)?);
+        self.quiet.extend(stream.publish_until(|| start.elapsed() >= quiet_time)?);
         Ok(())
     }
 

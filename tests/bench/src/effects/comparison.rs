@@ -51,7 +51,10 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
     ) -> Result<Vec<Line>> {
         let (mut ours, mut plain, mut messages) = (Costs::default(), Costs::default(), Vec::new());
 
-        for (number, turn) in turns(options.scaled(ROUNDS)).enumerate() {
+        // A quick run needs no warm-up.
+        let turns =
+            turns(options.scaled(ROUNDS)).filter(|turn| turn.is_measured() || !options.quick);
+        for (number, turn) in turns.enumerate() {
             // Both turns of a round get the same messages.
             if number % 2 == 0 {
                 messages = new_messages();
@@ -111,7 +114,7 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
 }
 
 pub(super) fn turn_size(options: &Options, messages: usize) -> usize {
-    if options.quick { QUICK_MESSAGES } else { messages }
+    options.choose(messages, QUICK_MESSAGES)
 }
 
 fn server_times() -> HashMap<i32, f64> {

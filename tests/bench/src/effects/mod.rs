@@ -49,7 +49,7 @@ async fn measure(options: &Options) -> Result<Vec<Line>> {
     let broker = EmbeddedQueues::open(&folder.join("broker"), clock()).await?;
     lines.extend(forward::on_embedded(folder, &broker, options).await?);
 
-    let postgres = Postgres::start().await?;
+    let postgres = Postgres::start_with_fsync().await?;
     for delay in [DATABASE_DELAY, Duration::ZERO] {
         for accounts in [Accounts::Even, Accounts::Hot] {
             let compared = ledger::compare(folder, &broker, &postgres, accounts, delay, options);

@@ -17,6 +17,7 @@ use crate::options::Options;
 use crate::report::{Line, Target};
 
 const MESSAGES: usize = 50_000;
+const QUICK_MESSAGES: usize = 1_000;
 const SERIAL_MESSAGES: usize = 1_000;
 /// So few that most of them change different pages.
 const MESSAGES_AFTER_CHECKPOINT: usize = 250;
@@ -91,7 +92,8 @@ impl Costs {
         idle_host: Work,
     ) -> Result<Self> {
         let store = server.open_store().await?;
-        let concurrent = handle(server, &store, options.scaled(MESSAGES), HIGH_CONCURRENCY).await?;
+        let messages = options.choose(MESSAGES, QUICK_MESSAGES);
+        let concurrent = handle(server, &store, messages, HIGH_CONCURRENCY).await?;
         let serial = handle(server, &store, options.scaled(SERIAL_MESSAGES), 1).await?;
 
         server.execute("CHECKPOINT").await?;
@@ -100,7 +102,7 @@ impl Costs {
 
         // Only marks that went through a lock have their real size.
         server.execute("TRUNCATE pumphouse.keys").await?;
-        handle(server, &store, options.scaled(MESSAGES), HIGH_CONCURRENCY).await?;
+        handle(server, &store, messages, HIGH_CONCURRENCY).await?;
         let bytes_per_mark = server.number(TABLE_SIZE).await? / server.number(KEYS).await?;
         drop(store);
 

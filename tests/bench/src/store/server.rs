@@ -53,7 +53,7 @@ pub(super) struct Counters {
 
 impl Server {
     pub(super) async fn start() -> Result<Self> {
-        let mut postgres = Postgres::start().await?;
+        let mut postgres = Postgres::start_with_fsync().await?;
         let url = postgres.create_database().await?;
 
         let client = Postgres::connect(&url).await?;

@@ -21,6 +21,8 @@ const HANDLER_WAIT: Duration = Duration::from_millis(20);
 const MESSAGES_WITH_WAIT: usize = 5_000;
 /// Number of marks in both tables before the first round.
 const OLD_MARKS: usize = 100_000;
+/// Replaces the numbers of messages and marks with `--quick`. It fills the highest concurrency.
+const QUICK_MESSAGES: usize = 300;
 const MIN_RATIO_TO_LOOP: f64 = 0.9;
 
 const HOST_ROUNDS: usize = 5;
@@ -58,7 +60,7 @@ pub(super) async fn compare_on_shared_cores(
 
 async fn prepare_tables(server: &Server, options: &Options) -> Result<Store> {
     let store = server.open_store().await?;
-    add_marks(server, options.scaled(OLD_MARKS)).await?;
+    add_marks(server, options.choose(OLD_MARKS, QUICK_MESSAGES)).await?;
     plain::create_table(server).await?;
     Ok(store)
 }
@@ -70,14 +72,14 @@ async fn run_rounds(
     wait: Duration,
     messages: usize,
 ) -> Result<Rounds> {
-    let messages = options.scaled(messages);
+    let messages = options.choose(messages, QUICK_MESSAGES);
     let mut baselines = Vec::new();
     for count in LOOP_COUNTS {
         baselines.push((Loops::connect(server, count, HIGH_CONCURRENCY).await?, Series::default()));
     }
 
     let mut pumped = Series::default();
-    for _ in 0..options.scaled(ROUNDS) {
+    for _ in 0..options.choose(ROUNDS, 1) {
         let job = Job::new(messages, wait).await?;
         let pump = job.deduplicate(slice::from_ref(store), HIGH_CONCURRENCY);
         pumped.add(with_database_cpu(server, messages, pump).await?);
@@ -125,7 +127,7 @@ impl Rounds {
 pub(super) async fn compare_hosts(server: &Server, options: &Options) -> Result<Vec<Line>> {
     let stores =
         [server.open_store().await?, server.open_store().await?, server.open_store().await?];
-    let messages = options.scaled(MESSAGES_PER_HOST);
+    let messages = options.choose(MESSAGES_PER_HOST, HOST_CONCURRENCY);
 
     let mut lines = Vec::new();
     for wait in [100, 20].map(Duration::from_millis) {

@@ -1,3 +1,4 @@
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::Error;
@@ -70,7 +71,8 @@ impl ElasticMq {
 }
 
 fn launch(java: PathBuf, jars: &Path, configuration: &Path, folder: PathBuf) -> ServerCommand {
-    let mut arguments: Vec<_> = install::JVM_OPTIONS.iter().map(Into::into).collect();
+    let mut arguments: Vec<OsString> = install::JVM_OPTIONS.iter().map(Into::into).collect();
+    arguments.extend(install::JVM_MEMORY.map(OsString::from));
     arguments.push(format!("-Dconfig.file={}", configuration.display()).into());
     arguments.push("-cp".into());
     arguments.push(jars.into());

@@ -77,7 +77,12 @@ impl Moto {
             Ok(ServerCommand {
                 server: NAME,
                 program: python.clone(),
-                arguments: vec![installed.join("start.py").into(), port.to_string().into()],
+                // `-E` ignores PYTHONDONTWRITEBYTECODE, with which each start would compile moto.
+                arguments: vec![
+                    "-E".into(),
+                    installed.join("start.py").into(),
+                    port.to_string().into(),
+                ],
                 log: folder.join("output.log"),
                 folder,
             })

@@ -31,6 +31,19 @@ async fn count(url: &str, rows: &str) -> i64 {
     client.query_one(&format!("SELECT count(*) FROM {rows}"), &[]).await.unwrap().get(0)
 }
 
+/// Waits until the number of rows is as expected. A new connection for each attempt would keep a
+/// core busy.
+pub(crate) async fn wait_for_count(url: &str, rows: &str, is_expected: impl Fn(i64) -> bool) {
+    let client = Postgres::connect(url).await.unwrap();
+    let sql = format!("SELECT count(*) FROM {rows}");
+    let statement = client.prepare(&sql).await.unwrap();
+    let attempt = async || {
+        let found: i64 = client.query_one(&statement, &[]).await.unwrap().get(0);
+        is_expected(found).then_some(())
+    };
+    eventually(&sql, attempt).await;
+}
+
 async fn heartbeat(store: &Store, report: &str) -> u32 {
     store.cluster.as_ref().unwrap().heartbeat(report.to_owned()).await.unwrap()
 }
@@ -117,7 +130,7 @@ async fn an_expired_lock_commits_nothing_and_is_never_renewed() {
     let _valid = lock(&frozen, &key("valid")).await;
     execute(&url, "CREATE TABLE before AS SELECT max(expires_at) FROM pumphouse.keys").await;
     let renewed = "pumphouse.keys WHERE expires_at > (TABLE before) + interval '1 s'";
-    eventually("a renewal", async || (count(&url, renewed).await > 0).then_some(())).await;
+    wait_for_count(&url, renewed, |found| found > 0).await;
 
     let lost = Ok(CommitResult::LockLost);
     assert_eq!(frozen.keys.commit(&mark, Change::Mark(HOUR)).await, lost);
@@ -178,7 +191,7 @@ async fn expired_rows_are_deleted() {
         UNION ALL SELECT FROM pumphouse.binding_states
         UNION ALL SELECT FROM pumphouse.sign_in_codes
         UNION ALL SELECT FROM pumphouse.hosts) AS all_rows";
-    eventually("one row is left", async || (count(&url, rows).await == 1).then_some(())).await;
+    wait_for_count(&url, rows, |found| found == 1).await;
     assert!(is_handled(&store, &key("valid")).await);
 }
 

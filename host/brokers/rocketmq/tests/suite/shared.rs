@@ -12,10 +12,23 @@ use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::RocketmqSettings;
 pub(crate) use pumphouse_test_brokers::unique;
 use pumphouse_test_brokers::{RocketMq, Setup};
+use tokio::sync::OnceCell;
 
 /// Starts a server for a single test.
 pub(crate) async fn start_server(setup: Setup) -> RocketMq {
     RocketMq::start(setup).await.expect("the server starts")
+}
+
+/// A server with one broker. Tests that don't stop it share it.
+pub(crate) async fn one_broker() -> &'static RocketMq {
+    static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
+    SERVER.get_or_init(|| start_server(Setup::default())).await
+}
+
+/// A server with two brokers. Tests that don't stop it share it.
+pub(crate) async fn two_brokers() -> &'static RocketMq {
+    static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
+    SERVER.get_or_init(|| start_server(Setup::default().two_brokers())).await
 }
 
 pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {

@@ -77,9 +77,24 @@ impl Postgres {
 
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
+    /// The server never waits for the disk. A [`crash`](Self::crash) still loses no commit, because
+    /// the operating system keeps what was written.
+    ///
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start() -> Result<Self, Error> {
+        Self::start_with(&["--fsync=off", "--wal_init_zero=off"]).await
+    }
+
+    /// Like [`Postgres::start`], but the server waits for the disk, as benchmarks need.
+    ///
+    /// # Errors
+    /// The same as for [`Postgres::start`].
+    pub async fn start_with_fsync() -> Result<Self, Error> {
+        Self::start_with(&[]).await
+    }
+
+    async fn start_with(options: &[&str]) -> Result<Self, Error> {
         let programs = Self::install().await?;
         // Not with the other servers' files: `nobody` may not be allowed to enter the workspace.
         let folder = tempfile::Builder::new().prefix("pumphouse-postgres-").tempdir();
@@ -112,6 +127,7 @@ impl Postgres {
         ];
         let mut arguments = vec![OsString::from("-D"), data.into()];
         arguments.extend(settings.map(|setting| format!("--{setting}").into()));
+        arguments.extend(options.iter().map(OsString::from));
         let launch = ServerCommand {
             server: NAME,
             program: programs.join("postgres"),

@@ -11,6 +11,10 @@ use crate::server::{Probe, Server};
 
 const NAME: &str = "pubsub";
 
+/// By default, the emulator logs eight lines for each REST request.
+const LOGGING: &str = "handlers=java.util.logging.ConsoleHandler\n.level=WARNING\n";
+const USE_LOGGING: &str = "-Djava.util.logging.config.file=logging.properties";
+
 const RECIPE: Recipe = Recipe {
     server: NAME,
     files: &[("curl.conf", include_str!("../../../pubsub/curl.conf"))],
@@ -63,7 +67,8 @@ impl PubsubEmulator {
     /// The emulator or Java is missing, or the emulator doesn't start. The error says what to
     /// install, or shows the end of the output.
     pub async fn start() -> Result<Self, Error> {
-        Self::start_with(&install::JVM_OPTIONS).await
+        let jvm = [install::JVM_OPTIONS.as_slice(), &install::JVM_MEMORY, &[USE_LOGGING]].concat();
+        Self::start_with(&jvm).await
     }
 
     /// Like [`PubsubEmulator::start`], but with Java's default memory and compiler, as in Google's
@@ -76,10 +81,12 @@ impl PubsubEmulator {
         Self::start_with(&[]).await
     }
 
-    async fn start_with(jvm: &'static [&'static str]) -> Result<Self, Error> {
+    async fn start_with(jvm: &[&str]) -> Result<Self, Error> {
         let script = Self::install().await?;
         let java = install::java(NAME)?;
         let mut server = Server::prepare(NAME, Probe::Path("/"), |folder, port| {
+            let logging = folder.join("logging.properties");
+            std::fs::write(&logging, LOGGING).map_err(Error::path("writing", &logging))?;
             Ok(launch(script, java, jvm, folder, port))
         })?;
         server.start().await?;

@@ -123,6 +123,7 @@ async fn spawn() -> Result<Child, Error> {
     let java = install::java("rocketmq")?;
     Command::new(&java)
         .args(install::JVM_OPTIONS)
+        .args(install::JVM_MEMORY)
         .arg("-cp")
         .arg(install::class_path(&folder))
         .arg("Client")

@@ -14,10 +14,8 @@ const NAMESRV: &str = include_str!("../../../rocketmq/namesrv.conf");
 const BROKER: &str = include_str!("../../../rocketmq/broker.conf");
 const LOGIN: &str = include_str!("../../../rocketmq/login.conf");
 
-// Only the fast compiler, because a test's server runs for seconds. No TLS, because a broker would
-// spend the first three seconds generating keys.
-const JVM: [&str; 3] =
-    ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dtls.server.mode=disabled"];
+/// With TLS, a broker would spend the first three seconds generating keys.
+const NO_TLS: &str = "-Dtls.server.mode=disabled";
 const NAMESRV_MEMORY: [&str; 2] = ["-Xms32m", "-Xmx128m"];
 const BROKER_MEMORY: [&str; 3] = ["-Xms64m", "-Xmx384m", "-XX:MaxDirectMemorySize=1g"];
 
@@ -73,6 +71,14 @@ impl Setup {
     pub fn login(mut self, access_key: &str, secret_key: &str) -> Self {
         self.login = Some((access_key.to_owned(), secret_key.to_owned()));
         self
+    }
+
+    /// Makes the brokers save their timers every five seconds, which takes a tenth of a core. Use
+    /// this to restart a broker that has leased or delayed messages. Otherwise, it repeats all
+    /// timers since its start.
+    #[must_use]
+    pub fn save_timers(self) -> Self {
+        self.setting("timerFlushIntervalMs", "5000")
     }
 
     /// Adds `name=value` to the configuration of every broker, for example `reviveInterval`.
@@ -163,7 +169,8 @@ impl Setup {
     }
 
     fn common(&self, jars: &Path, folder: &Path) -> Vec<OsString> {
-        let mut arguments: Vec<OsString> = JVM.iter().map(Into::into).collect();
+        let mut arguments: Vec<OsString> = install::JVM_OPTIONS.iter().map(Into::into).collect();
+        arguments.push(NO_TLS.into());
         // The servers write logs to the first folder, and search the second for the files of a
         // normal installation.
         arguments.push(format!("-Duser.home={}", folder.display()).into());

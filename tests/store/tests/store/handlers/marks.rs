@@ -10,7 +10,7 @@ use pumphouse_contract::store::IdHash;
 use pumphouse_sql::databases;
 
 use super::{Call, Role, mark, open};
-use crate::common::{HOUR, eventually};
+use crate::common::HOUR;
 
 /// `None` if the mark is new.
 async fn messages(pool: &Arc<dyn Database>, mark: Mark) -> Option<Bytes> {
@@ -85,7 +85,7 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     let short = Mark { ttl: Duration::ZERO, ..mark("short") };
     Call::with_mark(&pool, short).await.commit().await.unwrap();
     let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short', 'paused', 'recent')";
-    eventually("removal", async || (role.count(others).await == 0).then_some(())).await;
+    role.wait_for_no_rows(others).await;
 
     // Another subscription may still need its marks, because it hasn't committed anything.
     assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'paused'").await, 1);
@@ -113,7 +113,7 @@ async fn marks_of_the_tenants_other_subscriptions_are_removed_a_month_after_they
     let short = Mark { ttl: Duration::ZERO, ..mark("short") };
     Call::with_mark(&pool, short).await.commit().await.unwrap();
     let abandoned = "@role.pumphouse_marks WHERE key = 'abandoned'";
-    eventually("removal", async || (role.count(abandoned).await == 0).then_some(())).await;
+    role.wait_for_no_rows(abandoned).await;
 
     assert_eq!(role.count("@role.pumphouse_marks WHERE key <> 'short'").await, 4);
 }

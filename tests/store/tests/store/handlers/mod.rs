@@ -20,8 +20,8 @@ use pumphouse_contract::store::IdHash;
 use pumphouse_sql::databases;
 use pumphouse_test_brokers::{DelayProxy, Postgres, unique};
 
-use crate::common::{HOUR, eventually};
-use crate::shared::{database, execute};
+use crate::common::HOUR;
+use crate::shared::{database, execute, wait_for_count};
 
 const PASSWORD: &str = "sesame";
 /// Never ends, and ignores cancellation. The server signals a cancellation twice, and the second
@@ -72,7 +72,11 @@ impl Role {
     /// Waits until one of the role's backends has this wait event.
     async fn wait_for_event(&self, event: &str) {
         let rows = format!("pg_stat_activity WHERE usename = '@role' AND wait_event = '{event}'");
-        eventually(event, async || (self.count(&rows).await > 0).then_some(())).await;
+        wait_for_count(&self.admin_url, &self.expand(&rows), |found| found > 0).await;
+    }
+
+    async fn wait_for_no_rows(&self, rows: &str) {
+        wait_for_count(&self.admin_url, &self.expand(rows), |found| found == 0).await;
     }
 
     /// A pool on a new host.

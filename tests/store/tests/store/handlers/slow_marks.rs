@@ -8,7 +8,6 @@ use pumphouse_sql::databases;
 use tokio::time::{sleep, timeout};
 
 use super::{Call, Role, grant, mark};
-use crate::common::eventually;
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -82,7 +81,7 @@ async fn expect_statement_to_end(role: &Role, event: &str) {
     .await;
 
     let rows = "pg_stat_activity JOIN @role.waiting USING (pid)";
-    let ended = eventually("the end", async || (role.count(rows).await == 0).then_some(()));
+    let ended = role.wait_for_no_rows(rows);
     sleep(DEADLINE).await;
     timeout(DEADLINE * 3, ended).await.unwrap();
 }

@@ -2,20 +2,12 @@
 
 use pumphouse_rocketmq::{Kind, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
 use pumphouse_test_brokers::remoting::{Answer, call, code};
-use pumphouse_test_brokers::{RocketMq, Setup};
 use serde_json::{Value, json};
-use tokio::sync::OnceCell;
 
 pub(crate) use crate::shared::{
-    connect, receive_one, settings, start_server, unique, wait_for_route,
+    connect, receive_one, settings, start_server, two_brokers as server, unique, wait_for_route,
 };
 pub(crate) use pumphouse_test_support::{ack, assert_each};
-
-/// A server with two brokers. Tests that don't stop it share it.
-pub(crate) async fn server() -> &'static RocketMq {
-    static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
-    SERVER.get_or_init(|| start_server(Setup::default().two_brokers())).await
-}
 
 /// A topic and a group with the same name.
 pub(crate) fn spec(name: &str, kind: Kind, provision: Provision) -> SourceSpec {

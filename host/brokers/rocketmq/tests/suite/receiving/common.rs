@@ -6,7 +6,7 @@ use pumphouse_contract::ports::{Action, Source};
 use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec, Timeouts};
 use pumphouse_test_brokers::remoting::{call, code};
-use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
+use pumphouse_test_brokers::{RocketMq, TopicKind};
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
 
 pub(crate) use crate::shared::{
@@ -15,9 +15,9 @@ pub(crate) use crate::shared::{
 pub(crate) use pumphouse_test_support::{body, count, request, settle};
 
 /// A server with one broker. Tests that don't stop it share it.
-pub(crate) async fn server() -> MutexGuard<'static, RocketMq> {
-    static SERVER: OnceCell<Mutex<RocketMq>> = OnceCell::const_new();
-    let start = || async { Mutex::new(start_server(Setup::default()).await) };
+pub(crate) async fn server() -> MutexGuard<'static, &'static RocketMq> {
+    static SERVER: OnceCell<Mutex<&'static RocketMq>> = OnceCell::const_new();
+    let start = || async { Mutex::new(crate::shared::one_broker().await) };
     SERVER.get_or_init(start).await.lock().await
 }
 

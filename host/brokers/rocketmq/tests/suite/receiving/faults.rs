@@ -226,7 +226,7 @@ async fn a_refused_pop_is_an_error() {
 /// The messages and their counts are still there after the restart.
 #[tokio::test]
 async fn messages_and_counts_survive_a_broker_restart() {
-    let mut server = start_server(Setup::default()).await;
+    let mut server = start_server(Setup::default().save_timers()).await;
     let proxy = RemotingProxy::start(&server).await.expect("a proxy");
     let fixtures = [
         connect_through(&server, &proxy, Kind::Normal).await,
@@ -288,8 +288,8 @@ async fn a_known_route_outlives_its_name_server() {
 /// Closing is fast even if a pop is waiting or the broker is down.
 #[tokio::test]
 async fn a_close_takes_less_than_5_s() {
+    let mut server = start_server(Setup::default()).await;
     for kill in [false, true] {
-        let mut server = start_server(Setup::default()).await;
         let namesrv = server.namesrv();
         let fixture = Fixture::on(&server, &namesrv, Kind::Normal).await;
         fixture.send("body").await;

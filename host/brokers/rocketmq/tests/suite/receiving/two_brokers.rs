@@ -12,7 +12,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Both brokers get their turn, and one that is down doesn't delay the other's messages.
 #[tokio::test]
 async fn a_topic_on_two_brokers_is_read_from_both() {
-    let mut server = start_server(Setup::default().two_brokers()).await;
+    let mut server = start_server(Setup::default().two_brokers().save_timers()).await;
     let namesrv = server.namesrv();
     let fixture = Fixture::on(&server, &namesrv, Kind::Normal).await;
     for number in 0..20 {

@@ -5,19 +5,12 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, SinkSpec, SourceSpec};
-use pumphouse_test_brokers::{Received, RocketMq, Setup};
-use tokio::sync::OnceCell;
+use pumphouse_test_brokers::{Received, RocketMq};
 
 pub(crate) use crate::shared::{
-    ARRIVAL_TIMEOUT, connect, receive_one, settings, start_server, unique,
+    ARRIVAL_TIMEOUT, connect, one_broker as server, receive_one, settings, start_server, unique,
 };
 pub(crate) use pumphouse_test_support::{ack, keyed, outgoing, reject, reject_message};
-
-/// A server that is shared by the tests that don't stop it.
-pub(crate) async fn server() -> &'static RocketMq {
-    static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
-    SERVER.get_or_init(|| start_server(Setup::default())).await
-}
 
 /// A topic and a group with the same name.
 pub(crate) fn spec(name: &str, kind: Kind) -> SourceSpec {

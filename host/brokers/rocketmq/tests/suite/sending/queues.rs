@@ -1,9 +1,10 @@
 use std::collections::BTreeSet;
 
 use pumphouse_rocketmq::Kind;
-use pumphouse_test_brokers::{JavaMessage, Received, Setup};
+use pumphouse_test_brokers::{JavaMessage, Received};
 
 use super::common::*;
+use crate::shared::two_brokers;
 
 fn location(received: &Received) -> (String, i32) {
     (received.broker.clone(), received.queue)
@@ -11,7 +12,7 @@ fn location(received: &Received) -> (String, i32) {
 
 #[tokio::test]
 async fn a_group_maps_to_the_same_queue_as_in_the_java_client() {
-    let server = start_server(Setup::default().two_brokers()).await;
+    let server = two_brokers().await;
     let name = unique("groups");
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Fifo).await;
@@ -24,7 +25,7 @@ async fn a_group_maps_to_the_same_queue_as_in_the_java_client() {
     for group in &groups {
         sink.publish(keyed(group, group)).await.expect("published");
     }
-    let got = read_with_java_client(&server, &name, 32).await;
+    let got = read_with_java_client(server, &name, 32).await;
     let mut locations = BTreeSet::new();
     for (group, sent) in groups.iter().zip(&sent_by_java) {
         let of_group: Vec<_> = got.iter().filter(|it| it.group.as_deref() == Some(group)).collect();
@@ -40,14 +41,14 @@ async fn a_group_maps_to_the_same_queue_as_in_the_java_client() {
 
 #[tokio::test]
 async fn unordered_messages_use_all_queues_round_robin() {
-    let server = start_server(Setup::default().two_brokers()).await;
+    let server = two_brokers().await;
     let name = unique("round");
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
     for _ in 0..16 {
         sink.publish(keyed("body", "one key")).await.expect("published");
     }
-    let got = read_with_java_client(&server, &name, 16).await;
+    let got = read_with_java_client(server, &name, 16).await;
     let locations: BTreeSet<_> = got.iter().map(location).collect();
     assert_eq!(locations.len(), 8, "{locations:?}");
     for location in locations {
