@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::store::KeyLock;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 use crate::incoming::Incoming;
 use crate::lanes::Place;
@@ -19,6 +20,7 @@ pub(crate) struct Attempt<'a> {
 
     /// Makes duplicates wait on all hosts, if the marks are in the store.
     pub(super) key_lock: Option<KeyLock>,
+    pub(super) key_locked_at: Option<Instant>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
     pub(super) place_among_duplicates: Option<Place>,
     /// Locks the crash guard's counter during the call, until the counter is reset.
@@ -41,6 +43,7 @@ impl<'a> Attempt<'a> {
             waiter,
             record: AttemptRecord::new(incoming),
             key_lock: None,
+            key_locked_at: None,
             place_among_duplicates: None,
             counter_lock: None,
             suspect_lock: None,

@@ -1,8 +1,9 @@
 //! Calls a handler, in two steps: [`Caller::prepare`] waits for everything that the call needs, and
-//! [`Caller::call`] runs it. Between them, the binding can make a last request to the store.
+//! [`Caller::call`] runs it. Between them, the crash guard counts the call in the store.
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::ports::{Call, Event, Handler, Invocation, ParentSpan, RunningCanary};
@@ -12,6 +13,7 @@ use super::attempt::Attempt;
 use super::call_end::{CallEnd, NoCall};
 use super::canary::{Role, describe_failure, describe_unpublished};
 use super::commit::Committer;
+use super::store::StoreClient;
 use crate::carryover::Carryover;
 use crate::effects::CallEffects;
 use crate::limits::rate::CallPermit;
@@ -21,6 +23,11 @@ use crate::record::attempt::{AttemptRecord, TimedReport};
 use crate::record::log::{self, FirstTime};
 use crate::settings::Subscription;
 use crate::waiter::{Recalled, Until, Waiter};
+
+/// If a message waits longer than this for its call, it checks that it still has its key's lock.
+/// The lock expires if this host can't reach the store, and another host may then handle a
+/// duplicate.
+const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
 /// A call that can start immediately.
 pub(super) struct PreparedCall {
@@ -36,6 +43,7 @@ pub(super) struct Caller {
     pub(super) subscription: Arc<Subscription>,
     pub(super) limits: BindingLimits,
     pub(super) committer: Committer,
+    pub(super) store: Arc<StoreClient>,
     pub(super) carryover: Arc<Carryover>,
     pub(super) recorder: Arc<Recorder>,
     pub(super) unexpected_dead_letter: FirstTime,
@@ -47,12 +55,23 @@ impl Caller {
         &self,
         attempt: &mut Attempt<'_>,
     ) -> Result<Result<PreparedCall, NoCall>, Recalled> {
-        let Attempt { incoming, record, waiter: Waiter { recall, slot }, .. } = attempt;
-        let prepared = pin!(async {
-            let permits = self.wait_for_limits(slot, incoming.is_redriven()).await;
-            self.acquire_instance(permits, slot, record).await
-        });
-        recall.run(Until::PauseOrDrain, prepared).await
+        let prepared = {
+            let Attempt { incoming, record, waiter: Waiter { recall, slot }, .. } = &mut *attempt;
+            let prepared = pin!(async {
+                let permits = self.wait_for_limits(slot, incoming.is_redriven()).await;
+                self.acquire_instance(permits, slot, record).await
+            });
+            recall.run(Until::PauseOrDrain, prepared).await?
+        };
+
+        if prepared.is_ok()
+            && let (Some(lock), Some(locked_at)) = (&attempt.key_lock, attempt.key_locked_at)
+            && locked_at.elapsed() > MAX_UNCONFIRMED_WAIT
+            && !Box::pin(self.store.confirm(lock)).await
+        {
+            return Ok(Err(NoCall::LockUnconfirmed));
+        }
+        Ok(prepared)
     }
 
     /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.

@@ -53,11 +53,6 @@ use crate::record::log::{self, FirstTime};
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{Recalled, Until, Waiter};
 
-/// If a message waits longer than this for its call, it checks that it still has its key's lock.
-/// The lock expires if this host can't reach the store, and another host may then handle a
-/// duplicate.
-const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
-
 #[derive(PartialEq, Eq)]
 enum TryResult {
     Decided(Decision),
@@ -120,7 +115,10 @@ impl Binding {
                 Box::pin(crash_guard::call_suspect(guard, &self.store, &self.caller, attempt))
                     .await?
             }
-            None => self.call(attempt).await?,
+            None => match self.caller.prepare(attempt).await? {
+                Ok(prepared) => self.caller.call(prepared, attempt).await?,
+                Err(why) => CallEnd::NoCall(why),
+            },
         };
 
         // 4. Decide.
@@ -155,6 +153,7 @@ impl Binding {
             let key = deduplicate::key(settings, incoming.message);
             let lock = self.store.lock_unless_marked(&*settings.store, &key);
             attempt.key_lock = self.store.before_call(&mut attempt.waiter, lock).await?;
+            attempt.key_locked_at = Some(Instant::now());
 
             if attempt.key_lock.is_none() {
                 // If the key isn't the message id, other messages can have the same key.
@@ -167,23 +166,6 @@ impl Binding {
             attempt.waiter.idle(Until::Drain, place.wait_for_turn()).await?;
         }
         Ok(KeyStatus::Acquired)
-    }
-
-    /// Waits for the limits, a transaction and an instance, and calls the handler.
-    async fn call(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
-        let locked_at = attempt.key_lock.as_ref().map(|_| Instant::now());
-        let prepared = match self.caller.prepare(attempt).await? {
-            Ok(prepared) => prepared,
-            Err(why) => return Ok(CallEnd::NoCall(why)),
-        };
-
-        if let (Some(lock), Some(locked_at)) = (&attempt.key_lock, locked_at)
-            && locked_at.elapsed() > MAX_UNCONFIRMED_WAIT
-            && !Box::pin(self.store.confirm(lock)).await
-        {
-            return Ok(CallEnd::NoCall(NoCall::LockUnconfirmed));
-        }
-        self.caller.call(prepared, attempt).await
     }
 
     /// Decides after a handler has answered or failed. If it has deferred the message and asked for
@@ -336,6 +318,7 @@ impl Binding {
             subscription: subscription.clone(),
             limits: BindingLimits::new(subscription, settings, limits.clone(), carryover),
             committer: Committer::new(subscription, settings, health, &store, &recorder),
+            store: store.clone(),
             carryover: carryover.clone(),
             recorder: recorder.clone(),
             unexpected_dead_letter: FirstTime::default(),

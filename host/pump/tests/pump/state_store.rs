@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{Condition, SettleFailure};
 use pumphouse_contract::settings::Rate;
+use pumphouse_contract::store::KeyKind;
 use pumphouse_contract::{Budget, Fault, FaultKind, Outcome};
 use pumphouse_pump::RateLimiter;
 use tokio::time::sleep;
@@ -216,20 +217,29 @@ async fn c_18_a_failed_state_store_costs_no_deliveries() {
 
 #[tokio::test(start_paused = true)]
 async fn s_5_a_message_that_lost_its_key_while_it_waited_is_not_handled_again() {
-    let (handler, _) = counting_concurrency(Duration::from_secs(1));
-    let mut setup = setup(CAPABILITIES, CONCURRENT, handler).with_deduplication();
-    let limiter = Arc::new(RateLimiter::new(Rate::PerMinute(3)));
-    limiter.wait_to_call().await.start_call(); // the next call has to wait for 20 seconds
-    setup.subscription.rate_limiters = vec![limiter];
-    setup.source.publish("m", None);
-    let pump = setup.start();
-    eventually("leased", || !setup.state.leases.lock().unwrap().is_empty()).await;
+    for is_suspect in [false, true] {
+        let (handler, _) = counting_concurrency(Duration::from_secs(1));
+        let mut setup =
+            setup(CAPABILITIES, CONCURRENT, handler).with_deduplication().with_crash_guard();
+        setup.subscription.settings.policy.budget = Budget::Deliveries(1);
+        let limiter = Arc::new(RateLimiter::new(Rate::PerMinute(3)));
+        limiter.wait_to_call().await.start_call(); // the next call has to wait for 20 seconds
+        setup.subscription.rate_limiters = vec![limiter];
+        setup.source.publish("m", None);
+        if is_suspect {
+            setup.source.add_lost_deliveries("m", 5);
+        }
+        let pump = setup.start();
+        eventually("leased", || !setup.state.leases.lock().unwrap().is_empty()).await;
 
-    setup.state.leases.lock().unwrap().clear();
-    setup.state.handled.lock().unwrap().push("m".into());
-    eventually("acknowledged", || setup.source.left() == 0).await;
-    stop(&pump).await;
-    assert_eq!((setup.handler.calls().len(), setup.events.count("Duplicate")), (0, 1));
+        // The lock of the crash guard's counter stays valid.
+        setup.state.leases.lock().unwrap().retain(|key, _| key.kind == KeyKind::Suspect);
+        setup.state.handled.lock().unwrap().push("m".into());
+        eventually("acknowledged", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        let counts = (setup.handler.calls().len(), setup.events.count("Duplicate"));
+        assert_eq!(counts, (0, 1), "suspect: {is_suspect}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
