@@ -26,9 +26,9 @@ use crate::status;
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for closing the source.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a pump may still start calls after [`Pump::retire`] has stopped its receives. The calls
-/// use the old settings and secrets. This is longer than a long poll, so the messages of the last
-/// poll still get their calls.
+/// How long a retired pump may still start calls, from the start of [`Pump::wait_until_finished`].
+/// The calls use the old settings and secrets. This is longer than a long poll, so the messages of
+/// the last poll still get their calls.
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that the retired one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
@@ -37,6 +37,8 @@ const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Receives until shutdown. Asks only for as many messages as the handler can start now, so that
 /// none has to be released unhandled (C-18).
+///
+/// A permit holds one *slot* for each message that the receive asks for.
 ///
 /// A pump runs this loop a few times concurrently, to hide the broker's latency.
 async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
@@ -127,8 +129,8 @@ impl Pump {
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
     /// with the slots that the old one doesn't use. Together, they stay within the new
-    /// `concurrency`. The new pump inherits an active hold, and the counts and problems that the
-    /// status shows.
+    /// `concurrency`. If a handler has asked for a *hold*, a timed stop of all calls, it continues.
+    /// So do the counts and problems that the status shows.
     #[must_use]
     pub fn start_replacement(
         handover: Handover,
@@ -162,8 +164,8 @@ impl Pump {
     }
 
     /// Stops receiving until [`Pump::resume`]. If the pause lasts two seconds, releases the
-    /// messages that wait for a limit or an instance. Calls in progress continue, and dead letters
-    /// can still be redriven.
+    /// messages whose calls haven't started. Calls in progress continue, and dead letters can still
+    /// be redriven.
     pub fn pause(&self) {
         self.context.signals.pause.pause();
         self.subscription().source.set_paused(true);
@@ -199,9 +201,9 @@ impl Pump {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether the handler's database has a mark that this message wrote, and not another message
-    /// with the same key. If so, a redrive won't repeat the transaction (T-7). The lookup extends
-    /// the mark's lifetime. `None` if the database doesn't answer.
+    /// Whether this message's transaction is already committed, so that a redrive won't repeat it
+    /// (T-7). A mark that another message with the same key has left doesn't count. The lookup
+    /// extends the mark's lifetime. `None` if the database doesn't answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }
@@ -232,8 +234,8 @@ impl Pump {
         self.context.carryover.take_counts()
     }
 
-    /// Starts no more receives. Still handles the messages that it has, and those that the broker
-    /// is about to return, because releasing them would cost each a delivery.
+    /// Starts no more receives. Still handles the messages that it has, and those that an open
+    /// receive returns, because releasing them would cost each a delivery.
     pub fn retire(&self) {
         self.context.health.set_condition(Condition::Draining);
         self.context.signals.stop_receiving.cancel();

@@ -66,7 +66,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     }
 
     let stuck = context.stalls().stuck_message(context.now());
-    let stuck = first_problem(Binding::suspect_problem).or(stuck);
+    let stuck = first_problem(Binding::crash_guard_problem).or(stuck);
     let stuck = first_problem(Binding::lock_problem).or(stuck);
     let stuck = stuck.or_else(|| missing_count(context));
     let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));

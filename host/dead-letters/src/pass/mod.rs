@@ -1,4 +1,4 @@
-//! One pass of a job over one destination.
+//! One pass of a job over one dead-letter queue, which is a subscription's *destination*.
 //!
 //! A job *selects* the dead letters that it must redrive or discard. Brokers can't look up a
 //! message, so a pass receives until it has them all. It keeps each message leased, so that the
@@ -21,7 +21,7 @@
 //! |--------------------|--------------------------------------------|--------------------------------|
 //! | `Waiting`          | It hasn't been redriven or discarded.      | processes it, if selected      |
 //! | `Resolved`         | A *leftover*: only its removal is missing. | removes it                     |
-//! | `Removed`          | The broker has confirmed the removal.      | removes it again if it arrives |
+//! | `Removed`          | It is resolved, and should be gone.        | removes it again if it arrives |
 //! | `Missing`          | An earlier pass didn't find it.            | doesn't wait for it            |
 //!
 //! A redrive uses the index's copy of the message, or a copy in memory if the index is full. So a
@@ -29,6 +29,8 @@
 //!
 //! - A *blocked* dead letter waits at the broker, behind a leased one with the same ordering key.
 //! - A job with `--missing` is *index-only*. It processes `Missing` entries, and receives nothing.
+//!
+//! A dead letter is *overdue* if the index has it and nothing blocks it, but it doesn't arrive.
 //!
 //! A frozen host can lose its lock to another job. The index then refuses the pass's writes.
 //! Brokers and handlers don't know the lock, so the pass confirms it before each call, publish and
@@ -194,7 +196,8 @@ impl<'a> Pass<'a> {
         let result = self.read_all(&mut reader, &mut timer, depth).await;
 
         // Clear the flag if this pass has succeeded and released its messages, and no old lease can
-        // be left. A pass without a filter has already waited for whatever an old lease hid.
+        // be left. A pass without a filter looks for every dead letter of the index, so it has
+        // already waited for the hidden ones.
         let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
         let are_own_leases_over = reader.release_all().await;
@@ -236,6 +239,7 @@ impl<'a> Pass<'a> {
 
             if batch.is_progress {
                 timer.reset(Instant::now());
+                self.job.progress.set_waiting_for(None);
             } else if self.has_waited_enough(timer) {
                 break;
             }
@@ -244,7 +248,8 @@ impl<'a> Pass<'a> {
 
         self.finish_overdue().await?;
         self.report_gap(depth).await;
-        // These are blocked, or could only be sorted after all had arrived.
+        // Process the rest: dead letters that are blocked, and those that must be redriven in order
+        // although their broker delivers them in any order.
         self.process(Some(reader), &self.checklist.remaining()).await
     }
 

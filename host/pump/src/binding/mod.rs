@@ -6,8 +6,9 @@
 //! call's transaction. Otherwise, it is written to the store after the call.
 //!
 //! To avoid deadlocks, a message waits for resources in this order: its deduplication key, the
-//! permits that its slot lacks, the rate limits, a database connection, the row of its mark, an
-//! instance. It ends its transaction before it waits again for a resource earlier in that list.
+//! concurrency limits, the rate limits, a database connection, the database's lock on its mark, a
+//! sandbox instance. It ends its transaction before it waits again for a resource earlier in that
+//! list.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
 
@@ -94,8 +95,8 @@ impl Binding {
 
     /// Takes the message through the five steps of a binding.
     async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<TryResult, Recalled> {
-        // 1. Reject a message that couldn't be decoded. `admit` can also reject one that has
-        //    crashed hosts, but only the crash guard in step 3 knows that number.
+        // 1. Reject a message that couldn't be decoded. The 0 is how often it has crashed a
+        //    host. The crash guard in step 3 checks the real count.
         if let Admission::Reject(reason, cause) = admit(attempt.incoming.decode_error(), 0) {
             return Ok(TryResult::Decided(Decision::Reject(reason, cause)));
         }
@@ -186,7 +187,7 @@ impl Binding {
         let deferral = Decision::Release { delay: hold, is_shortened: false };
         self.recorder.call_ended(&mut attempt.record, call, &deferral);
         if incoming.is_redriven() {
-            return Ok(TryResult::Decided(deferral)); // it waits in its destination instead
+            return Ok(TryResult::Decided(deferral)); // it stays a dead letter instead
         }
 
         self.recorder.retry_after_hold(&mut attempt.record, &deferral);
@@ -353,7 +354,7 @@ impl Binding {
     }
 
     /// Why the crash guard makes messages wait for the store, if it does.
-    pub(crate) fn suspect_problem(&self) -> Option<String> {
+    pub(crate) fn crash_guard_problem(&self) -> Option<String> {
         self.store.suspect_problem()
     }
 

@@ -41,7 +41,7 @@ pub struct LeaseSettings {
 /// What a delivery's handle shares with the task that extends its lease.
 pub(super) struct Entry {
     pub(super) delivery: Delivery,
-    /// Keeps an extension from overlapping a release. SQS and Pub/Sub extend and release with
+    /// Keeps an extension from overlapping a settlement. SQS and Pub/Sub extend and release with
     /// the same request, so an extension that arrived after a release would replace its delay.
     pub(super) request_lock: tokio::sync::Mutex<()>,
     lease_end: Mutex<Mono>,
@@ -200,7 +200,8 @@ impl Keeper {
             return Err(SettleFailure::Gone);
         }
 
-        // SQS limits the total time since the receive. Near that limit, an extension gains nothing.
+        // SQS hides a message for at most 12 hours after its receive, whether by extensions or by
+        // the delay of a release. Near that limit, an extension gains nothing.
         let mut length = self.settings.length;
         if self.source.capabilities().delay_counts_from_receive {
             length = length.min(self.max_delay(entry));
@@ -219,6 +220,7 @@ impl Keeper {
         Ok(())
     }
 
+    /// Extends when half a lease is left, at most once a second, but always before the reserve.
     fn time_until_extension(&self, time_left: Duration) -> Duration {
         let until_half = time_left.saturating_sub(self.settings.length / 2);
         let until_reserve = time_left.saturating_sub(self.settings.reserve);

@@ -163,16 +163,16 @@ impl LeasedDelivery {
     /// Whether another reader may already have the message.
     #[must_use]
     pub fn has_expired(&self) -> bool {
-        self.time_left().is_zero() || self.lost_by_source().now_or_never().is_some()
+        self.time_left().is_zero() || self.wait_until_lease_lost().now_or_never().is_some()
     }
 
     /// Whether the lease allows work that takes this long. Cancel-safe.
     ///
-    /// A fixed lease must have more than that left. A lease that can be extended allows any work,
-    /// unless it is lost or its extensions have stopped. If it has nearly ended, this function
-    /// waits for the result of the next extension, but not beyond the lease's end.
+    /// A lease that can't be extended must last longer than `work`. Any other lease allows the work
+    /// while its extensions continue. If it has nearly ended, this function waits for the result of
+    /// the next extension, but not beyond the lease's end.
     pub async fn confirm_time_for(&self, work: Duration) -> bool {
-        if self.lost_by_source().now_or_never().is_some() {
+        if self.wait_until_lease_lost().now_or_never().is_some() {
             return false;
         }
         if !self.is_extendable() {
@@ -189,11 +189,12 @@ impl LeasedDelivery {
     }
 
     /// Waits until it is time to call [`Self::confirm_time_for`] again: the lease is about to end,
-    /// or the source has lost the message. The time is computed at the start, so this may return
+    /// or the source reports it as lost. The time is computed at the start, so this may return
     /// although the lease has since been extended. Cancel-safe.
     pub async fn wait_until_in_doubt(&self, work: Duration) {
         let needed = if self.is_extendable() { Duration::ZERO } else { work };
-        let _ = timeout(self.usable_time().saturating_sub(needed), self.lost_by_source()).await;
+        let _ =
+            timeout(self.usable_time().saturating_sub(needed), self.wait_until_lease_lost()).await;
     }
 
     /// Removes or releases the message, and waits for the broker's confirmation. Concurrent
@@ -221,7 +222,7 @@ impl LeasedDelivery {
         self.table.keeper.usable_time(&self.entry)
     }
 
-    fn lost_by_source(&self) -> impl Future<Output = ()> {
+    fn wait_until_lease_lost(&self) -> impl Future<Output = ()> {
         self.table.keeper.source.wait_until_lost(&self.delivery().receipt)
     }
 }

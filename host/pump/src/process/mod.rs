@@ -48,7 +48,7 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
         deliveries.iter().map(|_| context.progress.expect_settlement()).collect();
 
     for ((delivery, slot), expected) in deliveries.into_iter().zip(slots).zip(expected) {
-        // Enter the lane before the task starts, because tasks start in any order.
+        // Join the queue of its ordering key (its *lane*) now, because tasks start in any order.
         let place = context.enter_lane(&delivery.message);
         let leased = context.leases.insert(delivery);
 
@@ -90,12 +90,14 @@ impl Processor<'_> {
     /// Processes the message after the earlier ones with its ordering key.
     async fn process_in_order(&mut self, mut place: Place, waiter: &mut Waiter<'_>) {
         if !place.has_turn() {
-            // The message ahead may need our shared permits. Free them, or the two would deadlock.
-            // With fixed leases there is no deadlock, because the message ahead gives up in time.
+            // Free the permits that we share with the tenant's other subscriptions. The message
+            // ahead may need them, and the two would deadlock. If leases can't be extended, that
+            // doesn't happen: the message ahead gives up before its lease ends.
             if self.leased.is_extendable() {
                 waiter.slot.free_shared();
             }
-            // No recall ends this wait, because messages must also be released in their order.
+            // Even a pause, a shutdown or a lost lease doesn't end this wait, because messages must
+            // also be released in their order.
             self.expected_settlement.withdraw();
             place.wait_for_turn().await;
             self.expected_settlement = self.context.progress.expect_settlement();
@@ -122,7 +124,7 @@ impl Processor<'_> {
             return false;
         }
         self.context.recorder.received(&self.incoming);
-        self.incoming.load_retry_window().await;
+        self.incoming.load_retry_window().await; // how much of the setting `retry.window` is used up
 
         match route(self.context, &self.incoming) {
             Route::One(binding) => self.process_with_one(binding, waiter).await,
@@ -138,7 +140,7 @@ impl Processor<'_> {
     /// Returns a delay if the message must go back to its source before a binding sees it.
     async fn early_release_delay(&self, waiter: &mut Waiter<'_>) -> Option<Duration> {
         // A receive that began before a pause or a shutdown can still return messages.
-        if self.wait_and_check_release(waiter).await {
+        if self.must_release(waiter).await {
             return Some(Duration::ZERO);
         }
 
@@ -168,7 +170,8 @@ impl Processor<'_> {
         is_removed
     }
 
-    /// Lets the binding decide. If the message is recalled first, decides to release it.
+    /// Lets the binding decide. If a pause, a shutdown or a lost lease *recalls* the message first,
+    /// decides to release it.
     async fn decide(&self, binding: &Binding, attempt: &mut Attempt<'_>) -> Decision {
         if let Ok(decision) = binding.handle(attempt).await {
             return decision;
@@ -252,9 +255,9 @@ impl Processor<'_> {
         self.settle(Action::Release(delay), None, waiter).await;
     }
 
-    /// Returns true if the message must be released, because of a pause or a drain. Before that, it
-    /// waits until the broker has answered all receives.
-    async fn wait_and_check_release(&self, waiter: &mut Waiter<'_>) -> bool {
+    /// True during a pause or a drain. In that case, it first waits until the broker has answered
+    /// all receives.
+    async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
         if self.context.signals.is_releasing() {
             Box::pin(self.wait_for_pending_receives(waiter)).await;
         }
@@ -357,6 +360,7 @@ impl Processor<'_> {
                 self.end_attempt(binding.recorder(), record, &decision, &attempt.waiter).await;
 
             match decision {
+                // Bindings that back off share one delay, so that one redelivery serves them all.
                 Decision::Release { delay, .. } if record.uses_backoff() => {
                     schedule.back_off(binding, delay)
                 }
@@ -387,6 +391,6 @@ impl Processor<'_> {
         if !wait.is_zero() {
             waiter.idle(Until::Abort, sleep(wait)).await?;
         }
-        if self.wait_and_check_release(waiter).await { Err(Recalled) } else { Ok(()) }
+        if self.must_release(waiter).await { Err(Recalled) } else { Ok(()) }
     }
 }
