@@ -113,7 +113,7 @@ test("another site can't frame the page, or act for its user", async ({
   // The same tab, so that a frame of the page would find the token.
   await page.goto(origin);
   await page.setContent(`<iframe src="${host.url}"></iframe>`);
-  expect(page.frames()[1].url()).toBe("chrome-error://chromewebdata/");
+  await expect.poll(() => page.frames()[1]?.url()).toBe("chrome-error://chromewebdata/");
 
   await page.evaluate(async (url) => {
     const body = '{"all": true, "unsaved": true}';
