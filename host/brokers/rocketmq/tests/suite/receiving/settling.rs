@@ -65,7 +65,11 @@ async fn a_release_after_the_lease_is_not_sent() {
     for kind in [Kind::Normal, Kind::Fifo] {
         let fixture = Fixture::open(kind).await;
         fixture.send("body").await;
-        let stale = receive_with_lease(fixture.source.as_ref(), Duration::from_secs(1)).await;
+        let lease = Duration::from_secs(1);
+        let stale = receive_with_lease(fixture.source.as_ref(), lease).await;
+        // The source counts a lease from the response's arrival, and the broker from an earlier
+        // time. So a redelivery doesn't prove that the lease has ended for the source too.
+        tokio::time::sleep(lease).await;
         let got = fixture.receive_one().await;
         let release = Action::Release(Duration::ZERO);
         let error = settle(fixture.source.as_ref(), &stale, release).await.expect_err("stale");
