@@ -1,4 +1,4 @@
-// Calls a function that was written for the SQS trigger of AWS Lambda: `handler(event, context, callback)`.
+// Calls a function that was written for AWS Lambda: `handler(event, context, callback)`.
 //
 // It can answer in three ways: with a promise, through the callback, or by running out of work. Where Lambda would
 // ignore a sign of failure, we don't, because an ack removes the message.

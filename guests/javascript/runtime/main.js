@@ -135,7 +135,7 @@ function load() {
 
   // An export named `handle` uses our API. An export with any other name is a Lambda function.
   if (name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
-  // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an SQS event.
+  // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
   return () => callOrUnload(handler);
 }
 

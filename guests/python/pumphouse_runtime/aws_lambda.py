@@ -1,4 +1,4 @@
-"""Calls a function that was written for the SQS trigger of AWS Lambda."""
+"""Calls a function that was written for AWS Lambda's SQS or SNS trigger."""
 
 import asyncio
 import decimal

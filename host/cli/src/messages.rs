@@ -1,6 +1,7 @@
 //! Reads messages from files, and encodes them for the admin API.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use base64::Engine;
@@ -8,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use pumphouse_admin::{JsonMessage, MessageList};
 use pumphouse_config::format_size;
 use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names};
+use pumphouse_contract::lambda::{LambdaTrigger, SqsMetadata};
 use pumphouse_contract::{Count, Message, Timestamp};
 use pumphouse_embedded::{Limits, message_size};
 use serde_json::{Deserializer, Value, from_slice};
@@ -18,27 +20,36 @@ pub(crate) struct SavedMessage {
     pub(crate) message: Message,
     pub(crate) source: String,
     pub(crate) count: Count,
+    pub(crate) sqs_metadata: Option<Arc<SqsMetadata>>,
+    /// `Sns` if the message is from a test event for SNS.
+    pub(crate) trigger: LambdaTrigger,
 }
 
 impl SavedMessage {
     pub(crate) fn from_json(json: JsonMessage) -> Result<Self> {
         let source = json.source.clone();
         let count = Count(json.delivery_count);
-        Ok(Self { message: json.into_message()?, source, count })
+        Ok(Self { message: json.into_message()?, source, count, ..Self::default() })
     }
 
     #[cfg(feature = "sqs")]
-    fn from_sqs(json: &Value) -> Result<Self> {
+    fn from_aws(json: &Value) -> Result<Self> {
+        if let Some(Value::Object(sns)) = json.get("Sns") {
+            let message =
+                pumphouse_sqs::decode_sns_record(sns.clone()).map_err(anyhow::Error::msg)?;
+            return Ok(Self { message, trigger: LambdaTrigger::Sns, ..Self::default() });
+        }
+
         let message: pumphouse_sqs::AwsCliMessage = serde::Deserialize::deserialize(json)?;
         let delivery = message.decode().map_err(anyhow::Error::msg)?;
         let message = Message::clone(&delivery.message);
         let count = delivery.broker_count.count();
-        Ok(Self { message, source: String::new(), count })
+        Ok(Self { message, count, sqs_metadata: delivery.sqs_metadata, ..Self::default() })
     }
 
     #[cfg(not(feature = "sqs"))]
-    fn from_sqs(_: &Value) -> Result<Self> {
-        bail!("it comes from SQS, and this program was built without the feature `sqs`")
+    fn from_aws(_: &Value) -> Result<Self> {
+        bail!("it comes from AWS, and this program was built without the feature `sqs`")
     }
 
     /// The handler in a dead letter's `rejectedBy`: `tenant/name`.
@@ -57,6 +68,7 @@ impl SavedMessage {
             *published_at = original_time.or(*published_at);
             self.source = headers.text(names::ORIGINAL_TOPIC).unwrap_or(&self.source).to_owned();
             self.count = Count(count_in_copy(headers).0.saturating_sub(1));
+            self.sqs_metadata = None; // it describes the dead letter
             headers
                 .retain(|name| !names::RESERVED.contains(&name) && !names::HISTORY.contains(&name));
         }
@@ -94,9 +106,9 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
         ensure!(json.is_object(), "expected a JSON object");
 
         if let Some(Value::Array(list)) = json.get("Messages").or(json.get("Records")) {
-            messages.extend(list.iter().map(SavedMessage::from_sqs));
+            messages.extend(list.iter().map(SavedMessage::from_aws));
         } else if json.get("Body").is_some() {
-            messages.push(SavedMessage::from_sqs(&json));
+            messages.push(SavedMessage::from_aws(&json));
         } else if json.get("messages").is_some() {
             let list: MessageList = from_slice(text)?;
             messages.extend(list.messages.into_iter().map(SavedMessage::from_json));
@@ -138,7 +150,12 @@ mod tests {
             published_at: Some(Timestamp(1_796_007_014_123)),
             body: vec![0xff, 0].into(),
         };
-        SavedMessage { message, source: "orders".into(), count: Count(2) }
+        SavedMessage {
+            message,
+            source: "orders".into(),
+            count: Count(2),
+            ..SavedMessage::default()
+        }
     }
 
     #[test]
@@ -164,6 +181,22 @@ mod tests {
         let [first, second] = <[_; 2]>::try_from(parse(event).unwrap()).unwrap();
         assert_eq!((&*first.message.id, first.count), ("m-1", Count(2)));
         assert_eq!(first.message.headers.text("type"), Some("order"));
+        assert_eq!(&second.message.body[..], b"second");
+    }
+
+    #[test]
+    #[cfg(feature = "sqs")]
+    fn a_test_event_for_sns_may_have_placeholders_and_lack_fields() {
+        let event = br#"{"Records": [
+            {"Sns": {"MessageId": "m-1", "Message": "first", "Subject": "s", "TopicArn": "t",
+                     "MessageAttributes": {"raw": {"Type": "Binary", "Value": "no base64"}}}},
+            {"Sns": {"Message": "second", "MessageAttributes": null}}
+        ]}"#;
+
+        let [first, second] = <[_; 2]>::try_from(parse(event).unwrap()).unwrap();
+        assert_eq!((&*first.message.id, first.trigger), ("m-1", LambdaTrigger::Sns));
+        assert_eq!(first.message.headers.text("snsSubject"), Some("s"));
+        assert_eq!(first.message.headers.get("raw").unwrap().as_bytes(), b"no base64");
         assert_eq!(&second.message.body[..], b"second");
     }
 

@@ -1,4 +1,6 @@
-//! Names in the event of a function that was written for AWS Lambda.
+//! What the event of a function for AWS Lambda needs in addition to the message.
+
+use serde::{Deserialize, Serialize};
 
 /// The header with the custom types of a message's attributes, such as `Number.int`.
 pub const TYPES_HEADER: &str = "pumphouse-types";
@@ -6,3 +8,64 @@ pub const TYPES_HEADER: &str = "pumphouse-types";
 /// The start of the receipt handles that functions get. SQS doesn't know these handles, so a
 /// function can't remove its message before its work is safe.
 pub const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
+
+/// The headers with the fields of an SNS envelope. They are headers so that dead letters keep them.
+pub mod sns_headers {
+    /// SNS's id. If SNS delivers a message twice, it stays the same, unlike SQS's id.
+    pub const MESSAGE_ID: &str = "snsMessageId";
+    /// The time at which SNS accepted the message.
+    pub const TIMESTAMP: &str = "snsTimestamp";
+    /// The topic. A queue can be subscribed to several.
+    pub const TOPIC_ARN: &str = "snsTopicArn";
+    /// The notification's subject, if it has one.
+    pub const SUBJECT: &str = "snsSubject";
+
+    /// All of these names.
+    pub const ALL: [&str; 4] = [MESSAGE_ID, TIMESTAMP, TOPIC_ARN, SUBJECT];
+}
+
+/// `lambda_trigger`: the service whose event a function expects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum LambdaTrigger {
+    /// A record has `body` and `messageAttributes`.
+    #[default]
+    Sqs,
+    /// A record has `Sns`.
+    Sns,
+}
+
+/// A source on SQS.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct SqsQueue {
+    /// Unknown with `provision = "assume"`, unless the configuration names the queue by it.
+    pub arn: Option<String>,
+    /// The SNS topic in the configuration: its ARN if that is known, and otherwise its name.
+    pub topic: Option<String>,
+    /// Whether the source removes an SNS envelope from each message.
+    pub is_enveloped: bool,
+}
+
+/// What SQS reports about one delivery. It isn't in the headers, so senders can't forge it, and
+/// dead letters don't have it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct SqsMetadata {
+    /// Names and values, such as `SenderId`.
+    pub system_attributes: Vec<(String, String)>,
+    /// `MD5OfMessageAttributes`.
+    pub attributes_md5: Option<String>,
+    /// The headers that the source made from system attributes. The sender didn't set them.
+    pub added_headers: Vec<String>,
+    /// From the SNS envelope, if the message had a signed one.
+    pub sns_signature: Option<SnsSignature>,
+}
+
+/// The signature of an SNS notification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnsSignature {
+    /// `SignatureVersion`.
+    pub version: String,
+    /// `Signature`.
+    pub value: String,
+    /// `SigningCertURL`.
+    pub certificate_url: String,
+}

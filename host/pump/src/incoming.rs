@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::count_in_copy;
+use pumphouse_contract::lambda::SqsMetadata;
 use pumphouse_contract::{
     BrokerCount, Count, Delivery, DeliveryInfo, JitterSample, Message, Mono, TraceContext,
     estimate_age, full_backoff, short_backoff,
@@ -65,6 +66,10 @@ impl<'a> Incoming<'a> {
     /// Why the message couldn't be decoded from its broker's format, if it couldn't.
     pub(crate) fn decode_error(&self) -> Option<&str> {
         self.delivery()?.undecodable.as_deref()
+    }
+
+    pub(crate) fn sqs_metadata(&self) -> Option<Arc<SqsMetadata>> {
+        self.delivery()?.sqs_metadata.clone()
     }
 
     /// The number of earlier deliveries from this source. Zero if the broker doesn't count.

@@ -26,7 +26,8 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
-//!     queue_arn: None,
+//!     sqs_queue: None,
+//!     sqs_metadata: None,
 //!     effects: Default::default(),
 //! };
 //! let report = handler.version().call(invocation).await;

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::ports::{AwsRole, Sts};
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
 use pumphouse_http::{HttpGrant, HttpMock};
@@ -160,6 +161,8 @@ pub struct HandlerSpec {
     /// Whether an instance handles more than one message. By default, only instances that include
     /// an interpreter do.
     pub instances: Option<InstancePolicy>,
+    /// The event that the handler gets if it's a function for AWS Lambda.
+    pub lambda_trigger: LambdaTrigger,
 }
 
 impl HandlerSpec {
@@ -171,6 +174,7 @@ impl HandlerSpec {
             limits: Limits::default(),
             grants: Grants::default(),
             instances: None,
+            lambda_trigger: LambdaTrigger::default(),
         }
     }
 }

@@ -48,7 +48,8 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

@@ -89,7 +89,8 @@ fn invocation() -> Invocation {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

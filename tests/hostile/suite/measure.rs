@@ -282,7 +282,8 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         source: "in".into(),
         subscription: "in".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

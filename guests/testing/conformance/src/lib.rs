@@ -16,6 +16,7 @@
 //! | `hold` | holds the subscription, then runs `then` | `ms`; `then` |
 //! | `log` | logs `text`, then runs `then` | `text`; `then` |
 //! | `report` | logs the message without its body as JSON, with the context `report`, then runs `then` | `then` |
+//! | `lambda-event` | logs the event of a Lambda function, with the context `lambda-event`, then runs `then` | `then` |
 //! | `publish` | publishes a message, then runs `then` | `to`; `body`: text or JSON; `bytes`: a body of that size instead; `headers`: an object; `content_type`; `key`; `delay_ms`; `times`; `ignore_error`; `then` |
 //! | `sql` | runs a statement, logs its rows as JSON with the context `sql`, then runs `then` | `statement`; `parameters`: each text or null; `ignore_error`; `then` |
 //! | `expect-count` | acknowledges if the delivery count is `n`, otherwise rejects | `n` |
@@ -80,6 +81,12 @@ fn run(command: &Value, message: &Message) -> Answer {
         }
         "report" => {
             log::line(log::Level::Info, "report", &report(message));
+            then(command, message)
+        }
+        #[cfg(target_family = "wasm")]
+        "lambda-event" => {
+            use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
+            log::line(log::Level::Info, "lambda-event", &lambda::sqs_event()?);
             then(command, message)
         }
         "publish" => after(effects::publish(command), command, message),

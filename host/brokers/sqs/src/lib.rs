@@ -60,5 +60,5 @@ pub use crate::settings::{
 };
 pub use crate::source::CAPABILITIES;
 pub use crate::sts::StsClient;
-pub use crate::wire::aws_cli::AwsCliMessage;
+pub use crate::wire::aws_cli::{AwsCliMessage, decode_sns_record};
 pub use crate::wire::incoming::broker_count;

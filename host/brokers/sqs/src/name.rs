@@ -26,6 +26,17 @@ pub(crate) fn is_fifo(queue_or_topic: &str) -> bool {
     short_name(queue_or_topic).ends_with(".fifo")
 }
 
+/// The ARN of a topic. A name gets the queue's partition, region and account, if the queue's ARN
+/// is known.
+pub(crate) fn topic_arn(queue_arn: &str, topic: &str) -> String {
+    match (Arn::parse(queue_arn), Arn::parse(topic)) {
+        (Some(Arn { partition, region, account }), None) => {
+            format!("arn:{partition}:sns:{region}:{account}:{topic}")
+        }
+        _ => topic.to_owned(),
+    }
+}
+
 /// Asks SQS for a queue's URL, unless it is configured by its URL.
 pub(crate) async fn resolve_url(
     client: &aws_sdk_sqs::Client,
@@ -45,6 +56,13 @@ pub(crate) async fn resolve_url(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_topic_name_gets_the_region_and_account_of_its_queue() {
+        let arn = topic_arn("arn:aws-cn:sqs:cn-north-1:123456789012:orders", "events.fifo");
+        assert_eq!(arn, "arn:aws-cn:sns:cn-north-1:123456789012:events.fifo");
+        assert_eq!(topic_arn("arn:aws:sqs:eu-west-1:1:orders", &arn), arn);
+    }
 
     #[test]
     fn name_url_and_arn_have_the_same_short_name() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
 use pumphouse_broker_common::{ceil_seconds, extend_by_release, saturating_i32};
+use pumphouse_contract::lambda::SqsQueue;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source,
@@ -12,7 +13,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{Delivery, Lease, Message, Receipt, TextError};
 
 use crate::calls::call_aws;
-use crate::name::{Arn, is_fifo};
+use crate::name::{Arn, is_fifo, topic_arn};
 use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
 use crate::wire::incoming::{decode_again, has_id_and_receipt, to_delivery};
 use crate::wire::receipt;
@@ -23,12 +24,15 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// How long settlements and small receives wait for others to share a request.
 const LINGER: Duration = Duration::from_millis(5);
 
-/// The system attributes that deliveries need. Requesting `All` would transfer and parse more.
-const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 6] = [
+/// The system attributes that deliveries and Lambda's event need.
+const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 9] = [
     MessageSystemAttributeName::ApproximateReceiveCount,
     MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
     MessageSystemAttributeName::SentTimestamp,
+    MessageSystemAttributeName::SenderId,
     MessageSystemAttributeName::MessageGroupId,
+    MessageSystemAttributeName::MessageDeduplicationId,
+    MessageSystemAttributeName::SequenceNumber,
     MessageSystemAttributeName::AwsTraceHeader,
     MessageSystemAttributeName::DeadLetterQueueSourceArn,
 ];
@@ -39,8 +43,7 @@ pub(crate) struct SqsSource {
     queue: String,
     /// The SNS topic in the configuration.
     topic: Option<String>,
-    /// Unknown under `Provision::Assume`, unless the configuration names the queue by it.
-    arn: Option<Arc<str>>,
+    description: Arc<SqsQueue>,
     envelope: Envelope,
     capabilities: Capabilities,
 }
@@ -53,13 +56,20 @@ impl SqsSource {
         properties: &QueueProperties,
     ) -> Self {
         let configured_arn = Arn::parse(&spec.queue).map(|_| spec.queue.as_str());
+        let arn = properties.arn.as_deref().or(configured_arn);
+        let description = SqsQueue {
+            arn: arn.map(str::to_owned),
+            topic: spec.topic.as_deref().map(|topic| topic_arn(arn.unwrap_or_default(), topic)),
+            is_enveloped: spec.envelope == Envelope::Enveloped,
+        };
+
         let is_fifo = is_fifo(&spec.queue);
         let ordering = if is_fifo { Ordering::Key } else { Ordering::None };
         Self {
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
             topic: spec.topic.clone(),
-            arn: properties.arn.as_deref().or(configured_arn).map(Arc::from),
+            description: Arc::new(description),
             envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
@@ -122,8 +132,8 @@ impl Source for SqsSource {
         self.topic.as_deref()
     }
 
-    fn queue_arn(&self) -> Option<Arc<str>> {
-        self.arn.clone()
+    fn sqs_queue(&self) -> Option<Arc<SqsQueue>> {
+        Some(self.description.clone())
     }
 
     fn receive(

@@ -6,9 +6,13 @@ use std::path::PathBuf;
 use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::TextError;
 use pumphouse_contract::http_rule::HttpRule;
+use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::network::is_metadata_host;
+use pumphouse_contract::ports::TransactionMode;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
-use pumphouse_reader::parser::{as_strings, boolean, duration, integer, path, rate, size, string};
+use pumphouse_reader::parser::{
+    as_strings, boolean, duration, integer, one_of, path, rate, size, string,
+};
 use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, format_duration};
 use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
@@ -87,6 +91,8 @@ pub struct HandlerConfig {
     /// Whether an instance handles many messages. `None`: only if the component includes an
     /// interpreter.
     pub reuse_instances: Option<bool>,
+    /// The event that it gets if it's a function for AWS Lambda.
+    pub lambda_trigger: LambdaTrigger,
     /// Its limits, including those inherited from the tenant.
     pub limits: Limits,
     /// What it can use in addition to its message.
@@ -101,14 +107,22 @@ impl HandlerConfig {
         defaults: Limits,
         sections: &[BrokerSection<'_>],
     ) -> Self {
+        let triggers = one_of([("sqs", LambdaTrigger::Sqs), ("sns", LambdaTrigger::Sns)]);
         Self {
             name: format!("{tenant}/{name}"),
             tenant: tenant.to_owned(),
             component: table.optional("component", path(table.directory())),
             reuse_instances: table.optional("reuse_instances", boolean()),
+            lambda_trigger: table.optional("lambda_trigger", triggers).unwrap_or_default(),
             limits: read_limits(&table.table("limits"), defaults),
             grants: Grants::read(&table.table("grants"), sections),
         }
+    }
+
+    /// Whether its commits stay if its call fails. Nothing that relies on a rollback works then.
+    #[must_use]
+    pub fn has_manual_transactions(&self) -> bool {
+        self.grants.database.as_ref().is_some_and(|it| it.transactions == TransactionMode::Manual)
     }
 
     /// Warns about rules that can never allow a request.
@@ -190,6 +204,8 @@ pub struct DatabaseConfig {
     pub max_connections: usize,
     /// Whether the database may be on the server of `host.store`.
     pub allow_store_server: bool,
+    /// Who begins and ends transactions.
+    pub transactions: TransactionMode,
 }
 
 impl DatabaseConfig {
@@ -197,7 +213,10 @@ impl DatabaseConfig {
         let url = table.required("url", Secret::parser(table.directory()));
         let max_connections = table.optional("max_connections", integer(1..=1_000)).unwrap_or(10);
         let allow_store_server = table.optional("allow_store_server", boolean()).unwrap_or(false);
-        Some(Self { url: url?, max_connections, allow_store_server })
+        let modes =
+            one_of([("per_call", TransactionMode::PerCall), ("manual", TransactionMode::Manual)]);
+        let transactions = table.optional("transactions", modes).unwrap_or_default();
+        Some(Self { url: url?, max_connections, allow_store_server, transactions })
     }
 }
 

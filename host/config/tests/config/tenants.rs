@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_config::{Code, Config, Secret, Setting};
+use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::settings::{Rate, TenantLimits};
 
 use crate::common::{diagnostics, errors, parse_valid, single_error, try_parse, with_handler};
@@ -49,6 +50,7 @@ cpu = "1s"
 [tenants.acme.handlers.orders]
 component = "orders.wasm"
 reuse_instances = true
+lambda_trigger = "sns"
 
 [tenants.acme.handlers.orders.grants]
 logging = true
@@ -71,6 +73,7 @@ fn every_key_of_tenants_is_read() {
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(SECONDS(1)), Some(true)));
+    assert_eq!(handler.lambda_trigger, LambdaTrigger::Sns);
     let secrets = &handler.grants.secrets;
     assert_eq!(secrets["token"], Secret::Env("TOKEN".into()));
     assert_eq!(secrets["signing key"], Secret::File("conf/keys/sign".into()));

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::{ParentSpan, Queryable};
 use crate::canary::{CanaryRecorder, is_chosen};
 use crate::future::BoxFuture;
+use crate::lambda::{SqsMetadata, SqsQueue};
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
 /// The arguments of a handler's call.
@@ -20,8 +21,10 @@ pub struct Invocation {
     pub subscription: Arc<str>,
     /// The delivery count that the handler sees.
     pub count: Count,
-    /// The source's ARN, if it is a queue on SQS.
-    pub queue_arn: Option<Arc<str>>,
+    /// The source, if it is on SQS.
+    pub sqs_queue: Option<Arc<SqsQueue>>,
+    /// `None` on other brokers, and for a redriven message.
+    pub sqs_metadata: Option<Arc<SqsMetadata>>,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
 }
@@ -116,7 +119,7 @@ pub trait Version: Send + Sync {
 pub trait Call: Send {
     /// Calls the handler. The sandbox enforces the deadline and all other limits: the call ends at
     /// most 100 ms after its deadline, or two seconds if its worker must be killed. Dropping the
-    /// future aborts the call.
+    /// future aborts the call. The deadline starts after a short wait if the processors are busy.
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport>;
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::capabilities::Capabilities;
 use crate::future::BoxFuture;
+use crate::lambda::SqsQueue;
 use crate::{Delivery, Message, Receipt, TextError};
 
 /// The arguments of [`Source::receive`].
@@ -112,8 +113,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// The queue's ARN, for the event of AWS Lambda. Only SQS implements this.
-    fn queue_arn(&self) -> Option<Arc<str>> {
+    /// Describes the queue for the event of AWS Lambda. Only SQS implements this.
+    fn sqs_queue(&self) -> Option<Arc<SqsQueue>> {
         None
     }
 

@@ -129,6 +129,11 @@ impl Caller {
         }
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
+        // `deploy` refuses such a canary, but a reload can change the grant while one runs (T-8).
+        if !self.committer.can_undo_calls() {
+            return Role::Ordinary;
+        }
+
         // Send the canary no more messages while it can't publish. Each would commit its
         // transaction, and might then be rejected.
         if canary.accepts(record.incoming.message) && !self.committer.is_canary_waiting() {
@@ -209,7 +214,8 @@ impl Caller {
             source: source_name.clone(),
             subscription: name.clone(),
             count: record.incoming.count,
-            queue_arn: source.queue_arn(),
+            sqs_queue: source.sqs_queue(),
+            sqs_metadata: record.incoming.sqs_metadata(),
             effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),
         }
     }

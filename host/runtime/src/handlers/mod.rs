@@ -170,6 +170,7 @@ fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
         component: handler.component.clone(),
         limits: handler.limits,
         grants,
+        lambda_trigger: handler.lambda_trigger,
         instances: handler
             .reuse_instances
             .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),

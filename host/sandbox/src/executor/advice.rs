@@ -3,6 +3,7 @@
 //! Host calls can't show these mistakes: standard libraries ask for variables only once, a missing
 //! file is often expected, and Go simulates sockets.
 
+use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::{Fault, FaultKind};
 
 use crate::settings::{Grants, HandlerSpec};
@@ -43,12 +44,30 @@ const KNOWN_ERRORS: [(&str, &str); 12] = [
 /// WASI has another number for a missing file, so this error was quoted from a server.
 const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
 
+/// Parts of the errors of a function for SNS that gets the event of SQS.
+const MISSING_SNS_RECORD: [&str; 8] = [
+    // Python
+    "KeyError: 'Sns'",
+    // JavaScript
+    "property 'Message' of undefined",
+    "property 'MessageAttributes' of undefined",
+    "property 'MessageId' of undefined",
+    "property 'Subject' of undefined",
+    "property 'TopicArn' of undefined",
+    // Powertools' parsers
+    "Records.0.Sns",
+    "aws:sns",
+];
+const SET_SNS_TRIGGER: &str =
+    "if this is a Lambda function for SNS, its configuration needs `lambda_trigger = \"sns\"`";
+
 pub(super) fn add_advice(mut fault: Fault, spec: &HandlerSpec) -> Fault {
     let text = match fault.last_logs.last() {
         Some(line) if fault.kind == FaultKind::Exit => line,
         _ => &fault.detail,
     };
-    if let Some(advice) = find_advice(text, &spec.grants) {
+    let advice = find_advice(text, &spec.grants).or_else(|| advise_trigger(text, spec));
+    if let Some(advice) = advice {
         fault.detail = format!("{}; {advice}", fault.detail);
     }
     if spec.component.is_none() {
@@ -99,6 +118,11 @@ fn find_advice(text: &str, grants: &Grants) -> Option<String> {
     Some((*advice).to_owned())
 }
 
+fn advise_trigger(text: &str, spec: &HandlerSpec) -> Option<String> {
+    let expects_sns = MISSING_SNS_RECORD.iter().any(|error| text.contains(error));
+    (expects_sns && spec.lambda_trigger != LambdaTrigger::Sns).then(|| SET_SNS_TRIGGER.to_owned())
+}
+
 /// Lists both secrets and settings, because they are easy to confuse.
 fn granted_names(grants: &Grants) -> Option<String> {
     let secrets = grants.secrets.keys().map(|name| format!("secrets.{name}"));
@@ -134,6 +158,16 @@ mod tests {
         let fault = Fault { last_logs, ..Fault::new(FaultKind::Exit, "ended") };
         let spec = HandlerSpec::new("acme/orders", "orders.wasm");
         assert!(add_advice(fault, &spec).detail.contains(MISSING_FILE));
+    }
+
+    #[test]
+    fn a_function_for_sns_is_told_to_set_its_trigger_unless_it_has() {
+        let fault = Fault::new(FaultKind::Error, "KeyError: 'Sns' (app.py:3)");
+        let mut spec = HandlerSpec::new("acme/orders", "orders.wasm");
+        assert!(add_advice(fault.clone(), &spec).detail.ends_with(SET_SNS_TRIGGER));
+
+        spec.lambda_trigger = LambdaTrigger::Sns;
+        assert_eq!(add_advice(fault.clone(), &spec), fault);
     }
 
     #[test]

@@ -37,6 +37,7 @@ struct GuestOutput {
     partial_lines: [Vec<u8>; 2],
     /// All bytes that the guest logged or printed, including dropped ones.
     written_bytes: u64,
+    has_reported_commit: bool,
     sink: Arc<dyn LogSink>,
 }
 
@@ -66,6 +67,14 @@ impl GuestLog {
     pub(crate) fn warn_missing_grant(&self, problem: &str) {
         let problem = escape(&self.services.redactor.redact(problem), MAX_LINE_BYTES);
         self.state.lock().sink.write(LogEntry::MissingGrant(problem));
+    }
+
+    /// Notes that the guest takes some of its changes for committed.
+    pub(crate) fn report_commit(&self) {
+        let mut state = self.state.lock();
+        if !std::mem::replace(&mut state.has_reported_commit, true) {
+            state.sink.write(LogEntry::Commit);
+        }
     }
 
     /// Handles bytes that the guest prints.
@@ -169,6 +178,7 @@ impl GuestOutput {
             last_lines_bytes: 0,
             partial_lines: Default::default(),
             written_bytes: 0,
+            has_reported_commit: false,
             sink,
         }
     }
@@ -205,7 +215,8 @@ mod tests {
             subscription: "orders".into(),
             message: Arc::new(Message::default()),
             count: Count(0),
-            queue_arn: None,
+            sqs_queue: None,
+            sqs_metadata: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));

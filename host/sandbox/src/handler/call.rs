@@ -40,13 +40,15 @@ impl VersionContext {
         waited: Duration,
     ) -> FinishedCall {
         let HandlerContext { resources, spec, owner, .. } = &*self.component.handler;
-        let reused = slot.instance.take();
+        let reused = slot.begin_call();
 
         let (finished, kept) = match code {
             LoadedCode::Local(code) => {
                 let processor = Permit::new(&resources.tenants.cpu, owner.tenant.id);
+                let computing = call.purpose.computing_calls(call.services);
+                let observer = &owner.tenant.concurrency;
                 let mut slicer =
-                    TimeSlicer::new(processor, &owner.tenant.concurrency, &spec.limits, waited);
+                    TimeSlicer::new(processor, observer, computing, &spec.limits, waited);
                 slicer.start().await;
                 let reused = reused.and_then(InstanceState::into_local);
                 let (finished, kept) = code.run(call, reused, slicer).await;
@@ -62,6 +64,7 @@ impl VersionContext {
         if kept.is_some() {
             slot.instance = kept;
             self.component.pool.release(slot);
+            self.services.computing.notify();
         }
         finished
     }
@@ -100,7 +103,8 @@ fn no_message() -> Invocation {
         source: "".into(),
         subscription: "".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }
@@ -149,7 +153,7 @@ impl Call {
     /// processor.
     async fn run(
         &mut self,
-        slot: Slot,
+        mut slot: Slot,
         loaded: &LoadedComponent,
         invocation: &Invocation,
     ) -> CallReport {
@@ -158,6 +162,11 @@ impl Call {
             InstancePolicy::Fresh => Purpose::HandleOnce,
             InstancePolicy::Reused => Purpose::HandleAndKeep,
         };
+        // Not in `reserve`, where a shutdown would release the message and cost it a delivery.
+        if let Some(computing) = purpose.computing_calls(services) {
+            slot = instances.prefer_reuse(slot, computing).await;
+        }
+
         let log = Arc::new(CallLog::new(log.clone(), invocation));
         let call = GuestCall { purpose, services, invocation, log: log.clone() };
         let FinishedCall { mut report, waited, is_late } =
@@ -165,6 +174,9 @@ impl Call {
 
         if let Err(fault) = &report.result {
             log.keep_fault(fault);
+        }
+        if !matches!(report.result, Ok(Outcome::Ack)) {
+            log.warn_if_commit_is_undone();
         }
         report.usage.bytes_in += invocation_size(invocation);
         report.usage.bytes_out += answer_size(&report.result);

@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::{AwsKeys, Effects, Invocation, QueryResult, SqlError};
+use pumphouse_contract::lambda::{LambdaTrigger, SqsMetadata, SqsQueue};
+use pumphouse_contract::ports::{
+    AwsKeys, Effects, Invocation, QueryResult, SqlError, TransactionStatus,
+};
 use pumphouse_contract::{Count, Headers, Message, Timestamp, TraceContext};
 use pumphouse_http::{DialError, HttpGrant};
 use serde::{Deserialize, Serialize};
@@ -75,6 +78,7 @@ pub(crate) struct SpecData {
     name: String,
     has_file: bool,
     limits: Limits,
+    lambda_trigger: LambdaTrigger,
     logging: bool,
     config: Option<BTreeMap<String, String>>,
     config_references: BTreeSet<String>,
@@ -83,22 +87,44 @@ pub(crate) struct SpecData {
 }
 
 impl From<HandlerSpec> for SpecData {
-    fn from(HandlerSpec { name, component, limits, grants, .. }: HandlerSpec) -> Self {
+    fn from(
+        HandlerSpec { name, component, limits, lambda_trigger, grants, .. }: HandlerSpec,
+    ) -> Self {
         let Grants { logging, config, config_references, secrets, http, .. } = grants;
         let secrets = secrets.into_iter().map(|(name, it)| (name, it.expose().into())).collect();
         let has_file = component.is_some();
-        Self { name, has_file, limits, logging, config, config_references, secrets, http }
+        Self {
+            name,
+            has_file,
+            limits,
+            lambda_trigger,
+            logging,
+            config,
+            config_references,
+            secrets,
+            http,
+        }
     }
 }
 
 impl From<SpecData> for HandlerSpec {
     fn from(data: SpecData) -> Self {
-        let SpecData { name, has_file, limits, logging, config, config_references, secrets, http } =
-            data;
+        let SpecData {
+            name,
+            has_file,
+            limits,
+            lambda_trigger,
+            logging,
+            config,
+            config_references,
+            secrets,
+            http,
+        } = data;
         let secrets = secrets.into_iter().map(|(name, it)| (name, SecretText::new(it))).collect();
         let grants =
             Grants { logging, config, config_references, secrets, http, ..Grants::default() };
-        Self { name, component: has_file.then(PathBuf::new), limits, grants, instances: None }
+        let component = has_file.then(PathBuf::new);
+        Self { name, component, limits, grants, instances: None, lambda_trigger }
     }
 }
 
@@ -129,16 +155,19 @@ pub struct InvocationData {
     pub source: String,
     pub subscription: String,
     pub count: Count,
-    pub queue_arn: Option<String>,
+    pub sqs_queue: Option<SqsQueue>,
+    pub sqs_metadata: Option<SqsMetadata>,
     pub has_outbox: bool,
-    pub has_transaction: bool,
+    /// `None` without a database.
+    pub transaction: Option<TransactionStatus>,
     /// The context of the delivery's span, if traces are on.
     pub span: Option<TraceContext>,
 }
 
 impl From<&Invocation> for InvocationData {
     fn from(invocation: &Invocation) -> Self {
-        let Invocation { message, source, subscription, count, queue_arn, effects } = invocation;
+        let Invocation { message, source, subscription, count, sqs_queue, sqs_metadata, effects } =
+            invocation;
         let Message { id, headers, content_type, ordering_key, published_at, body } =
             Message::clone(message);
         Self {
@@ -151,9 +180,10 @@ impl From<&Invocation> for InvocationData {
             source: source.to_string(),
             subscription: subscription.to_string(),
             count: *count,
-            queue_arn: queue_arn.as_deref().map(str::to_owned),
+            sqs_queue: sqs_queue.as_deref().cloned(),
+            sqs_metadata: sqs_metadata.as_deref().cloned(),
             has_outbox: effects.outbox.is_some(),
-            has_transaction: effects.transaction.is_some(),
+            transaction: effects.transaction.as_ref().map(|transaction| transaction.status()),
             span: effects.span.as_ref().map(|span| span.context()),
         }
     }
@@ -175,7 +205,8 @@ impl InvocationData {
             source: self.source.into(),
             subscription: self.subscription.into(),
             count: self.count,
-            queue_arn: self.queue_arn.map(Into::into),
+            sqs_queue: self.sqs_queue.map(Arc::new),
+            sqs_metadata: self.sqs_metadata.map(Arc::new),
             effects,
         }
     }
@@ -184,7 +215,7 @@ impl InvocationData {
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
     Published(Result<(), String>),
-    Rows(Result<QueryResult, Box<SqlError>>),
+    Rows(Result<QueryResult, Box<SqlError>>, TransactionStatus),
     Span(TraceContext),
     /// Comes with the socket.
     Connected {

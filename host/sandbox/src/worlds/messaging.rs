@@ -245,7 +245,8 @@ mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            queue_arn: None,
+            sqs_queue: None,
+            sqs_metadata: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let pairs = metadata(&invocation);

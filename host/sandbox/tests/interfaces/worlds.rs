@@ -35,7 +35,8 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(2),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

@@ -74,7 +74,8 @@ fn invocation(spec: MessageSpec) -> Invocation {
         source: spec.source.into(),
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

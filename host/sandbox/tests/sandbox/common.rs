@@ -154,7 +154,8 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use pumphouse_contract::lambda::SqsQueue;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
 };
@@ -41,8 +42,8 @@ impl Source for TurnSource {
         self.inner.capabilities()
     }
 
-    fn queue_arn(&self) -> Option<Arc<str>> {
-        self.inner.queue_arn()
+    fn sqs_queue(&self) -> Option<Arc<SqsQueue>> {
+        self.inner.sqs_queue()
     }
 
     fn receive(

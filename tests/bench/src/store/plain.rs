@@ -164,7 +164,8 @@ async fn call(handler: &CountingHandler, delivery: &Delivery) {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata: None,
         effects: Effects::default(),
     });
 }

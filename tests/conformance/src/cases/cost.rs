@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_contract::copy::{count_in_copy, is_dead_letter};
+use pumphouse_contract::lambda::sns_headers;
 use pumphouse_contract::{BrokerCount, Delivery, HeaderValue, Headers, Outgoing};
 use serde_json::Value;
 use tracing::Level;
 
 use super::{
-    Case, Holds, NotApplicable, SNS_HEADERS, Verdict, ack, case, defer, defer_then_ack,
-    ensure_increasing, reject, steps, user_headers,
+    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_then_ack, ensure_increasing,
+    reject, steps, user_headers,
 };
 use crate::allocations;
 use crate::backend::Role;
@@ -67,7 +68,7 @@ async fn counter_attribute(fixture: Fixture) -> Result<Verdict> {
     ensure_increasing(&host.calls.counts("m"))?;
     let actual = calls.first().map(|call| {
         let mut names: Vec<_> = call.message.headers.iter().map(|(n, _)| n.to_owned()).collect();
-        names.retain(|name| !SNS_HEADERS.contains(&name.as_str()));
+        names.retain(|name| !sns_headers::ALL.contains(&name.as_str()));
         names.sort();
         names
     });

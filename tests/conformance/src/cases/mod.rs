@@ -23,6 +23,7 @@ mod settling;
 
 use anyhow::Result;
 use pumphouse_contract::copy::names::RESERVED;
+use pumphouse_contract::lambda::sns_headers;
 use pumphouse_contract::ports::{BoxFuture, Counter};
 use pumphouse_contract::{Delivery, Headers, Message};
 use serde_json::{Value, json};
@@ -155,15 +156,12 @@ fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {
     copy.message.headers.text(name).unwrap_or_default()
 }
 
-/// The headers that come from an SNS envelope.
-const SNS_HEADERS: [&str; 2] = ["snsMessageId", "snsTimestamp"];
-
 /// The headers of a message without a copy's metadata and SNS's, sorted by name.
 fn user_headers(message: &Message) -> Headers {
     let mut pairs: Vec<_> = message
         .headers
         .iter()
-        .filter(|(name, _)| !RESERVED.contains(name) && !SNS_HEADERS.contains(name))
+        .filter(|(name, _)| !RESERVED.contains(name) && !sns_headers::ALL.contains(name))
         .map(|(name, value)| (name.to_owned(), value.clone()))
         .collect();
     pairs.sort_by(|first, other| first.0.cmp(&other.0));

@@ -13,6 +13,7 @@
 
 mod common;
 mod hosts;
+mod lambda;
 mod lifecycle;
 mod postgres_sign_in;
 mod pubsub;
@@ -36,6 +37,7 @@ fn main() -> std::process::ExitCode {
             rocketmq::TESTS,
             pubsub::TESTS,
             sqs::TESTS,
+            lambda::TESTS,
             tls::TESTS,
             postgres_sign_in::TESTS,
         ],

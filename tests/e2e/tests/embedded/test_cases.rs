@@ -18,6 +18,7 @@ pumphouse_e2e::tests! {
     a_case_never_gets_the_real_secrets,
     outcomes_are_compared_and_reported_with_the_code_that_invoke_compiled,
     published_messages_are_compared,
+    a_test_event_for_sns_needs_no_configuration,
     all_mistakes_are_reported_before_the_build,
     a_dead_letter_becomes_a_case_with_the_same_message,
 }
@@ -258,6 +259,24 @@ fn published_messages_are_compared() {
     );
 }
 
+fn a_test_event_for_sns_needs_no_configuration() {
+    let env = TestEnv::new("");
+    fs::remove_file(env.config()).unwrap();
+    let script = json!({ "do": "lambda-event", "then": "trap" });
+    let event =
+        json!({ "Records": [{ "Sns": { "Message": script.to_string(), "Subject": "paid" } }] });
+    write_case(&env, "sns", "message.file = 'event.json'\nexpect.outcome = 'ack'");
+    fs::write(env.path("test-cases/event.json"), event.to_string()).unwrap();
+
+    // The guest logs its event and fails, so that both commands show the line.
+    let mut invoke = env.pumphouse(&["invoke"]);
+    invoke.arg(guest("conformance")).arg("test-cases/event.json");
+    for output in [test(&env, "conformance", &[]), run(&mut invoke, "")] {
+        let text = (output.stdout.clone() + &output.stderr).replace('\\', "");
+        assert!(text.contains(r#""EventSource":"aws:sns""#), "{output:#?}");
+    }
+}
+
 fn all_mistakes_are_reported_before_the_build() {
     let env = TestEnv::new("");
     let test = || run(&mut env.pumphouse(&["test", "--junit", "junit.xml"]), "");
@@ -268,6 +287,8 @@ fn all_mistakes_are_reported_before_the_build() {
     write_case(&env, "b", "expect.outcome = 'akc'\n[[http]]\nurl = 'x'\nrequest.body = { a = 1 }");
     write_case(&env, "c", "\n[message");
     write_case(&env, "d", "message = { body = '', body_base64 = 'aGk=' }");
+    write_case(&env, "e", "message = { file = 'two.json', id = 'm' }\nexpect.outcome = 'ack'");
+    fs::write(env.path("test-cases/two.json"), r#"{"body": "a"} {"body": "b"}"#).unwrap();
     let output = test();
     assert_eq!(output.code, 78, "{output:#?}");
     for (place, part) in [
@@ -279,6 +300,8 @@ fn all_mistakes_are_reported_before_the_build() {
         ("c.toml:2:", "syntax"),
         ("d.toml:1:", "`body` is set too"),
         ("d.toml:1:", "`outcome` is missing"),
+        ("e.toml:1:", "has 2 messages"),
+        ("e.toml:1:", "remove the other keys"),
     ] {
         let is_reported = output.stderr.lines().any(|it| it.contains(place) && it.contains(part));
         assert!(is_reported, "{place} {part} in {}", output.stderr);

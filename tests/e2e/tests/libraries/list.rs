@@ -26,11 +26,14 @@ pub(crate) struct Library {
     pub(crate) job: Option<String>,
     /// How often the handler gets the name. Once by default.
     pub(crate) calls: Option<usize>,
+    /// Whether the job runs again with `lambda_trigger = "sns"`.
+    #[serde(default)]
+    pub(crate) repeats_for_sns: bool,
     /// Some fields of a message that the job must publish, as `pumphouse peek` shows them.
     pub(crate) publishes: Option<Map<String, Value>>,
     /// A part of the build's error.
     pub(crate) refused: Option<String>,
-    /// As `requirements.txt` or `npm install` name it.
+    /// As `requirements.txt`, `npm install` or `go.mod` name it.
     pub(crate) requirement: Option<String>,
     /// A line that imports it.
     pub(crate) source: Option<String>,

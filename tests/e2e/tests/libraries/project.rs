@@ -4,12 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use pumphouse_e2e::{Output, TestEnv, run_within, shared_user_cache};
+use pumphouse_e2e::{Host, Output, TestEnv, run_within, shared_user_cache};
 use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
-use crate::{COMMON, sql_js};
+use crate::{COMMON, own_commits, sql_js};
 
 /// For downloading, building or compiling on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -27,17 +27,9 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
     let calls = |library: &Library| vec![json!(library.name); library.calls.unwrap_or(1)];
     let names: Vec<_> = libraries.clone().flat_map(calls).collect();
-    let host = env.start();
-    env.publish_all("jobs", &[], &names);
-    host.wait_until(TIMEOUT, "all answers", || {
-        let status = host.status_of("subscriptions", "jobs");
-        let count = |name: &str| status[name].as_u64().expect("a count") as usize;
-        count("handled") + count("rejected") >= names.len()
-    });
-    host.wait_until_settled(TIMEOUT);
-
-    let failed = env.peek("failed");
-    assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
+    let sns_names: Vec<_> =
+        libraries.clone().filter(|it| it.repeats_for_sns).flat_map(calls).collect();
+    let host = start_and_run(&env, &names);
 
     for fields in libraries.filter_map(|library| library.publishes.as_ref()) {
         let published = env.peek("published");
@@ -48,6 +40,33 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     if (language.folder, project) == ("javascript", COMMON) {
         sql_js::only_complete_calls_count(&env, &host);
     }
+    if project == COMMON {
+        own_commits::stay_only_with_manual_transactions(&env, host, &configuration(&moto));
+    }
+
+    if !sns_names.is_empty() {
+        assert_eq!(host.stop(), 0);
+        env.configure(
+            &configuration(&moto).replace("component =", "lambda_trigger = 'sns'\ncomponent ="),
+        );
+        start_and_run(&env, &sns_names);
+    }
+}
+
+/// Starts a host, and checks that it acknowledges all these messages.
+fn start_and_run(env: &TestEnv, names: &[Value]) -> Host {
+    let host = env.start();
+    env.publish_all("jobs", &[], names);
+    host.wait_until(TIMEOUT, "all answers", || {
+        let status = host.status_of("subscriptions", "jobs");
+        let count = |name: &str| status[name].as_u64().expect("a count") as usize;
+        count("handled") + count("rejected") >= names.len()
+    });
+    host.wait_until_settled(TIMEOUT);
+
+    let failed = env.peek("failed");
+    assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
+    host
 }
 
 /// Returns the URL for an ordinary role, because the host refuses the administrator.
@@ -68,6 +87,9 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
     let files = if language.folder == "python" {
         let handler = format!("{source}\n\ndef lambda_handler(event, context):\n    pass\n");
         [("requirements.txt", requirement.to_owned()), ("lambda_function.py", handler)]
+    } else if language.folder == "go" {
+        let module = format!("module refused\n\ngo 1.25\n\nrequire {requirement}\n");
+        [("go.mod", module), ("main.go", format!("package main\n{source}\nfunc main() {{}}\n"))]
     } else {
         let (name, version) = requirement.rsplit_once('@').expect("NAME@VERSION");
         let package = json!({ "dependencies": { name: version } });
@@ -75,7 +97,9 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
         [("package.json", package.to_string()), ("index.mjs", handler)]
     };
 
-    let env = TestEnv::new("");
+    let mut env = TestEnv::new("");
+    // Lets Go write the missing `go.sum`.
+    env.set_var("GOFLAGS", "-mod=mod");
     let folder = env.path("project");
     fs::create_dir(&folder).expect("a folder");
     for (name, text) in files {

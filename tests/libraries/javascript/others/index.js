@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 
 import { Logger } from "@aws-lambda-powertools/logger";
+import { SnsSchema } from "@aws-lambda-powertools/parser/schemas/sns";
+import { SqsSchema } from "@aws-lambda-powertools/parser/schemas/sqs";
 import { Lambda } from "@aws-sdk/client-lambda";
 import { GetObjectCommand, S3 } from "@aws-sdk/client-s3";
 import { SecretsManager } from "@aws-sdk/client-secrets-manager";
@@ -94,6 +96,12 @@ const jobs = {
     assert.deepEqual([lines[0].message, lines[0].function_request_id], ["paid", context.awsRequestId]);
   },
 
+  "@aws-lambda-powertools/parser"(_, event) {
+    // Parsing removes unknown fields, so the comparison finds those too.
+    const schema = event.Records[0].Sns ? SnsSchema : SqsSchema;
+    assert.deepEqual(schema.parse(event), event);
+  },
+
   "date-fns"() {
     assert.equal(format(addBusinessDays(parseISO("2024-03-01T10:00:00Z"), 1), "EEEE, MMMM do"), "Monday, March 4th");
   },
@@ -124,5 +132,6 @@ const jobs = {
 };
 
 export async function handler(event, context) {
-  await jobs[event.Records[0].body](context);
+  const [record] = event.Records;
+  await jobs[record.body ?? record.Sns.Message](context, event);
 }

@@ -5,7 +5,7 @@ use pumphouse_broker_common::{Difference, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue};
-use crate::name::{Arn, is_fifo};
+use crate::name::{Arn, is_fifo, topic_arn};
 use crate::{Envelope, ProvisionError};
 
 const RAW_DELIVERY: &str = "RawMessageDelivery";
@@ -138,26 +138,5 @@ impl Admin<'_> {
             self.call(request.send()).await.map_err(self.error_of("GetSubscriptionAttributes"))?;
         let attributes = response.attributes.unwrap_or_default();
         Ok(attributes.get(RAW_DELIVERY).is_some_and(|value| value.eq_ignore_ascii_case("true")))
-    }
-}
-
-/// The ARN of a topic in the queue's partition, region and account.
-fn topic_arn(queue_arn: &str, topic: &str) -> String {
-    match Arn::parse(queue_arn) {
-        Some(Arn { partition, region, account }) => {
-            format!("arn:{partition}:sns:{region}:{account}:{topic}")
-        }
-        None => topic.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_topic_name_gets_the_region_and_account_of_its_queue() {
-        let arn = topic_arn("arn:aws-cn:sqs:cn-north-1:123456789012:orders", "events.fifo");
-        assert_eq!(arn, "arn:aws-cn:sns:cn-north-1:123456789012:events.fifo");
     }
 }

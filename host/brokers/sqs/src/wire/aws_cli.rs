@@ -1,4 +1,4 @@
-//! Reads the output of `aws sqs receive-message`.
+//! Reads the output of `aws sqs receive-message`, and test events for Lambda.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,11 +7,16 @@ use aws_sdk_sqs::primitives::Blob;
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageAttributeValue};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::{Delivery, Lease, Mono, TextError, text_error};
+use pumphouse_contract::{Delivery, Lease, Message, Mono, TextError, text_error};
 use serde::Deserialize;
+use serde_json::{Map, Value};
 
+use super::envelope::NOTIFICATION;
 use super::incoming::to_delivery;
 use crate::Envelope;
+
+/// The topic of a test event that names none.
+const TEST_TOPIC: &str = "arn:pumphouse:sns:::test";
 
 /// A message as `aws sqs receive-message` prints it, or a record of Lambda's event.
 #[derive(Debug, Deserialize)]
@@ -25,6 +30,8 @@ pub struct AwsCliMessage {
     attributes: BTreeMap<String, String>,
     #[serde(default, alias = "messageAttributes")]
     message_attributes: BTreeMap<String, Attribute>,
+    #[serde(rename = "MD5OfMessageAttributes", alias = "md5OfMessageAttributes")]
+    attributes_md5: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -44,7 +51,10 @@ impl AwsCliMessage {
     /// # Errors
     /// An attribute or the body's encoding is invalid.
     pub fn decode(self) -> Result<Delivery, TextError> {
-        let mut message = SqsMessage::builder().set_message_id(self.message_id).body(self.body);
+        let mut message = SqsMessage::builder()
+            .set_message_id(self.message_id)
+            .body(self.body)
+            .set_md5_of_message_attributes(self.attributes_md5);
         for (name, value) in self.attributes {
             message = message.attributes(name.as_str().into(), value);
         }
@@ -58,8 +68,40 @@ impl AwsCliMessage {
                 .build();
             message = message.message_attributes(name, value.map_err(TextError::new)?);
         }
-        let lease = Lease::from(Mono::default(), Duration::ZERO);
-        let delivery = to_delivery(message.build(), lease, Envelope::Raw);
-        delivery.undecodable.as_ref().map(TextError::new).map_or(Ok(delivery), Err)
+        decode(message.build(), Envelope::Raw)
     }
+}
+
+/// Decodes `Sns` in a record of a test event, like a source that removes envelopes. Only `Message`
+/// is required.
+///
+/// # Errors
+/// A field is missing or invalid.
+pub fn decode_sns_record(mut sns: Map<String, Value>) -> Result<Message, TextError> {
+    sns.retain(|_, value| !value.is_null());
+    sns.entry("Type").or_insert(NOTIFICATION.into());
+    sns.entry("TopicArn").or_insert(TEST_TOPIC.into());
+    if let Some(Value::Object(attributes)) = sns.get_mut("MessageAttributes") {
+        attributes.values_mut().for_each(encode_placeholder);
+    }
+
+    let id = sns.get("MessageId").and_then(Value::as_str).map(str::to_owned);
+    let message = SqsMessage::builder().set_message_id(id).body(Value::from(sns).to_string());
+    Ok(Message::clone(&decode(message.build(), Envelope::Enveloped)?.message))
+}
+
+/// AWS's own sample event has a binary attribute that isn't base64. Its text becomes its bytes.
+fn encode_placeholder(attribute: &mut Value) {
+    if attribute.get("Type").is_some_and(|data_type| data_type == "Binary")
+        && let Some(Value::String(text)) = attribute.get_mut("Value")
+        && STANDARD.decode(&*text).is_err()
+    {
+        *text = STANDARD.encode(&*text);
+    }
+}
+
+fn decode(message: SqsMessage, envelope: Envelope) -> Result<Delivery, TextError> {
+    let lease = Lease::from(Mono::default(), Duration::ZERO);
+    let delivery = to_delivery(message, lease, envelope);
+    delivery.undecodable.as_ref().map(TextError::new).map_or(Ok(delivery), Err)
 }

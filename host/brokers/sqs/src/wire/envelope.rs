@@ -3,32 +3,28 @@
 use std::collections::BTreeMap;
 
 use pumphouse_broker_common::packed::{data_type, parse_value};
+use pumphouse_contract::lambda::{SnsSignature, sns_headers};
 use pumphouse_contract::{TextError, Timestamp, text_error};
 use serde::Deserialize;
 
 use crate::wire::attributes::{Attribute, base_type};
 
-/// The header for a notification's subject.
-const SUBJECT: &str = "Subject";
-/// The header for SNS's id. If SNS delivers a message twice, it stays the same, unlike SQS's id.
-pub(crate) const MESSAGE_ID: &str = "snsMessageId";
-/// The header for the time at which SNS accepted the message. It is also in a dead letter, unlike
-/// the message's time.
-pub(crate) const TIMESTAMP: &str = "snsTimestamp";
-
 /// The only type of envelope that contains a message.
-const NOTIFICATION: &str = "Notification";
+pub(super) const NOTIFICATION: &str = "Notification";
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Notification {
     r#type: String,
-    #[serde(rename = "TopicArn")]
-    _topic_arn: String,
+    topic_arn: String,
     message_id: Option<String>,
     message: String,
     subject: Option<String>,
     timestamp: Option<String>,
+    signature_version: Option<String>,
+    signature: Option<String>,
+    #[serde(rename = "SigningCertURL")]
+    signing_cert_url: Option<String>,
     #[serde(default)]
     message_attributes: BTreeMap<String, SnsAttribute>,
 }
@@ -45,6 +41,7 @@ pub(crate) struct SnsMessage {
     pub(crate) body: String,
     pub(crate) attributes: Vec<Attribute>,
     pub(crate) published_at: Option<Timestamp>,
+    pub(crate) signature: Option<SnsSignature>,
 }
 
 /// Extracts the message from an envelope.
@@ -57,20 +54,31 @@ pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, TextError> {
             envelope.r#type
         ));
     }
-    let mut attributes: Vec<Attribute> =
-        envelope.subject.map(|text| Attribute::new(SUBJECT, text.into())).into_iter().collect();
+    let mut attributes = Vec::new();
     for (name, attribute) in envelope.message_attributes {
-        attributes.retain(|other| other.name != name);
         attributes.push(parse_attribute(name, attribute)?);
     }
     let published_at = envelope.timestamp.as_deref().and_then(Timestamp::parse);
 
-    for (name, value) in [(MESSAGE_ID, envelope.message_id), (TIMESTAMP, envelope.timestamp)] {
+    for (name, value) in [
+        (sns_headers::MESSAGE_ID, envelope.message_id),
+        (sns_headers::TIMESTAMP, envelope.timestamp),
+        (sns_headers::TOPIC_ARN, Some(envelope.topic_arn)),
+        (sns_headers::SUBJECT, envelope.subject),
+    ] {
         // A sender's attribute must not pass for SNS's own value.
         attributes.retain(|other| other.name != name);
         attributes.extend(value.map(|text| Attribute::new(name, text.into())));
     }
-    Ok(SnsMessage { body: envelope.message, attributes, published_at })
+
+    let signature =
+        match (envelope.signature_version, envelope.signature, envelope.signing_cert_url) {
+            (Some(version), Some(value), Some(certificate_url)) => {
+                Some(SnsSignature { version, value, certificate_url })
+            }
+            _ => None,
+        };
+    Ok(SnsMessage { body: envelope.message, attributes, published_at, signature })
 }
 
 fn parse_attribute(name: String, attribute: SnsAttribute) -> Result<Attribute, TextError> {
@@ -103,12 +111,13 @@ mod tests {
             ("hello", Some(Timestamp(1_500)))
         );
         let expected = [
-            ("Subject", "String", HeaderValue::from("s")),
             ("b", "Binary", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
             ("l", "String.Array", HeaderValue::from("[1]")),
             ("n", "Number", HeaderValue::Number("5".into())),
             ("snsMessageId", "String", HeaderValue::from("m")),
             ("snsTimestamp", "String", HeaderValue::from("1970-01-01T00:00:01.500Z")),
+            ("snsTopicArn", "String", HeaderValue::from("arn:aws:sns:r:1:t")),
+            ("snsSubject", "String", HeaderValue::from("s")),
         ];
         let expected = expected.map(|(name, data_type, value)| Attribute {
             name: name.into(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as SystemAttribute};
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACKED};
+use pumphouse_contract::lambda::{SqsMetadata, sns_headers};
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT};
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, TextError, Timestamp};
 
@@ -56,12 +57,13 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     // A dead letter that was moved back to this queue has no SNS envelope: we removed it before
     // making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
-    let undecodable = decode_body(&mut message, &mut attributes, envelope).err().map(String::from);
+    let mut metadata = SqsMetadata::default();
+    let decoded = decode_body(&mut message, &mut attributes, &mut metadata, envelope);
     // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
     // them.
     attributes.extend(packed.headers);
     if let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader) {
-        add_trace(&mut attributes, header);
+        metadata.added_headers = add_trace(&mut attributes, header);
     }
     message.ordering_key = packed.ordering_key.or(message.ordering_key);
     message.content_type = take_text(&mut attributes, CONTENT_TYPE);
@@ -72,7 +74,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
 
     Delivery {
         message: Arc::new(message),
-        undecodable,
+        undecodable: decoded.err().map(String::from),
         moved_from: system_attribute(&sqs, &SystemAttribute::DeadLetterQueueSourceArn)
             .map(str::to_owned),
         position: None,
@@ -83,17 +85,27 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
         ),
         lease,
         receipt: receipt::encode(lease.received, sqs.receipt_handle().unwrap_or_default()),
+        sqs_metadata: Some(Arc::new(with_system_attributes(metadata, sqs))),
+    }
+}
+
+fn with_system_attributes(metadata: SqsMetadata, sqs: SqsMessage) -> SqsMetadata {
+    let attributes = sqs.attributes.into_iter().flatten();
+    SqsMetadata {
+        system_attributes: attributes.map(|(name, value)| (name.as_str().into(), value)).collect(),
+        attributes_md5: sqs.md5_of_message_attributes,
+        ..metadata
     }
 }
 
 /// Decodes what is still encoded in a rejected message.
 pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, TextError> {
     // What is inside an envelope may look like another one.
-    let was_unwrapped = message.headers.get(envelope::MESSAGE_ID).is_some();
+    let was_unwrapped = message.headers.get(sns_headers::MESSAGE_ID).is_some();
     let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
 
     let mut attributes = from_headers(&message.headers);
-    decode_body(&mut message, &mut attributes, envelope)?;
+    decode_body(&mut message, &mut attributes, &mut SqsMetadata::default(), envelope)?;
     message.content_type = take_text(&mut attributes, CONTENT_TYPE).or(message.content_type);
     message.headers = to_headers(attributes);
     Ok(message)
@@ -104,6 +116,7 @@ pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<M
 fn decode_body(
     message: &mut Message,
     attributes: &mut Vec<Attribute>,
+    metadata: &mut SqsMetadata,
     envelope: Envelope,
 ) -> Result<(), TextError> {
     if envelope == Envelope::Enveloped {
@@ -112,6 +125,7 @@ fn decode_body(
         message.published_at = inner.published_at.or(message.published_at);
         attributes.retain(|outer| inner.attributes.iter().all(|inner| inner.name != outer.name));
         attributes.extend(inner.attributes);
+        metadata.sns_signature = inner.signature;
     }
     if let Some(encoding) = take_text(attributes, ENCODING) {
         // A body that stays encoded keeps its label, so that its dead letter is complete.
@@ -138,15 +152,21 @@ fn take_text(attributes: &mut Vec<Attribute>, name: &str) -> Option<String> {
     attributes.remove(index).value.as_str().map(str::to_owned)
 }
 
-/// Adds an X-Ray header and its W3C form. The sender's attributes with these names take precedence.
-fn add_trace(attributes: &mut Vec<Attribute>, header: &str) {
+/// Adds an X-Ray header and its W3C form, and returns the names that it has added. The sender's
+/// attributes with these names take precedence.
+fn add_trace(attributes: &mut Vec<Attribute>, header: &str) -> Vec<String> {
+    let mut added = Vec::new();
     let forms =
         [(AWS_TRACE_HEADER, Some(header.to_owned())), (TRACEPARENT, xray::to_traceparent(header))];
     for (name, value) in forms {
-        if !attributes.iter().any(|attribute| attribute.name.eq_ignore_ascii_case(name)) {
-            attributes.extend(value.map(|value| Attribute::new(name, value.into())));
+        if let Some(value) = value
+            && !attributes.iter().any(|attribute| attribute.name.eq_ignore_ascii_case(name))
+        {
+            attributes.push(Attribute::new(name, value.into()));
+            added.push(name.to_owned());
         }
     }
+    added
 }
 
 #[cfg(test)]

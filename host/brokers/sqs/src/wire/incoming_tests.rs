@@ -124,7 +124,7 @@ fn a_redrive_removes_an_envelope_only_once() {
         let rejected = read(text(&wrap("real", &inner)).build(), envelope_then);
         let redriven = decode_again(rejected, Envelope::Enveloped).expect("an envelope");
         assert_eq!(redriven.body, inner);
-        assert_eq!(redriven.headers.text(envelope::MESSAGE_ID), Some("real"));
+        assert_eq!(redriven.headers.text(sns_headers::MESSAGE_ID), Some("real"));
     }
 }
 
@@ -206,6 +206,8 @@ fn all_system_attributes_are_decoded() {
     assert_eq!(message.headers.get("bytes"), Some(&HeaderValue::Binary(Bytes::from_static(b"\0"))));
     let traceparent = "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01";
     assert_eq!(message.headers.text("traceparent"), Some(traceparent));
+    let metadata = delivery.sqs_metadata.as_deref().expect("metadata");
+    assert_eq!(metadata.added_headers, [AWS_TRACE_HEADER, TRACEPARENT]);
     assert_eq!(receipt::decode(&delivery.receipt), Some((lease().received, "handle")));
 }
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
 use pumphouse_contract::copy::shorten;
+use pumphouse_contract::lambda::sns_headers;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
 use crate::wire::packed::{Packed, entry_length};
-use crate::wire::{body, envelope, xray};
+use crate::wire::{body, xray};
 
 /// FIFO queues require a group. A message without an ordering key gets a separate one that starts
 /// like this. Such messages then don't hide each other, and readers know that the group isn't a key.
@@ -146,9 +147,11 @@ fn encode_bare_copy(
 ) -> Result<WireMessage, TextError> {
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
         // The `traceparent` may come from the original's X-Ray header, which didn't count towards
-        // its size. SNS's id and time weren't among its ten attributes.
-        let added = [AWS_TRACE_HEADER, TRACEPARENT, envelope::MESSAGE_ID, envelope::TIMESTAMP];
-        headers.retain(|header| !added.contains(&header.name.as_str()));
+        // its size. The fields of an SNS envelope weren't among its ten attributes.
+        let is_added = |name: &str| {
+            [AWS_TRACE_HEADER, TRACEPARENT].contains(&name) || sns_headers::ALL.contains(&name)
+        };
+        headers.retain(|header| !is_added(&header.name));
         encode_plain(wire, headers, limits, true)
     })
 }

@@ -57,7 +57,7 @@ async fn call_each(
     let handler = handler.transpose()?;
     let spec = match handler {
         Some(handler) => to_spec(handler)?,
-        None => spec_from_options(arguments)?,
+        None => spec_from_options(arguments, &messages)?,
     };
 
     let effects = open_effects(arguments, handler, connections, spec.limits.deadline).await?;
@@ -102,7 +102,7 @@ async fn open_effects(
         "--commit needs a database or destinations; add --database URL or --config pumphouse.toml"
     );
 
-    let database = local::open_database(url, deadline).await?;
+    let database = local::open_database(url, handler, deadline, arguments.commit).await?;
     let destinations = match (handler, connections, &arguments.config) {
         (Some(handler), Some(connections), Some(config)) => {
             Some(local::connect(handler, connections, config).await?)
@@ -122,7 +122,7 @@ fn input(arguments: &Invoke) -> Result<Vec<SavedMessage>> {
 }
 
 pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
-    let SavedMessage { mut message, source, count } =
+    let SavedMessage { mut message, source, count, sqs_metadata, .. } =
         if keep_rejection { saved } else { saved.into_original() };
     if message.id.is_empty() {
         message.id = "invoke-1".to_owned();
@@ -137,7 +137,8 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
-        queue_arn: None,
+        sqs_queue: None,
+        sqs_metadata,
         effects: Effects::default(),
     }
 }
@@ -185,7 +186,7 @@ pub(super) fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
     items.next().is_none().then_some(first)
 }
 
-fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
+fn spec_from_options(arguments: &Invoke, messages: &[SavedMessage]) -> Result<HandlerSpec> {
     let settings: BTreeMap<String, String> =
         arguments.settings.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
     let memory = arguments.memory;
@@ -199,6 +200,7 @@ fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
             wasi_async: arguments.wasi_async,
             ..Grants::default()
         },
+        lambda_trigger: messages.first().map(|saved| saved.trigger).unwrap_or_default(),
         ..HandlerSpec::new(HANDLER, &arguments.component)
     })
 }

@@ -16,7 +16,7 @@ use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
 use crate::exit::InvalidConfig;
-use crate::messages::SavedMessage;
+use crate::messages::{self, SavedMessage};
 
 pub(super) struct Case {
     /// The file's path in the folder of cases, without `.toml`.
@@ -126,6 +126,10 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
 }
 
 fn read_message(table: &Table<'_>) -> SavedMessage {
+    if table.has("file") {
+        return read_message_file(table).unwrap_or_default();
+    }
+
     let date = string("a date such as \"2026-12-24T18:00:00Z\"", |text| {
         Timestamp::parse(text).ok_or_else(|| TextError::new(format!("invalid date {text:?}")))
     });
@@ -142,7 +146,26 @@ fn read_message(table: &Table<'_>) -> SavedMessage {
         message,
         source: table.optional("source", any_text()).unwrap_or_default(),
         count: Count(table.optional("delivery_count", integer(0..=u32::MAX)).unwrap_or(0)),
+        ..SavedMessage::default()
     }
+}
+
+/// `message.file`, in any format that `invoke` reads.
+fn read_message_file(table: &Table<'_>) -> Option<SavedMessage> {
+    table.set_unknown_key_hint("`file` has the whole message, so remove the other keys".to_owned());
+    let path = table.optional_path("file")?;
+
+    let problem = match messages::read(&path).map(<[_; 1]>::try_from) {
+        Ok(Ok([saved])) => return Some(saved),
+        Ok(Err(all)) => {
+            format!("{} has {} messages, but a case needs one", path.display(), all.len())
+        }
+        Err(error) => {
+            format!("can't read a message from {}: {}", path.display(), error.root_cause())
+        }
+    };
+    table.error("file", Problem::wrong_value(problem));
+    None
 }
 
 fn read_expected(table: &Table<'_>) -> Option<Expected> {

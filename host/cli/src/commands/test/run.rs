@@ -27,6 +27,8 @@ pub(super) struct Runner {
     component: PathBuf,
     /// The limits and grants that all cases share.
     spec: HandlerSpec,
+    /// Whether the project's configuration has the handler.
+    is_configured: bool,
     responses: Arc<PreparedResponses>,
     effects: LocalEffects,
 }
@@ -43,8 +45,8 @@ impl Runner {
         };
 
         // Never the one in `grants.database`, which may be the real one.
-        let database =
-            local::open_database(arguments.database.url_reader(), spec.limits.deadline).await?;
+        let url = arguments.database.url_reader();
+        let database = local::open_database(url, handler, spec.limits.deadline, false).await?;
         let destinations = handler.map(local::unconnected);
         let effects = LocalEffects { destinations, database, commits: false };
 
@@ -57,12 +59,15 @@ impl Runner {
             workers: None,
             ..sandbox_settings(spec.limits.memory, host)
         })?;
-        Ok(Self { sandbox, component, spec, responses, effects })
+        Ok(Self { sandbox, component, spec, is_configured: handler.is_some(), responses, effects })
     }
 
     /// Each case gets a new handler, so that it doesn't depend on the cases before it.
     pub(super) async fn load(&self, case: &Case) -> Result<Arc<LoadedHandler>> {
         let mut spec = self.spec.clone();
+        if !self.is_configured {
+            spec.lambda_trigger = case.message.trigger;
+        }
         if !case.settings.is_empty() {
             spec.grants.config.get_or_insert_default().extend(case.settings.clone());
         }

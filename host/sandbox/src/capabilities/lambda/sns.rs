@@ -1,0 +1,130 @@
+//! The record of SNS: <https://docs.aws.amazon.com/lambda/latest/dg/with-sns.html>.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::lambda::sns_headers;
+use pumphouse_contract::ports::Invocation;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+
+use super::record::{Attribute, body_text, message_attributes, published_at};
+
+// Parsers require valid URLs. No server has this name.
+const STAND_IN_CERTIFICATE: &str = "https://pumphouse.invalid/certificate.pem";
+// These two are never real. The subscription is the queue's, and a function must not end it.
+const STAND_IN_UNSUBSCRIBE_URL: &str = "https://pumphouse.invalid/unsubscribe";
+const STAND_IN_SUBSCRIPTION: &str = "00000000-0000-0000-0000-000000000000";
+
+pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
+    let message = &call.message;
+    let body = body_text(message)?;
+    let raw_queue = call.sqs_queue.as_ref().filter(|queue| !queue.is_enveloped);
+    let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
+
+    // With a topic, the source has checked the form of delivery. A publisher may forward envelopes.
+    if raw_queue.is_some() && raw_topic.is_none() && is_envelope(body) {
+        return Err("the body is an SNS envelope; set `source.sqs.envelope = \"enveloped\"`".into());
+    }
+
+    // With raw delivery, the publisher sets all headers, and must not choose SNS's own values.
+    let mut attributes = message_attributes(call);
+    let mut take_header = |name: &str| match raw_topic {
+        Some(_) => None,
+        None => attributes.remove(name).map(|attribute| attribute.value),
+    };
+    let id = take_header(sns_headers::MESSAGE_ID).unwrap_or_else(|| message.id.clone());
+    let time = take_header(sns_headers::TIMESTAMP).and_then(|text| Timestamp::parse(&text));
+    let topic = take_header(sns_headers::TOPIC_ARN).unwrap_or_else(|| topic_arn(call, region));
+    let subject = take_header(sns_headers::SUBJECT);
+
+    let attributes: BTreeMap<_, _> =
+        attributes.into_iter().map(|(name, it)| (name, to_json(&it))).collect();
+    let signature = call.sqs_metadata.as_ref().and_then(|it| it.sns_signature.as_ref());
+    Ok(json!({
+        "EventSource": "aws:sns",
+        "EventVersion": "1.0",
+        "EventSubscriptionArn": format!("{topic}:{STAND_IN_SUBSCRIPTION}"),
+        "Sns": {
+            "Type": "Notification",
+            "MessageId": id,
+            "TopicArn": topic,
+            "Subject": subject,
+            "Message": body,
+            "Timestamp": time.unwrap_or_else(|| published_at(message)).rfc3339(),
+            "SignatureVersion": signature.map_or("1", |it| &it.version),
+            "Signature": signature.map_or("", |it| &it.value),
+            "SigningCertUrl": signature.map_or(STAND_IN_CERTIFICATE, |it| &it.certificate_url),
+            "UnsubscribeUrl": STAND_IN_UNSUBSCRIBE_URL,
+            "MessageAttributes": attributes,
+        },
+    }))
+}
+
+fn is_envelope(body: &str) -> bool {
+    let has_envelope_fields = |fields: BTreeMap<String, IgnoredAny>| {
+        ["Type", "TopicArn", "Message"].into_iter().all(|name| fields.contains_key(name))
+    };
+    // The search saves parsing nearly all other bodies.
+    body.contains("\"TopicArn\"") && serde_json::from_str(body).is_ok_and(has_envelope_fields)
+}
+
+/// The topic in the configuration, or a stand-in with the source's name.
+fn topic_arn(call: &Invocation, region: &str) -> String {
+    match call.sqs_queue.as_ref().and_then(|queue| queue.topic.as_deref()) {
+        Some(arn) if arn.starts_with("arn:") => arn.to_owned(),
+        name => {
+            let source = call.source.rsplit(['/', ':']).next().unwrap_or_default();
+            format!("arn:pumphouse:sns:{region}::{}", name.unwrap_or(source))
+        }
+    }
+}
+
+/// SNS passes numbers and arrays to Lambda as strings.
+fn to_json(attribute: &Attribute) -> Value {
+    let data_type = if attribute.is_binary() { "Binary" } else { "String" };
+    json!({ "Type": data_type, "Value": attribute.value })
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use pumphouse_contract::HeaderValue;
+
+    use super::super::record::tests::call_with;
+    use super::*;
+
+    #[test]
+    fn a_record_from_another_broker_has_stand_ins() {
+        let call = call_with(&[
+            ("count", HeaderValue::Number("7".into())),
+            ("raw", HeaderValue::Binary(Bytes::from_static(b"x"))),
+            (sns_headers::TIMESTAMP, "no time".into()),
+        ]);
+
+        let topic = "arn:pumphouse:sns:eu-west-1::orders";
+        let expected = json!({
+            "EventSource": "aws:sns",
+            "EventVersion": "1.0",
+            "EventSubscriptionArn": format!("{topic}:{STAND_IN_SUBSCRIPTION}"),
+            "Sns": {
+                "Type": "Notification",
+                "MessageId": "m-1",
+                "TopicArn": topic,
+                "Subject": null,
+                "Message": "test",
+                "Timestamp": "1970-01-01T00:00:01.500Z",
+                "SignatureVersion": "1",
+                "Signature": "",
+                "SigningCertUrl": STAND_IN_CERTIFICATE,
+                "UnsubscribeUrl": STAND_IN_UNSUBSCRIBE_URL,
+                "MessageAttributes": {
+                    "content-type": { "Type": "String", "Value": "text/plain" },
+                    "count": { "Type": "String", "Value": "7" },
+                    "raw": { "Type": "Binary", "Value": "eA==" },
+                },
+            },
+        });
+        assert_eq!(record(&call, "eu-west-1"), Ok(expected));
+    }
+}

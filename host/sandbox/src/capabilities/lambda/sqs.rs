@@ -1,0 +1,143 @@
+//! The record of SQS: <https://docs.aws.amazon.com/lambda/latest/dg/with-sqs.html>.
+
+use std::collections::BTreeMap;
+
+use md5::{Digest as _, Md5};
+use pumphouse_contract::lambda::RECEIPT_HANDLE_PREFIX;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::trace::AWS_TRACE_HEADER;
+use serde_json::{Value, json};
+
+use super::record::{Attribute, body_text, message_attributes, published_at};
+
+const STAND_IN_SENDER: &str = "pumphouse";
+
+pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
+    let Invocation { message, source, count, .. } = call;
+    let body = body_text(message)?;
+    let attributes: BTreeMap<_, _> =
+        message_attributes(call).into_iter().map(|(name, it)| (name, to_json(&it))).collect();
+
+    let (arn, region) = match call.sqs_queue.as_ref().and_then(|queue| queue.arn.as_ref()) {
+        Some(arn) => (arn.clone(), arn.split(':').nth(3).unwrap_or(region)),
+        // The source may be on any broker. Functions usually read only the name at the end.
+        None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
+    };
+
+    let mut record = json!({
+        "messageId": message.id,
+        "receiptHandle": format!("{RECEIPT_HANDLE_PREFIX}{}-{}", message.id, count.0),
+        "body": body,
+        "attributes": system_attributes(call),
+        "messageAttributes": attributes,
+        "md5OfBody": hex::encode(Md5::digest(body)),
+        "eventSource": "aws:sqs",
+        "eventSourceARN": arn,
+        "awsRegion": region,
+    });
+    if let Some(md5) = call.sqs_metadata.as_ref().and_then(|it| it.attributes_md5.as_deref())
+        && let Some(fields) = record.as_object_mut()
+    {
+        fields.insert("md5OfMessageAttributes".to_owned(), md5.into());
+    }
+    Ok(record)
+}
+
+/// Starts with stand-ins, and replaces them by what SQS reports.
+fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
+    let message = &call.message;
+    let sent_at = published_at(message).0.to_string();
+    let mut attributes = BTreeMap::from([
+        ("ApproximateFirstReceiveTimestamp", sent_at.clone()),
+        ("SenderId", STAND_IN_SENDER.to_owned()),
+        ("SentTimestamp", sent_at),
+    ]);
+    attributes.extend(message.ordering_key.clone().map(|key| ("MessageGroupId", key)));
+
+    if let Some(metadata) = &call.sqs_metadata {
+        let reported = metadata.system_attributes.iter();
+        attributes.extend(reported.map(|(name, value)| (name.as_str(), value.clone())));
+    } else if let Some(trace) = message.headers.text(AWS_TRACE_HEADER) {
+        // A redriven or forwarded message has the system attribute as a header.
+        attributes.insert(AWS_TRACE_HEADER, trace.to_owned());
+    }
+
+    // The count in a dead letter replaces that of its queue (C-7).
+    attributes.insert("ApproximateReceiveCount", call.count.deliveries().to_string());
+    attributes
+}
+
+fn to_json(attribute: &Attribute) -> Value {
+    let key = if attribute.is_binary() { "binaryValue" } else { "stringValue" };
+    json!({
+        "dataType": attribute.data_type,
+        key: attribute.value,
+        "stringListValues": [],
+        "binaryListValues": [],
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use pumphouse_contract::HeaderValue;
+    use pumphouse_contract::lambda::SqsMetadata;
+
+    use super::super::record::tests::call_with;
+    use super::*;
+
+    #[test]
+    fn a_record_from_another_broker_has_stand_ins_that_no_header_replaces() {
+        let call = call_with(&[
+            ("SenderId", HeaderValue::Number("7".into())),
+            ("raw", HeaderValue::Binary(Bytes::from_static(b"x"))),
+            (AWS_TRACE_HEADER, "Root=1".into()),
+        ]);
+        let attribute = |data_type: &str, key: &str, value: &str| {
+            json!({
+                "dataType": data_type, key: value, "stringListValues": [], "binaryListValues": [],
+            })
+        };
+
+        let expected = json!({
+            "messageId": "m-1",
+            "receiptHandle": "pumphouse-receipt-m-1-2",
+            "body": "test",
+            "attributes": {
+                "ApproximateReceiveCount": "3",
+                "ApproximateFirstReceiveTimestamp": "1500",
+                "SenderId": "pumphouse",
+                "SentTimestamp": "1500",
+                "AWSTraceHeader": "Root=1",
+                "MessageGroupId": "customer",
+            },
+            "messageAttributes": {
+                "AWSTraceHeader": attribute("String", "stringValue", "Root=1"),
+                "SenderId": attribute("Number", "stringValue", "7"),
+                "content-type": attribute("String", "stringValue", "text/plain"),
+                "raw": attribute("Binary", "binaryValue", "eA=="),
+            },
+            "md5OfBody": "098f6bcd4621d373cade4e832627b4f6",
+            "eventSource": "aws:sqs",
+            "eventSourceARN": "arn:pumphouse:sqs:eu-west-1::orders",
+            "awsRegion": "eu-west-1",
+        });
+        assert_eq!(record(&call, "eu-west-1"), Ok(expected));
+    }
+
+    #[test]
+    fn a_trace_header_stays_where_its_sender_put_it() {
+        let metadata = SqsMetadata {
+            system_attributes: vec![(AWS_TRACE_HEADER.into(), "system".into())],
+            added_headers: vec!["traceparent".into()],
+            ..SqsMetadata::default()
+        };
+        let call = call_with(&[(AWS_TRACE_HEADER, "own".into()), ("traceparent", "added".into())]);
+
+        let record =
+            record(&Invocation { sqs_metadata: Some(metadata.into()), ..call }, "").unwrap();
+        assert_eq!(record["attributes"][AWS_TRACE_HEADER], "system");
+        assert_eq!(record["messageAttributes"][AWS_TRACE_HEADER]["stringValue"], "own");
+        assert_eq!(record["messageAttributes"].get("traceparent"), None);
+    }
+}

@@ -1,0 +1,147 @@
+//! The events that functions for Lambda get from SQS and SNS.
+
+use pumphouse_e2e::script::{handler, reject_until_redriven};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
+use pumphouse_test_brokers::raw;
+use serde_json::{Value, json};
+
+use crate::common::{Broker, block_on};
+use crate::sqs::{SERVER, Sqs, call, send};
+
+pumphouse_e2e::tests! {
+    the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent,
+    the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive,
+    with_raw_delivery_a_publisher_cannot_choose_the_topic,
+    a_function_for_sns_never_gets_an_envelope_by_mistake,
+}
+
+/// Starts a host. `source` has more keys of `source.sqs`.
+fn start(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> (TestEnv, Host) {
+    let env = sqs.env();
+    env.configure(&format!(
+        "{}{}lambda_trigger = '{trigger}'\n\
+         [subscriptions.work]\nhandler = 'acme/work'\n\
+         source.sqs = {{ queue = '{queue}'{source} }}\ndead_letter.sqs.queue = 'dead-{queue}'\n",
+        sqs.section(),
+        handler("10s"),
+    ));
+    let host = env.start();
+    (env, host)
+}
+
+fn log_event() -> Value {
+    json!({ "do": "lambda-event" })
+}
+
+/// A body that is a command for the guest, and looks like an SNS envelope.
+fn envelope() -> Value {
+    json!({ "do": "lambda-event", "Type": "Notification", "TopicArn": "other", "Message": "inner" })
+}
+
+/// The record of the call with this index.
+fn wait_for_record(host: &Host, index: usize) -> Value {
+    let line = host.wait_for(TIMEOUT, "an event", || {
+        host.log.lines().into_iter().filter(|it| it.field("context") == "lambda-event").nth(index)
+    });
+    serde_json::from_str::<Value>(line.field("text")).unwrap()["Records"][0].take()
+}
+
+fn wait_for_dead_letter(env: &TestEnv, host: &Host) -> String {
+    host.wait_for(TIMEOUT, "a dead letter", || {
+        Some(env.dead_letters(&["list", "--json"]).stdout).filter(|list| !list.is_empty())
+    })
+}
+
+fn topic_arn(topic: &str) -> String {
+    format!("arn:aws:sns:us-east-1:000000000000:{topic}")
+}
+
+/// Publishes with the subject `paid`, and one attribute with the value 7.
+fn publish(topic: &str, body: &Value, attribute: &str) {
+    let parameters = [
+        ("TopicArn", &*topic_arn(topic)),
+        ("Message", &body.to_string()),
+        ("Subject", "paid"),
+        ("MessageAttributes.entry.1.Name", attribute),
+        ("MessageAttributes.entry.1.Value.DataType", "Number"),
+        ("MessageAttributes.entry.1.Value.StringValue", "7"),
+    ];
+    let response = block_on(raw::sns(&SERVER.endpoint(), "Publish", &parameters)).unwrap();
+    assert_eq!(response.status, 200, "{}", response.body);
+}
+
+fn the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent() {
+    let sqs = Sqs::new();
+    let queue = sqs.queue("fifo");
+    let (_env, host) = start(&sqs, "sqs", &queue, "");
+
+    let text = |value| json!({ "DataType": "String", "StringValue": value });
+    let input = json!({
+        "MessageBody": envelope().to_string(),
+        "MessageGroupId": "group",
+        "MessageDeduplicationId": "once",
+        "MessageAttributes": { "content-type": text("text/plain"), "SenderId": text("forged") },
+    });
+    let sent = call(&queue, "SendMessage", input);
+
+    let record = wait_for_record(&host, 0);
+    assert_eq!(record["body"], envelope().to_string());
+    assert_eq!(record["messageAttributes"]["content-type"]["stringValue"], "text/plain");
+    assert!(record["md5OfMessageAttributes"].is_string(), "{record:#}");
+    assert_eq!(record["md5OfMessageAttributes"], sent["MD5OfMessageAttributes"]);
+    assert_eq!(record["eventSourceARN"], format!("arn:aws:sqs:us-east-1:000000000000:{queue}"));
+
+    let attributes = &record["attributes"];
+    assert_eq!(attributes["SenderId"], "000000000000");
+    assert_eq!(attributes["MessageDeduplicationId"], "once");
+    assert!(attributes["SequenceNumber"].is_string(), "{record:#}");
+}
+
+fn the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive() {
+    let sqs = Sqs::new();
+    let name = sqs.queue("standard");
+    let source = format!(", topic = '{name}', envelope = 'enveloped'");
+    let (env, host) = start(&sqs, "sns", &name, &source);
+
+    let body = json!({ "do": "lambda-event", "then": reject_until_redriven(&json!("ack")) });
+    publish(&name, &body, "Subject");
+    let first = wait_for_record(&host, 0)["Sns"].take();
+    assert_eq!(first["Message"], body.to_string());
+    assert_eq!(first["TopicArn"], topic_arn(&name));
+    assert_eq!(first["Subject"], "paid");
+    assert_eq!(first["Signature"], "EXAMPLE");
+    assert_eq!(
+        first["MessageAttributes"],
+        json!({ "Subject": { "Type": "String", "Value": "7" } })
+    );
+
+    wait_for_dead_letter(&env, &host);
+    let _ = env.dead_letters(&["redrive", "--all"]).ok();
+    let second = wait_for_record(&host, 1)["Sns"].take();
+    for name in ["MessageId", "TopicArn", "Subject", "Message", "Timestamp"] {
+        assert_eq!(second[name], first[name], "{name}");
+    }
+}
+
+fn with_raw_delivery_a_publisher_cannot_choose_the_topic() {
+    let sqs = Sqs::new();
+    let name = sqs.queue("standard");
+    let (_env, host) = start(&sqs, "sns", &name, &format!(", topic = '{name}'"));
+
+    publish(&name, &envelope(), "snsTopicArn");
+    let sns = wait_for_record(&host, 0)["Sns"].take();
+    assert_eq!(sns["TopicArn"], topic_arn(&name));
+    assert_eq!(sns["Message"], envelope().to_string());
+    assert_eq!(sns["MessageAttributes"]["snsTopicArn"]["Value"], "7");
+}
+
+fn a_function_for_sns_never_gets_an_envelope_by_mistake() {
+    let sqs = Sqs::new();
+    let queue = sqs.queue("standard");
+    let (_env, host) = start(&sqs, "sns", &queue, "");
+
+    send(&queue, "", &envelope());
+    host.wait_until(TIMEOUT, "the advice", || host.log.text().contains("source.sqs.envelope"));
+    send(&queue, "", &log_event());
+    assert_eq!(wait_for_record(&host, 0)["Sns"]["Message"], log_event().to_string());
+}
