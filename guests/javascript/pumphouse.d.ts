@@ -74,7 +74,7 @@ declare module "pumphouse" {
 
   /**
    * The database of `grants.database`, as a pool of the package pg. All statements of a call are in one transaction,
-   * which is committed if the handler answers `ack`.
+   * which is committed if the handler answers `ack`, unless `grants.database.transactions` is "manual".
    */
   export const sql: Pool;
 

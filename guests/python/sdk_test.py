@@ -56,6 +56,7 @@ class Host:
 
     def __init__(self):
         self.statements = []
+        self.reported_commits = 0
         self.database = sqlite3.connect(":memory:", isolation_level=None)
         self.database.executescript("CREATE TABLE t (n); BEGIN")
 
@@ -64,13 +65,28 @@ class Host:
         self.database.execute(statement)
         return SimpleNamespace(command=self.statements[-1], columns=[], row_count=0), None
 
+    def transaction_status(self) -> str:
+        return "PER_CALL"
+
+    def report_commit(self):
+        self.reported_commits += 1
+
     def numbers(self) -> set[int]:
         return {n for (n,) in self.database.execute("SELECT n FROM t")}
 
 
+class ManualHost(Host):
+    def __init__(self):
+        super().__init__()
+        self.database.commit()
+
+    def transaction_status(self) -> str:
+        return "OPEN" if self.database.in_transaction else "IDLE"
+
+
 class Transactions(unittest.TestCase):
-    def start_call(self) -> Host:
-        host = Host()
+    def start_call(self, kind=Host) -> Host:
+        host = kind()
         self.addCleanup(host.database.close)
         self.addCleanup(patch.stopall)
         return patch.object(pumphouse, "_host", host).start()
@@ -80,6 +96,36 @@ class Transactions(unittest.TestCase):
         for statement in "ROLLBACK,BEGIN,COMMIT,SELECT 1,ROLLBACK,SAVEPOINT a,SELECT 2,RELEASE a,COMMIT,ROLLBACK".split(","):
             db.execute(statement)
         self.assertEqual(host.statements, ["SAVEPOINT", "SELECT", "ROLLBACK", "SELECT"])
+
+    def test_only_a_commit_with_changes_is_reported(self):
+        host, db = self.start_call(), sql.connect()
+        for statement in ["SELECT 1", "COMMIT", "INSERT INTO t VALUES (1)", "ROLLBACK", "INSERT INTO t VALUES (2)"]:
+            db.execute(statement)
+        self.assertEqual(host.reported_commits, 0)
+
+        db.commit()
+        sql.connect(autocommit=True).execute("INSERT INTO t VALUES (3)")
+        self.assertEqual(host.reported_commits, 2)
+
+    def test_a_manual_transaction_belongs_to_one_connection(self):
+        host, work, status = self.start_call(ManualHost), sql.connect(), sql.connect(autocommit=True)
+        status.execute("INSERT INTO t VALUES (1)")
+        work.execute("INSERT INTO t VALUES (2)")
+        self.assertRaisesRegex(sql.NotSupportedError, "another connection", status.execute, "INSERT INTO t VALUES (3)")
+        status.commit()
+        work.rollback()
+
+        status.execute("BEGIN")
+        self.assertRaises(sql.NotSupportedError, work.execute, "SELECT 1")
+        work.close()
+        status.commit()
+        self.assertEqual(host.statements, ["INSERT", "BEGIN", "INSERT", "ROLLBACK", "BEGIN", "COMMIT"])
+
+    def test_a_dropped_connection_blocks_others_only_if_it_has_changes(self):
+        self.start_call(ManualHost)
+        sql.connect().execute("SELECT 1")
+        sql.connect().execute("INSERT INTO t VALUES (1)")
+        self.assertRaises(sql.NotSupportedError, sql.connect().execute, "SELECT 1")
 
     def test_another_isolation_level_is_refused(self):
         self.start_call()

@@ -168,7 +168,10 @@ typedef struct {
  * NULL: ph_query("UPDATE stock SET count = $1 WHERE item = $2", ph_format("%d", count), item).
  *
  * All statements of a call are in one transaction. It is committed if `handle` returns `ph_ack()`, and rolled back
- * otherwise. After the server has refused a statement, it can only go on with ROLLBACK TO SAVEPOINT. */
+ * otherwise. After the server has refused a statement, it can only go on with ROLLBACK TO SAVEPOINT.
+ *
+ * With `grants.database.transactions = "manual"`, each statement is committed immediately instead, unless it is between
+ * BEGIN and COMMIT. */
 #define ph_query(statement, ...) \
     ph_query_params(statement, sizeof(PH_LIST(__VA_ARGS__)) / sizeof(char *) - 1, PH_LIST(__VA_ARGS__) + 1)
 /* The same, with an array of parameters. */

@@ -35,7 +35,11 @@ func handle(message *pumphouse.Message) error {
 		if err := checkStaleTransaction(); err != nil {
 			return err
 		}
+	case "manual":
+		checkManualTransactions()
+		return pumphouse.Errorf("on purpose")
 	case "error":
+		must(insert(db, "undone"))
 		_, err := db.Exec("SELECT 1 / 0")
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
+	"strings"
 
 	"orders/pumphouse"
 )
@@ -67,4 +69,26 @@ func checkStaleTransaction() error {
 	expect(err, sql.ErrTxDone)
 	expect(stale.Rollback(), sql.ErrTxDone)
 	return tx.Commit()
+}
+
+// checkManualTransactions leaves the notes "kept" and "kept too", even if the call fails.
+func checkManualTransactions() {
+	must(insert(db, "kept"))
+	_, err := insert(db, "kept")
+	expect(sqlState(err), "23505")
+
+	tx := must(db.BeginTx(context.Background(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead}))
+	var level string
+	expect(tx.QueryRow("SHOW transaction_isolation").Scan(&level), nil)
+	expect(level, "repeatable read")
+	must(insert(tx, "kept too"))
+	_, err = insert(db, "joined")
+	expect(strings.Contains(fmt.Sprint(err), "another SQL transaction is open"), true)
+	expect(tx.Commit(), nil)
+
+	tx = must(db.Begin())
+	must(insert(tx, "undone"))
+	_, err = insert(tx, "kept")
+	expect(sqlState(err), "23505")
+	expect(sqlState(tx.Commit()), "25P02")
 }

@@ -26,6 +26,7 @@ class Host:
     secret = staticmethod(secrets.get)
     hold = staticmethod(subscription.hold)
     fetch = staticmethod(fetch)
+    report_commit = staticmethod(sql.report_commit)
 
     def advice(self, name, grant):
         return f"add `{grant}` to the handler's configuration"
@@ -52,6 +53,9 @@ class Host:
             return sql.query(statement, [sql.Parameter(*it) for it in parameters]), None
         except Err as error:
             return None, error.value
+
+    def transaction_status(self) -> str:
+        return sql.get_transaction_status().name
 
     def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
         self.is_in_call = True

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::ports::{Database, DatabaseGrant, ReadUrl};
+use pumphouse_contract::ports::{Database, DatabaseGrant, ReadUrl, TransactionMode};
 use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
 use pumphouse_sqlite::SqliteKeyStore;
@@ -32,12 +32,18 @@ pub(crate) struct Role {
     pub(crate) setup: &'static str,
     pub(crate) max_connections: usize,
     pub(crate) allow_store_server: bool,
+    pub(crate) transactions: TransactionMode,
 }
 
 impl Default for Role {
     /// With one connection, so that each call gets that of the previous one.
     fn default() -> Self {
-        Self { setup: "", max_connections: 1, allow_store_server: true }
+        Self {
+            setup: "",
+            max_connections: 1,
+            allow_store_server: true,
+            transactions: TransactionMode::PerCall,
+        }
     }
 }
 
@@ -64,12 +70,14 @@ pub(crate) async fn check(harness: &Harness, row: &Row, attack: &Attack) -> Resu
         key: DeduplicationKey::Header(KEY.to_owned()),
         ttl: WAIT_TIMEOUT,
     };
+    let is_manual =
+        attack.role.as_ref().is_some_and(|it| it.transactions == TransactionMode::Manual);
     let subscription = TestSubscription::start_with(handler, |subscription, granted| {
         let Some(binding) = subscription.bindings.first_mut() else { return };
         binding.grants.destinations.insert(GRANTED.into(), granted);
         binding.grants.database = database;
         binding.deadline = row.limits.deadline;
-        binding.deduplicate = Some(deduplicate);
+        binding.deduplicate = (!is_manual).then_some(deduplicate);
     })
     .await?;
 
@@ -140,6 +148,7 @@ async fn open_database(server: &Postgres, row: &Row, role: &Role) -> Result<Arc<
         read_url: read_url(admin_url.replace("postgres@", &format!("{name}:sesame@"))),
         max_connections: role.max_connections,
         allow_store_server: role.allow_store_server,
+        transactions: role.transactions,
         // On a busy machine, the row's deadline would let the server end healthy transactions.
         deadline: WAIT_TIMEOUT,
     }))

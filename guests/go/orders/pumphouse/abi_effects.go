@@ -133,3 +133,9 @@ func (r *abiQueryResult) result() *RawResult {
 	}
 	return result
 }
+
+//go:wasmimport pumphouse:handler/sql@1.0.0 get-transaction-status
+func abiTransactionStatus() uint32
+
+//go:wasmimport pumphouse:handler/sql@1.0.0 report-commit
+func abiReportCommit()

@@ -48,3 +48,7 @@ func publish(destination string, message OutgoingMessage) error {
 func query(string, []RawParameter) (*RawResult, error) {
 	return nil, Errorf("tests have no database; give your code a *sql.DB of another driver")
 }
+
+func abiTransactionStatus() uint32 { return uint32(RawPerCall) }
+
+func abiReportCommit() {}

@@ -69,6 +69,23 @@ func RawQuery(statement string, parameters ...RawParameter) (*RawResult, error) 
 	return query(statement, parameters)
 }
 
+// RawStatus is the status of the transaction. All values except RawPerCall mean that transactions are manual.
+type RawStatus uint32
+
+// The cases of `transaction-status` in handler.wit.
+const (
+	RawPerCall RawStatus = iota
+	RawIdle
+	RawOpen
+	RawFailed
+)
+
+// RawTransactionStatus returns the status after the last statement. It is for the package sqldriver.
+func RawTransactionStatus() RawStatus { return RawStatus(abiTransactionStatus()) }
+
+// RawReportCommit makes the host warn if it rolls the call back. It is for the package sqldriver.
+func RawReportCommit() { abiReportCommit() }
+
 var afterCall = func() error { return nil }
 
 // AfterCall sets a function that runs whenever the handler has returned. Its error fails a call that would have

@@ -5,8 +5,11 @@
 //
 // Rolling back to a savepoint undoes everything that ran since, whichever client ran it. So while one client has a
 // transaction, the statements of the others wait.
+//
+// With manual transactions, all statements reach the server. The others wait then too, because the call has only one
+// connection.
 import { openResources } from "../event-loop.js";
-import { createError, execute } from "./statement.js";
+import { createError, execute, reportCommit, transactionStatus } from "./statement.js";
 
 const SAVEPOINT = "pumphouse_client";
 
@@ -15,6 +18,9 @@ const BEGIN =
   /^\s*(?:begin(?:\s+work|\s+transaction)?|start\s+transaction)(\s+(?:isolation|read|not|deferrable)\b[a-z,\s]*)?[\s;]*$/i;
 const COMMIT = /^\s*(?:commit|end)(?:\s+work|\s+transaction)?[\s;]*$/i;
 const ROLLBACK = /^\s*(?:rollback|abort)(?:\s+work|\s+transaction)?[\s;]*$/i;
+
+/** The commands that change rows. We can't see what a function does. */
+const CHANGES = new Set(["INSERT", "UPDATE", "DELETE", "MERGE", "CALL"]);
 
 // PostgreSQL's error codes.
 const IN_FAILED_TRANSACTION = "25P02";
@@ -28,6 +34,8 @@ export const currentSession = () => (current ??= new Session());
 class Session {
   /** The client whose transaction is open. */
   #owner;
+  /** Whether that transaction has changed rows. */
+  #hasChanges = false;
   /** The other clients' actions, oldest first. */
   #waiting = [];
   /** The error of a BEGIN inside a transaction, or of a failed rollback. After either, the call must not commit. */
@@ -44,7 +52,12 @@ class Session {
   /** Rolls back the client's transaction, as closing a connection does. */
   disconnect(client) {
     const isInvolved = this.#owner === client || this.#waiting.some((task) => task.client === client);
-    return isInvolved ? this.query(client, "ROLLBACK") : Promise.resolve();
+    if (!isInvolved) return Promise.resolve();
+
+    return this.#schedule(client, () => {
+      if (this.#owner && this.#hasChanges) console.warn("client closed without COMMIT; its changes are rolled back");
+      this.#run(client, "ROLLBACK");
+    });
   }
 
   /** The event loop calls this if nothing else can happen. Returns whether a statement was waiting. */
@@ -62,7 +75,7 @@ class Session {
     if (this.#failure) throw this.#failure;
     if (this.#owner)
       throw new Error(
-        "the handler answered inside a transaction, so nothing is committed; is a COMMIT or an `await` missing?",
+        "the handler answered inside a transaction, so it is rolled back; is a COMMIT or an `await` missing?",
       );
   }
 
@@ -98,6 +111,30 @@ class Session {
 
   #run(client, text, parameters) {
     const begin = BEGIN.exec(text);
+    if (begin && this.#owner) {
+      const message = "BEGIN inside a transaction; give each concurrent transaction its own client, from connect()";
+      throw (this.#failure = createError({ code: ACTIVE_TRANSACTION, message }));
+    }
+
+    if (!this.#owner) this.#hasChanges = false;
+    const isManual = transactionStatus() !== "per-call";
+    const result = isManual ? this.#send(client, text, parameters) : this.#imitate(client, text, parameters, begin);
+    this.#hasChanges ||= CHANGES.has(result.command);
+
+    // The program takes its changes for committed after a COMMIT, and after a statement outside of a transaction.
+    if (this.#hasChanges && !this.#owner && result.command !== "ROLLBACK") reportCommit();
+    return result;
+  }
+
+  #send(client, text, parameters) {
+    try {
+      return execute(text, parameters);
+    } finally {
+      this.#owner = transactionStatus() === "idle" ? undefined : client;
+    }
+  }
+
+  #imitate(client, text, parameters, begin) {
     if (begin) return this.#begin(client, begin[1]);
     if (COMMIT.test(text)) return this.#commit();
     if (ROLLBACK.test(text)) return this.#rollBack();
@@ -112,17 +149,13 @@ class Session {
       // the server's error would mention a transaction that the handler never began.
       if (error.code !== IN_FAILED_TRANSACTION || this.#owner) throw error;
       const message =
-        "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and ROLLBACK";
+        "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and " +
+        'ROLLBACK, or set `grants.database.transactions = "manual"`';
       throw createError({ code: error.code, message });
     }
   }
 
   #begin(client, modes) {
-    if (this.#owner) {
-      const message = "BEGIN inside a transaction; give each concurrent transaction its own client, from connect()";
-      throw (this.#failure = createError({ code: ACTIVE_TRANSACTION, message }));
-    }
-
     this.#execute(`SAVEPOINT ${SAVEPOINT}`);
     this.#owner = client;
     try {

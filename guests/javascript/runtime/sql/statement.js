@@ -13,6 +13,12 @@ export function createError({ code, message, detail, hint, constraint }) {
   return Object.assign(new DatabaseError(message), fields);
 }
 
+/** "per-call", unless transactions are manual. Then it is "idle", "open" or "failed". */
+export const transactionStatus = () => host.getTransactionStatus();
+
+/** Makes the host warn if it rolls the call back. */
+export const reportCommit = () => host.reportCommit();
+
 /** Blocks until the server has answered. */
 export function execute(text, parameters = []) {
   try {

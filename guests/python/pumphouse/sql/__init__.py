@@ -3,7 +3,8 @@
     with sql.connect() as db:
         db.execute("UPDATE accounts SET balance = balance + %s WHERE id = %s", [amount, account])
 
-All statements of a call are in one transaction, which Pumphouse commits if the handler answers Ack().
+All statements of a call are in one transaction, which Pumphouse commits if the handler answers Ack(). With
+`grants.database.transactions = "manual"`, the handler commits for itself instead.
 
 Tests have no database. Each statement is appended to `statements_for_test` with its parameters, and takes the first item
 of `results_for_test`, if there is one: a list of rows, which are tuples or dicts, or an exception to raise.

@@ -1,7 +1,8 @@
 """Connections. They hold nothing of the host, so they are free to create, and work in any later call.
 
 The host has the real connection, with one transaction for the whole call. So BEGIN, COMMIT and ROLLBACK must not reach
-the server. A connection recognizes them, and savepoints.py imitates their effect.
+the server. A connection recognizes them, and savepoints.py imitates their effect. With manual transactions, they do reach
+the server, through manual.py.
 """
 
 import json
@@ -12,6 +13,7 @@ from typing import Any, Callable, Optional
 
 import pumphouse
 
+from . import manual
 from .cursor import Cursor, tuple_row
 from .errors import Error, InterfaceError, NotSupportedError
 from .parameters import Parameter
@@ -40,8 +42,8 @@ CONTROL = re.compile(
 #: The options of BEGIN that we can accept, because the call's transaction has them anyway.
 DEFAULT_MODES = re.compile(r"(?:[\s,]|ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)*", re.IGNORECASE)
 
-#: The name of the savepoint of `Connection.transaction`. No statement can name it.
-BLOCK = ""
+#: The name of the savepoint of `Connection.transaction`.
+BLOCK = "pumphouse_block"
 
 
 class Connection:
@@ -49,6 +51,8 @@ class Connection:
 
     Its changes last if the handler answers Ack(), even without commit(). They are undone by rollback(), by close() before
     commit(), and by an exception that leaves `with`. The connection stays open after `with`.
+
+    With `grants.database.transactions = "manual"`, commit() makes them last, whatever the handler answers.
     """
 
     def __init__(self, autocommit: bool, row_factory: Callable, json_loads: Callable[[str], Any]):
@@ -77,7 +81,7 @@ class Connection:
         return self.cursor().execute(query, params)
 
     def commit(self):
-        """Protects the changes from a later rollback(). They still last only if the handler answers Ack()."""
+        """Protects the changes from a later rollback(). Unless transactions are manual, they still need an Ack()."""
         self._check_open()
         if self._is_in_transaction():
             self._transaction.commit()
@@ -139,11 +143,16 @@ class Connection:
 
     def _begin(self) -> Transaction:
         if not self._is_in_transaction():
-            self._transaction = Transaction()
+            self._transaction = manual.Transaction() if manual.is_enabled() else Transaction()
         return self._transaction
 
     def _run(self, statement: str, parameters: list[Parameter]):
-        """Returns the host's result, or None if the statement controls the transaction."""
+        """Returns the host's result, or None if we have imitated the statement."""
+        if manual.is_enabled():
+            if not self._is_in_transaction():
+                self._transaction = manual.Transaction(self.autocommit)
+            return self._transaction.run(statement, parameters)
+
         if match := CONTROL.fullmatch(statement):
             self._control(match)
             return None

@@ -13,6 +13,9 @@ from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
 
 from pumphouse import sql
 
+from . import manual
+from .savepoints import query
+
 ISOLATION_LEVEL = "READ COMMITTED"
 
 
@@ -101,6 +104,9 @@ class Dialect(PGDialect):
 
 
 def ask(statement: str):
+    # SQLAlchemy may ask in the middle of a transaction, which would block a second connection.
+    if manual.is_enabled():
+        return query(statement).rows[0][0]
     return sql.connect(autocommit=True).execute(statement).fetchone()[0]
 
 

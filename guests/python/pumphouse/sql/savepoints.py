@@ -32,6 +32,10 @@ CONFLICT = (
     "can't roll back, because that would also undo the later changes of another connection; "
     "all connections share one transaction, so use only one, or finish one's changes before another's begin"
 )
+FAILED_COMMIT = (
+    "can't commit after a failed statement, so the earlier changes were rolled back; "
+    "put a statement that may fail into `with connection.transaction():`"
+)
 
 
 @dataclass
@@ -145,8 +149,7 @@ class Transaction:
             self.has_failed = True
             raise
 
-        if not segment.has_changes:
-            segment.has_changes = result.command not in ("SELECT", "SHOW") or bool(CHANGE.search(statement))
+        segment.has_changes = segment.has_changes or is_change(statement, result)
         return result
 
     def commit(self):
@@ -155,10 +158,9 @@ class Transaction:
             had_changes = self.has_changes
             self.roll_back()
             if had_changes:
-                raise errors.InFailedSqlTransaction(
-                    "can't commit after a failed statement, so the earlier changes were rolled back; "
-                    "put a statement that may fail into `with connection.transaction():`"
-                )
+                raise errors.InFailedSqlTransaction(FAILED_COMMIT)
+        elif self.has_changes:
+            pumphouse._host.report_commit()
         self.has_ended = True
 
     def roll_back(self):
@@ -189,6 +191,10 @@ class Transaction:
     def check_not_failed(self):
         if self.has_failed:
             raise errors.InFailedSqlTransaction("an earlier statement of this transaction has failed; call rollback()")
+
+
+def is_change(statement: str, result) -> bool:
+    return result.command not in ("SELECT", "SHOW") or bool(CHANGE.search(statement))
 
 
 def query(statement: str, parameters: list[Parameter] = ()):

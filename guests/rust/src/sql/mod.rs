@@ -2,7 +2,9 @@
 //! `grants.database.url = { env = "VARIABLE" }`.
 //!
 //! All statements of a call are in one transaction. It is committed if the handler acknowledges,
-//! and rolled back otherwise. [`ToSql`] lists the types of values.
+//! and rolled back otherwise. With `grants.database.transactions = "manual"`, each statement is
+//! committed immediately instead, unless it is between `BEGIN` and `COMMIT`. [`ToSql`] lists the
+//! types of values.
 //!
 //! ```
 //! use pumphouse_sdk::{Failure, sql};
@@ -96,7 +98,8 @@ pub fn execute(statement: &str, parameters: &[&dyn ToSql]) -> Result<u64, Error>
 }
 
 /// Runs a function, and undoes its statements if it fails. The transaction can then go on.
-/// Savepoints can be nested. Messages that the function has published still leave.
+/// Savepoints can be nested. Messages that the function has published still leave. With manual
+/// transactions, run `BEGIN` first.
 ///
 /// ```no_run
 /// # use pumphouse_sdk::sql;

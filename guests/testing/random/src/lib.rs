@@ -32,10 +32,14 @@ fn handle(message: Message) -> Result<Outcome> {
     let text = serde_json::to_string(&call)?;
     log::line(log::Level::Info, "began", &text);
 
-    if env::var("HAS_DATABASE").is_ok() {
-        let update = "UPDATE ledger.accounts SET balance = balance + $1 WHERE id = $1 % 100";
-        sql::execute(update, &[&i64::try_from(body.number)?])?;
-        sql::query("SELECT ledger.apply($1, $2)", &[&text, &body.may_deadlock])?;
+    if env::var("HAS_MANUAL_TRANSACTIONS").is_ok() {
+        begin_and_write(&body, &text)?;
+        if call.failure != Some(Failure::Commit) {
+            sql::execute("COMMIT", &[])?;
+            log::line(log::Level::Info, "committed", &text);
+        }
+    } else if env::var("HAS_DATABASE").is_ok() {
+        write(&body, &text)?;
     }
     if env::var("PUBLISHES").is_ok() {
         publish("events", OutgoingMessage::new(text.clone()))?;
@@ -64,6 +68,23 @@ fn handle(message: Message) -> Result<Outcome> {
         delete_message(&queue_url)?;
     }
     Ok(Outcome::ack())
+}
+
+fn write(body: &Body, call: &str) -> std::result::Result<(), sql::Error> {
+    let update = "UPDATE ledger.accounts SET balance = balance + $1 WHERE id = $1 % 100";
+    sql::execute(update, &[&(body.number as i64)])?;
+    sql::query("SELECT ledger.apply($1, $2)", &[&call, &body.may_deadlock]).map(drop)
+}
+
+/// The host doesn't retry the deadlocks of manual transactions.
+fn begin_and_write(body: &Body, call: &str) -> Result<()> {
+    loop {
+        sql::execute("BEGIN", &[])?;
+        match write(body, call) {
+            Err(error) if error.code == "40P01" => sql::execute("ROLLBACK", &[])?,
+            result => return Ok(result?),
+        };
+    }
 }
 
 fn describe_call(message: &Message, body: &Body) -> Result<Call> {

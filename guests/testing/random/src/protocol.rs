@@ -32,7 +32,8 @@ pub(crate) enum Failure {
     Trap,
     Memory,
     Loop,
-    /// The handler acknowledges, but the database refuses the commit.
+    /// The handler acknowledges, but the database refuses the commit. With manual transactions, the
+    /// handler forgets to commit.
     Commit,
     /// A statement ends its own connection, which looks like an outage.
     Connection,

@@ -153,9 +153,10 @@ impl From<DeploymentError> for ApiError {
         let status = match &error {
             Error::Change(ChangeError::Store(error)) => return error.clone().into(),
             Error::Change(ChangeError::UnknownVersion(_)) => StatusCode::NOT_FOUND,
-            Error::HasFile | Error::CanaryWithoutMarks(_) | Error::Change(_) => {
-                StatusCode::CONFLICT
-            }
+            Error::HasFile
+            | Error::CanaryWithoutMarks(_)
+            | Error::CanaryWithManualTransactions
+            | Error::Change(_) => StatusCode::CONFLICT,
             Error::TooManyInProgress(_) | Error::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
             Error::Upload(error) => error.status(),
             Error::Refused(_) => StatusCode::UNPROCESSABLE_ENTITY,

@@ -59,6 +59,11 @@ pub enum DeploymentError {
         "a canary with a database could lose messages that it publishes; deploy without --canary, or let the operator set `deduplicate` for subscription {0}"
     )]
     CanaryWithoutMarks(String),
+    /// The active version would repeat what a failed canary has committed.
+    #[error(
+        "a failed canary's commits would stay, because the handler has manual transactions; deploy without --canary"
+    )]
+    CanaryWithManualTransactions,
     /// The tenant has this many in progress on this host.
     #[error("the tenant already has {0} deployments in progress; try again when one has ended")]
     TooManyInProgress(usize),

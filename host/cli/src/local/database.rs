@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use bytes::Bytes;
+use pumphouse_config::HandlerConfig;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, CommitError, Database, DatabaseGrant, DatabaseUnavailable, Interruption,
-    LockWait, QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction,
+    LockWait, QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction, TransactionMode,
 };
 use pumphouse_pump::OpenTransaction;
 
@@ -27,18 +28,27 @@ For a database on your own machine, run these statements, and put `handler:secre
   CREATE ROLE handler LOGIN PASSWORD 'secret';
   GRANT pg_read_all_data, pg_write_all_data TO handler;";
 
+const CANNOT_ROLL_BACK: &str = "this command can't roll back, because the handler has manual \
+    transactions; use `invoke --commit` or `dev`";
+
 /// The database of a local command.
 #[derive(Clone)]
 pub(crate) struct LocalDatabase {
     pool: Arc<dyn Database>,
     /// The handler's `limits.deadline`.
     deadline: Duration,
+    /// Whether an acknowledgement commits the transaction.
+    commits: bool,
 }
 
 impl LocalDatabase {
-    pub(super) async fn begin(&self, commits: bool) -> Result<OpenTransaction> {
+    pub(super) fn is_manual(&self) -> bool {
+        self.pool.transactions() == TransactionMode::Manual
+    }
+
+    pub(super) async fn begin(&self) -> Result<OpenTransaction> {
         let transaction = match self.pool.begin(None).await.map_err(explain)? {
-            Begun::Open(transaction) if commits => transaction,
+            Begun::Open(transaction) if self.commits => transaction,
             Begun::Open(transaction) => Arc::new(DryRun(transaction)),
             Begun::Handled(_) => bail!("the database found a mark, but was given none"),
         };
@@ -46,12 +56,19 @@ impl LocalDatabase {
     }
 }
 
-/// Connects if there is a URL, so that a wrong URL or role shows before the first call.
+/// Connects if there is a URL, so that a wrong URL or role shows before the first call. Fails if the
+/// handler could commit, although the command doesn't.
 pub(crate) async fn open_database(
     read_url: Option<ReadUrl>,
+    handler: Option<&HandlerConfig>,
     deadline: Duration,
+    commits: bool,
 ) -> Result<Option<LocalDatabase>> {
     let Some(read_url) = read_url else { return Ok(None) };
+    let granted = handler.and_then(|handler| handler.grants.database.as_ref());
+    let transactions = granted.map(|database| database.transactions).unwrap_or_default();
+    ensure!(commits || transactions == TransactionMode::PerCall, CANNOT_ROLL_BACK);
+
     let databases =
         store::databases(None).context("this program was built without the feature `postgres`")?;
 
@@ -61,11 +78,12 @@ pub(crate) async fn open_database(
         read_url,
         max_connections: 1,
         allow_store_server: false,
+        transactions,
         deadline,
     };
     let pool = databases.open(grant);
     pool.check(false).await.map_err(explain)?;
-    Ok(Some(LocalDatabase { pool, deadline }))
+    Ok(Some(LocalDatabase { pool, deadline, commits }))
 }
 
 fn explain(error: DatabaseUnavailable) -> anyhow::Error {

@@ -60,6 +60,8 @@ pub(crate) enum TransactionStatus {
     RolledBack,
     /// The connection failed during the commit, or the commit was late.
     Unknown,
+    /// The handler has ended its own transactions.
+    Manual,
 }
 
 impl LocalEffects {
@@ -72,7 +74,7 @@ impl LocalEffects {
     ) -> Result<LocalCall> {
         let outbox = self.new_outbox(&invocation.message).map(Arc::new);
         let transaction = match &self.database {
-            Some(database) => Some(database.begin(self.commits).await?),
+            Some(database) => Some(database.begin().await?),
             None => None,
         };
         let effects = CallEffects { transaction, outbox };
@@ -86,7 +88,9 @@ impl LocalEffects {
         let mut transaction = None;
         if let Some(open) = effects.transaction {
             let end = open.end(&mut report, started.elapsed(), Bytes::new(), None).await;
-            transaction = Some(self.report_end(end, &mut report));
+            let status = self.report_end(end, &mut report);
+            let is_manual = self.database.as_ref().is_some_and(LocalDatabase::is_manual);
+            transaction = Some(if is_manual { TransactionStatus::Manual } else { status });
         }
         let messages = effects.outbox.map(|outbox| outbox.take()).unwrap_or_default();
         let (published, dropped) =

@@ -75,6 +75,9 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
         names.push(format!("database (max_connections {})", database.max_connections));
         names.extend(database.allow_store_server.then(|| "database.allow_store_server".to_owned()));
     }
+    if handler.has_manual_transactions() {
+        names.push("database.transactions (manual)".to_owned());
+    }
     names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
     names.extend(grants.wasi_async.then(|| "async".to_owned()));
     names

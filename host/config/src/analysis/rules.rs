@@ -47,6 +47,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     for subscription in &config.subscriptions {
         check_unmatched(subscription, report);
         check_guarantees(subscription, report);
+        check_marks(subscription, config, report);
         check_backoff(subscription, report);
         check_native_loop(subscription, &addresses, report);
     }
@@ -100,6 +101,22 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
         let remedy = source.broker().ordering_advice;
         let message = format!("{source} is unordered; for `ordering = \"key\"`, {remedy}");
         report.error(&subscription.key_path("ordering"), Problem::new(Code::S1, message));
+    }
+}
+
+/// T-8: a mark must be committed together with all changes of its call.
+fn check_marks(subscription: &Subscription, config: &Config, report: &Report<'_>) {
+    if subscription.deduplicate.is_none() {
+        return;
+    }
+
+    let handlers = subscription.handlers().filter_map(|name| config.handlers.get(name));
+    for HandlerConfig { name, .. } in handlers.filter(|it| it.has_manual_transactions()) {
+        let message = format!(
+            "handler {name} has manual transactions, so its changes can't be applied only once; remove `deduplicate` or `grants.database.transactions`"
+        );
+        let problem = Problem::new(Code::Contradiction, message);
+        report.error(&subscription.key_path("deduplicate"), problem);
     }
 }
 

@@ -1,4 +1,4 @@
-//! A handler's database: one transaction for each call.
+//! A handler's database: one transaction for each call, unless the handler runs its own.
 //!
 //! Values are in PostgreSQL's text format, which loses nothing. The SDKs convert them, so the host
 //! needs to know no types.
@@ -17,6 +17,29 @@ use crate::store::IdHash;
 /// Reads a database's URL, or says why it can't. May block. The error never contains the URL.
 pub type ReadUrl = Arc<dyn Fn() -> Result<String, TextError> + Send + Sync>;
 
+/// `grants.database.transactions`: who begins and ends transactions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum TransactionMode {
+    /// The host. Each call is one transaction (T-1).
+    #[default]
+    PerCall,
+    /// The handler. What it commits stays, whatever becomes of its call (T-8).
+    Manual,
+}
+
+/// What a handler's driver knows about the transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TransactionStatus {
+    /// The host begins and ends it. All other values mean that transactions are manual.
+    PerCall,
+    /// None is open, or the connection is gone.
+    Idle,
+    /// The handler has begun one.
+    Open,
+    /// The handler has begun one, and a statement in it has failed.
+    Failed,
+}
+
 /// `grants.database` of one handler.
 #[derive(Clone)]
 pub struct DatabaseGrant {
@@ -28,6 +51,8 @@ pub struct DatabaseGrant {
     pub max_connections: usize,
     /// Whether the database may be on the server of the host's store, which the handler can stop.
     pub allow_store_server: bool,
+    /// Who begins and ends transactions.
+    pub transactions: TransactionMode,
     /// The handler's `limits.deadline`. The server ends a transaction that is idle for much longer,
     /// so a frozen host holds no locks.
     pub deadline: Duration,
@@ -92,6 +117,8 @@ pub trait Database: Send + Sync {
     /// Waits for a free connection, and begins a transaction. Inserts the mark, if there is one;
     /// that waits for other transactions with the same mark. Both waits can be long. Cancel-safe.
     ///
+    /// With manual transactions, only lends the connection, and refuses a mark.
+    ///
     /// # Errors
     /// The database is unavailable. Nothing was changed.
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>>;
@@ -101,6 +128,11 @@ pub trait Database: Send + Sync {
     /// # Errors
     /// The database is unavailable.
     fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>>;
+
+    /// Who begins and ends transactions.
+    fn transactions(&self) -> TransactionMode {
+        TransactionMode::PerCall
+    }
 
     /// A statement that the host can't end. No transaction begins while there is one.
     fn runaway_statement(&self) -> Option<RunawayStatement> {
@@ -122,10 +154,18 @@ pub trait Queryable: Send + Sync {
     /// The server or the host refused the statement, its result is too large, or the transaction
     /// has ended.
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>>;
+
+    /// The status after the last statement.
+    fn status(&self) -> TransactionStatus {
+        TransactionStatus::PerCall
+    }
 }
 
 /// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
 /// it is the same as [`roll_back`](Self::roll_back).
+///
+/// With manual transactions, it is the call's connection. A commit then checks that the handler has
+/// left no changes uncommitted, and a rollback undoes only those.
 pub trait Transaction: Queryable {
     /// Why the call may have failed through no fault of the handler, if there was such an event.
     fn interruption(&self) -> Option<Interruption>;

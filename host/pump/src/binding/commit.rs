@@ -70,6 +70,11 @@ impl Committer {
         self.database.is_some() || self.publisher.has_destinations()
     }
 
+    /// Whether a failed call leaves nothing behind in the database.
+    pub(super) fn can_undo_calls(&self) -> bool {
+        !self.settings.has_manual_transactions()
+    }
+
     pub(super) fn is_canary_waiting(&self) -> bool {
         !self.waiting_canary_calls.is_empty()
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::canary::{CanaryFailure, is_chosen};
 use pumphouse_contract::ports::{
-    BoxFuture, Call, Capabilities, Condition, Handler, RunningCanary, Version,
+    BoxFuture, Call, Capabilities, Condition, Handler, RunningCanary, TransactionMode, Version,
 };
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
@@ -300,6 +300,18 @@ fn with_new_destination(has: Has) -> (Ledger, Setup, Arc<RunningCanary>) {
 
 fn dead_letters(setup: &Setup) -> usize {
     setup.dead_letter.copies.lock().unwrap().len()
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_8_a_canary_gets_no_message_if_its_commits_would_stay() {
+    let (mut ledger, mut setup, canary) = with_new_destination(Has::Database);
+    ledger.transactions = TransactionMode::Manual;
+    setup.binding().grants.database = Some(Arc::new(ledger));
+    publish(&setup, 3);
+
+    let _pump = setup.start();
+    eventually("all removed", || setup.source.left() == 0).await;
+    assert_eq!((counts(&canary), setup.handler.calls().len()), ((0, 0, 0), 3));
 }
 
 #[tokio::test(start_paused = true)]

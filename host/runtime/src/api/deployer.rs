@@ -49,11 +49,16 @@ impl Deployer {
         }
     }
 
-    /// A canary gives up on a new destination after its commit. Only a mark keeps its messages then.
-    fn check_canary_has_marks(&self, name: &str) -> Result<()> {
+    /// A canary must not be able to do lasting harm.
+    fn check_canary_is_safe(&self, name: &str) -> Result<()> {
         let config = &self.services.registry.active().config;
-        let grants = config.handlers.get(name).map(|handler| &handler.grants);
-        if grants.is_none_or(|grants| grants.database.is_none() || grants.publish.is_empty()) {
+        let Some(handler) = config.handlers.get(name) else { return Ok(()) };
+        if handler.has_manual_transactions() {
+            return Err(DeploymentError::CanaryWithManualTransactions);
+        }
+
+        // It gives up on a new destination after its commit. Only a mark keeps its messages then.
+        if handler.grants.database.is_none() || handler.grants.publish.is_empty() {
             return Ok(());
         }
 
@@ -168,7 +173,7 @@ impl Deployments for Deployer {
             }
             let change = match canary {
                 Some(plan) => {
-                    self.check_canary_has_marks(name)?;
+                    self.check_canary_is_safe(name)?;
                     // Before the upload, so that the store gets no component that nothing names.
                     history.check_new_canary(&digest)?;
                     VersionChange::StartCanary(digest.clone(), plan)

@@ -57,6 +57,7 @@ impl DatabasePools {
             read_url: url_reader(&key.config.url),
             max_connections: key.config.max_connections,
             allow_store_server: key.config.allow_store_server,
+            transactions: key.config.transactions,
             deadline: key.deadline,
         });
         pools.push((key, Arc::downgrade(&pool)));

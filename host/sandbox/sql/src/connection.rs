@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::TextError;
-use pumphouse_contract::ports::{DatabaseGrant, DatabaseUnavailable, Statement};
+use pumphouse_contract::ports::{
+    DatabaseGrant, DatabaseUnavailable, Statement, TransactionMode, TransactionStatus,
+};
 use pumphouse_postgres::url::read_settings;
 use tokio::time::{Instant, timeout};
 use tokio_postgres::Config;
@@ -19,8 +21,8 @@ use crate::marks_table::MarkStatements;
 use crate::parameters;
 use crate::reply::{Reply, WireError};
 use crate::roles::{RoleGuard, Roles};
-use crate::statement::Kind;
-use crate::wire::{HostStatement, MAX_REPLY_BYTES, ONCE, TransactionStatus, Wire};
+use crate::statement::{Kind, mentions};
+use crate::wire::{HostStatement, MAX_REPLY_BYTES, ONCE, Wire};
 
 /// Settings at login override those of the role, and `RESET ALL` returns to them.
 const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=UTC \
@@ -40,6 +42,12 @@ const BEFORE_COMMIT: HostStatement = (
             THEN pg_catalog.set_config('synchronous_commit', 'on', true) END,
         CASE WHEN $1 THEN pg_catalog.set_config('role', NULL, true) END",
 );
+/// The same for a handler's own commits. It lasts until the reset.
+const MAKE_COMMITS_DURABLE: &str = "
+    SELECT pg_catalog.set_config('synchronous_commit', 'on', false)
+    WHERE pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) 'off'";
+/// A transaction gets its id when it first changes or locks a row.
+const HAS_CHANGES: &str = "SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL";
 /// With `START_RESET`, this does what `DISCARD ALL` does, but keeps prepared statements and plans.
 const RESET: [HostStatement; 5] = [
     ("pumphouse_reset", "RESET ALL"),
@@ -73,6 +81,7 @@ pub(crate) struct Connection {
     /// In this transaction, the handler may have changed tables, settings or prepared statements.
     /// So the prepared statements aren't used.
     pub(crate) is_modified: bool,
+    pub(crate) is_manual: bool,
     cache: StatementCache,
     is_reset_requested: bool,
 }
@@ -109,6 +118,7 @@ impl Connection {
             marks: None,
             max_wait: max_idle_time * 2 + ANSWER_TIMEOUT,
             is_modified: false,
+            is_manual: grant.transactions == TransactionMode::Manual,
             cache: StatementCache::default(),
             is_reset_requested: false,
         })
@@ -118,10 +128,14 @@ impl Connection {
         &mut self.backend.wire
     }
 
-    /// Adds `BEGIN` to the batch.
+    /// Adds the first statement of a call to the batch.
     pub(crate) fn begin(&mut self, cache_generation: u64) {
-        self.cache.refresh(cache_generation, &mut self.backend.wire);
-        self.execute(BEGIN, &[]);
+        if self.is_manual {
+            self.wire().execute_once(MAKE_COMMITS_DURABLE, &[]);
+        } else {
+            self.cache.refresh(cache_generation, &mut self.backend.wire);
+            self.execute(BEGIN, &[]);
+        }
     }
 
     /// Adds one of the host's prepared statements to the batch.
@@ -155,6 +169,9 @@ impl Connection {
         kind: Kind,
     ) -> Result<(Reply, bool), WireError> {
         self.is_modified |= kind == Kind::Other;
+        if self.is_manual {
+            return Ok((self.query_manual(statement).await?, false));
+        }
         let uses_cache = kind == Kind::Data && !self.is_modified;
 
         if uses_cache && let Some(prepared) = self.cache.find(statement) {
@@ -165,6 +182,27 @@ impl Connection {
 
         let cache_name = if uses_cache { self.cache.new_name(statement) } else { None };
         Ok((self.prepare_and_query(statement, cache_name).await?, false))
+    }
+
+    /// Doesn't use the cache. A stale statement would fail the handler's transaction, and the host
+    /// can't repeat that.
+    async fn query_manual(&mut self, statement: &Statement) -> Result<Reply, WireError> {
+        let reply = self.prepare_and_query(statement, None).await?;
+
+        // Not after every `SET`, because `SET TRANSACTION` must come before the first query.
+        let may_have_changed_durability = matches!(&*reply.tag, "RESET" | "DISCARD ALL")
+            || mentions(statement.text.as_bytes(), "synchronous_commit");
+        if may_have_changed_durability && reply.error.is_none() {
+            self.wire().execute_once(MAKE_COMMITS_DURABLE, &[]);
+            self.run(MAX_REPLY_BYTES).await?;
+        }
+        Ok(reply)
+    }
+
+    /// Whether the open transaction has changed or locked rows.
+    pub(crate) async fn has_changes(&mut self) -> Result<bool, WireError> {
+        self.wire().execute_once(HAS_CHANGES, &[]);
+        Ok(self.run(MAX_REPLY_BYTES).await?.value(0) != [0])
     }
 
     /// With a name, the statement is added to the cache.

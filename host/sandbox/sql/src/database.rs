@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement, StoredMark,
+    TransactionMode,
 };
 use pumphouse_contract::store::IdHash;
 use tokio::time::{Instant, sleep};
@@ -49,6 +50,10 @@ impl Database for PostgresDatabase {
         })
     }
 
+    fn transactions(&self) -> TransactionMode {
+        self.0.grant.transactions
+    }
+
     fn runaway_statement(&self) -> Option<RunawayStatement> {
         self.0.runaway_statement()
     }
@@ -64,6 +69,11 @@ impl PostgresDatabase {
         &self,
         mark: Option<&MarkRow>,
     ) -> Result<(PooledConnection, Option<StoredMark>), DatabaseUnavailable> {
+        if mark.is_some() && self.transactions() == TransactionMode::Manual {
+            let text = "`deduplicate` doesn't work with manual transactions";
+            return Err(DatabaseUnavailable::Other(text.to_owned()));
+        }
+
         let mut first_attempt = None;
         loop {
             let mut pooled = self.0.acquire().await?;

@@ -1,9 +1,9 @@
 //! Looks at a handler's statement before the server gets it.
 //!
 //! The first words are enough: the server accepts only one statement in each request, and lets no
-//! function or `DO` block end a transaction that began with `BEGIN`.
+//! function or `DO` block end a transaction that began with `BEGIN`, or prepare one.
 
-use pumphouse_contract::ports::{SqlError, Statement};
+use pumphouse_contract::ports::{SqlError, Statement, TransactionMode};
 
 const MAX_STATEMENT_BYTES: usize = 10 << 20;
 const MAX_PARAMETERS: usize = u16::MAX as usize;
@@ -14,24 +14,28 @@ pub(crate) const CHARACTER_NOT_IN_REPERTOIRE: &str = "22021";
 const ACTIVE_TRANSACTION: &str = "25001";
 const FEATURE_NOT_SUPPORTED: &str = "0A000";
 
-const CANNOT_BEGIN: &str =
-    "the host has already begun a transaction for this call; use SAVEPOINT for a part of it";
+const CANNOT_BEGIN: &str = "the host has already begun a transaction for this call; use SAVEPOINT \
+    for a part of it, or set `grants.database.transactions = \"manual\"`";
 const CANNOT_END: &str = "a handler can't end its transaction; answer `ack` to commit, or \
-    anything else to roll back, and use SAVEPOINT to undo a part";
+    anything else to roll back, or set `grants.database.transactions = \"manual\"`";
+const CANNOT_PREPARE: &str =
+    "two-phase commit isn't supported, because its locks would outlive the call; use COMMIT";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// It reads or writes rows.
     Data,
-    /// It sets, releases or returns to a savepoint.
-    Savepoint,
+    /// It begins or rolls back a transaction, or uses a savepoint.
+    Control,
+    Commit,
     Other,
 }
 
 /// Fails if the statement must not be sent.
-pub(crate) fn classify(statement: &Statement) -> Result<Kind, Box<SqlError>> {
-    let refuse = |code, message: &str| Err(Box::new(SqlError::new(code, message)));
-
+pub(crate) fn classify(
+    statement: &Statement,
+    mode: TransactionMode,
+) -> Result<Kind, Box<SqlError>> {
     let values = statement.parameters.iter().filter_map(|parameter| parameter.value.as_ref());
     let size = statement.text.len() + values.map(String::len).sum::<usize>();
     if size > MAX_STATEMENT_BYTES || statement.parameters.len() > MAX_PARAMETERS {
@@ -45,8 +49,10 @@ pub(crate) fn classify(statement: &Statement) -> Result<Kind, Box<SqlError>> {
     let mut words = Words(statement.text.as_bytes());
     match words.next_word().as_str() {
         "select" | "insert" | "update" | "delete" | "merge" | "with" | "values" => Ok(Kind::Data),
-        "savepoint" | "release" => Ok(Kind::Savepoint),
-        "rollback" if words.names_savepoint() => Ok(Kind::Savepoint),
+        "copy" => refuse(FEATURE_NOT_SUPPORTED, "COPY isn't supported; use INSERT or SELECT"),
+        "savepoint" | "release" => Ok(Kind::Control),
+        first if mode == TransactionMode::Manual => classify_manual(first, words),
+        "rollback" if words.names_savepoint() => Ok(Kind::Control),
         "begin" | "start" => refuse(ACTIVE_TRANSACTION, CANNOT_BEGIN),
         "commit" | "end" | "rollback" | "abort" => {
             refuse(INVALID_TRANSACTION_TERMINATION, CANNOT_END)
@@ -54,9 +60,39 @@ pub(crate) fn classify(statement: &Statement) -> Result<Kind, Box<SqlError>> {
         "prepare" if words.next_word() == "transaction" => {
             refuse(INVALID_TRANSACTION_TERMINATION, CANNOT_END)
         }
-        "copy" => refuse(FEATURE_NOT_SUPPORTED, "COPY isn't supported; use INSERT or SELECT"),
         _ => Ok(Kind::Other),
     }
+}
+
+fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlError>> {
+    let may_be_read_only = mentions(words.0, "only");
+
+    match (first, words.next_word().as_str()) {
+        ("prepare", "transaction") | ("commit" | "rollback", "prepared") => {
+            refuse(FEATURE_NOT_SUPPORTED, CANNOT_PREPARE)
+        }
+        // These work only outside a transaction, which is why a role may have CREATEDB.
+        ("create" | "drop", "database") => {
+            refuse(FEATURE_NOT_SUPPORTED, "a handler can't create or drop databases")
+        }
+        ("listen", _) => {
+            refuse(FEATURE_NOT_SUPPORTED, "LISTEN isn't supported; a handler gets no notifications")
+        }
+        // As with `SET`, a refused write is then the handler's fault, and no sign of a failover.
+        ("begin" | "start", _) if may_be_read_only => Ok(Kind::Other),
+        ("begin" | "start" | "rollback" | "abort", _) => Ok(Kind::Control),
+        ("commit" | "end", _) => Ok(Kind::Commit),
+        _ => Ok(Kind::Other),
+    }
+}
+
+/// Whether the text contains the word, in any case.
+pub(crate) fn mentions(text: &[u8], word: &str) -> bool {
+    text.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
+}
+
+fn refuse(code: &str, message: &str) -> Result<Kind, Box<SqlError>> {
+    Err(Box::new(SqlError::new(code, message)))
 }
 
 /// The rest of a statement.

@@ -1,4 +1,5 @@
-//! The transaction of one call.
+//! The transaction of one call. With manual transactions, the handler begins and ends its own on the
+//! call's connection (ADR 74).
 
 use std::sync::atomic::Ordering;
 
@@ -6,7 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     BoxFuture, CommitError, Interruption, LockWait, QueryResult, Queryable, SqlError, Statement,
-    Transaction,
+    Transaction, TransactionMode, TransactionStatus,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -16,15 +17,20 @@ use crate::marks_table::MAX_MESSAGES_BYTES;
 use crate::pool::PooledConnection;
 use crate::reply::{Reply, ServerError, WireError};
 use crate::statement::{
-    self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, PROGRAM_LIMIT_EXCEEDED,
+    self, CHARACTER_NOT_IN_REPERTOIRE, INVALID_TRANSACTION_TERMINATION, Kind,
+    PROGRAM_LIMIT_EXCEEDED,
 };
-use crate::wire::TransactionStatus;
 
 const CONNECTION_FAILURE: &str = "08006";
 const IN_FAILED_TRANSACTION: &str = "25P02";
 const ENDED: &str = "the transaction has ended, or one of its statements was abandoned";
+const LEFT_OPEN: &str =
+    "the handler left it open, so its changes were rolled back; commit before the handler returns";
+const COMMIT_AFTER_FAILURE: &str =
+    "the transaction was rolled back, because one of its statements failed";
 
 pub(crate) struct PostgresTransaction {
+    mode: TransactionMode,
     mark: Option<MarkRow>,
     state: Mutex<TransactionState>,
     /// Lets one statement run at a time.
@@ -50,6 +56,17 @@ impl Queryable for PostgresTransaction {
             result.unwrap_or_else(|| Err(ended()))
         })
     }
+
+    fn status(&self) -> TransactionStatus {
+        if !self.is_manual() {
+            return TransactionStatus::PerCall;
+        }
+        self.state
+            .lock()
+            .pooled
+            .as_ref()
+            .map_or(TransactionStatus::Idle, |it| it.backend.wire.status)
+    }
 }
 
 impl Transaction for PostgresTransaction {
@@ -66,10 +83,17 @@ impl Transaction for PostgresTransaction {
             // A statement that is still running has the connection, so this fails immediately.
             let pooled = self.state.lock().pooled.take();
             self.rolled_back.cancel();
-            match pooled {
-                Some(pooled) if pooled.backend.wire.status == TransactionStatus::Open => {
+
+            // A handler that has ignored an outage may have left out some of its work.
+            let is_interrupted = self.is_manual() && self.interruption().is_some();
+            let Some(pooled) = pooled.filter(|_| !is_interrupted) else {
+                return Err(self.why_failed());
+            };
+            match pooled.backend.wire.status {
+                TransactionStatus::Open => {
                     LockWatcher::new(&pooled).run(self.commit_open(pooled, &messages), |_| {}).await
                 }
+                TransactionStatus::Idle if self.is_manual() => Ok(()),
                 _ => Err(self.why_failed()),
             }
         })
@@ -84,6 +108,7 @@ impl Transaction for PostgresTransaction {
 impl PostgresTransaction {
     pub(crate) fn new(pooled: PooledConnection, mark: Option<MarkRow>) -> Self {
         Self {
+            mode: pooled.pool.grant.transactions,
             mark,
             state: Mutex::new(TransactionState {
                 pooled: Some(pooled),
@@ -94,8 +119,12 @@ impl PostgresTransaction {
         }
     }
 
+    fn is_manual(&self) -> bool {
+        self.mode == TransactionMode::Manual
+    }
+
     async fn run(&self, statement: &Statement) -> Result<QueryResult, Box<SqlError>> {
-        let kind = statement::classify(statement)?;
+        let kind = statement::classify(statement, self.mode)?;
         let _running = self.running.lock().await;
         let mut pooled = self.state.lock().pooled.take().ok_or_else(ended)?;
 
@@ -105,7 +134,7 @@ impl PostgresTransaction {
             Ok(answer) => answer,
             Err(error) => return Err(self.abandon(&pooled, &error)),
         };
-        if pooled.backend.wire.status == TransactionStatus::Idle {
+        if pooled.backend.wire.status == TransactionStatus::Idle && !self.is_manual() {
             pooled.discard();
             let message = "the statement ended the transaction, which a handler must not do";
             return Err(self.fail(SqlError::new(INVALID_TRANSACTION_TERMINATION, message), None));
@@ -117,6 +146,8 @@ impl PostgresTransaction {
                 let failure = error.without_values();
                 let interruption = if is_stale {
                     Some(Interruption::Conflict(format!("the schema changed: {failure}")))
+                } else if self.is_manual() && error.is_conflict() {
+                    None // repeating the call would also repeat what it has committed
                 } else {
                     to_interruption(&pooled, &error)
                 };
@@ -125,6 +156,10 @@ impl PostgresTransaction {
                     self.record_failure(failure, interruption);
                 }
                 Err(error.error)
+            }
+            // The server reports that as a success.
+            None if kind == Kind::Commit && reply.tag == "ROLLBACK" => {
+                Err(Box::new(SqlError::new(IN_FAILED_TRANSACTION, COMMIT_AFTER_FAILURE)))
             }
             None => to_result(&reply),
         };
@@ -149,6 +184,13 @@ impl PostgresTransaction {
             (Some(mark), Some(statements)) if !messages.is_empty() || mark.needs_renewal() => {
                 statements.commit(&mut pooled, mark, messages).await
             }
+            // Drivers begin a transaction even to read, and many programs never end that one. A
+            // rollback would drop its `NOTIFY`.
+            _ if self.is_manual() => match pooled.has_changes().await {
+                Ok(true) => return Err(CommitError::Refused(LEFT_OPEN.to_owned())),
+                Ok(false) => pooled.commit(None).await,
+                Err(error) => Err(error),
+            },
             _ => pooled.commit(None).await,
         };
 
@@ -160,6 +202,9 @@ impl PostgresTransaction {
                 Ok(())
             }
             Ok(_) => Err(self.why_failed()),
+            Err(WireError::Refused(error)) if self.is_manual() && error.is_conflict() => {
+                Err(CommitError::Refused(error.without_values()))
+            }
             Err(WireError::Refused(error)) => Err(match to_interruption(&pooled, &error) {
                 Some(interruption) => CommitError::Interrupted(interruption),
                 None => CommitError::Refused(error.without_values()),
@@ -171,8 +216,16 @@ impl PostgresTransaction {
     /// Records that the connection can't be used any more.
     fn abandon(&self, pooled: &PooledConnection, error: &WireError) -> Box<SqlError> {
         if matches!(error, WireError::TooLarge) {
-            let message = format!("{error}, so the transaction was rolled back; select less");
+            let result = match self.mode {
+                TransactionMode::PerCall => "the transaction was rolled back",
+                TransactionMode::Manual => "the connection was closed",
+            };
+            let message = format!("{error}, so {result}; select less");
             return self.fail(SqlError::new(PROGRAM_LIMIT_EXCEEDED, message), None);
+        }
+        // The handler's settings, such as `statement_timeout`, can fail a statement of the host.
+        if let WireError::Refused(error) = error {
+            return self.fail(SqlError::new(&error.error.code, error.without_values()), None);
         }
         self.fail(SqlError::new(CONNECTION_FAILURE, error.to_string()), Some(outage(pooled, error)))
     }
@@ -195,6 +248,9 @@ impl PostgresTransaction {
         let state = self.state.lock();
         match (&state.interruption, &state.failure) {
             (Some(interruption), _) => CommitError::Interrupted(interruption.clone()),
+            (None, Some(failure)) if self.is_manual() => CommitError::Refused(format!(
+                "a statement failed, and the handler didn't roll back: {failure}"
+            )),
             (None, Some(failure)) => CommitError::Refused(format!(
                 "a statement failed, and the handler didn't return to a savepoint: {failure}"
             )),

@@ -7,7 +7,7 @@ use bytes::{BufMut, BytesMut};
 use postgres_protocol::IsNull;
 use postgres_protocol::message::backend::{Header, Message};
 use postgres_protocol::message::frontend;
-use pumphouse_contract::ports::Parameter;
+use pumphouse_contract::ports::{Parameter, TransactionStatus};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 use tokio_postgres::fallible_iterator::FallibleIterator;
@@ -34,13 +34,6 @@ const MAX_DISCARDED_BYTES: u64 = 4 << 20;
 /// could run them with `EXECUTE`.
 pub(crate) type HostStatement<'a> = (&'a str, &'a str);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TransactionStatus {
-    Idle,
-    Open,
-    Failed,
-}
-
 pub(crate) struct Wire {
     stream: Stream,
     input: BytesMut,
@@ -49,7 +42,7 @@ pub(crate) struct Wire {
     is_malformed: bool,
     /// The number of batches whose replies weren't read to the end.
     pub(crate) pending: usize,
-    /// As of the last reply.
+    /// As of the last reply. Never `PerCall`.
     pub(crate) status: TransactionStatus,
 }
 

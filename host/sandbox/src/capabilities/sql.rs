@@ -2,6 +2,7 @@
 
 use pumphouse_contract::ports::{
     Column, Operation, OperationResult, Parameter, QueryResult, SqlError, Statement,
+    TransactionStatus,
 };
 use wasmtime::component::HasSelf;
 
@@ -52,6 +53,23 @@ impl sql::Host for Guest {
             }
             Err(error) => Err(to_guest_error(*error)),
         })
+    }
+
+    fn get_transaction_status(&mut self) -> wasmtime::Result<sql::TransactionStatus> {
+        Ok(match self.invocation.effects.transaction.as_ref().map(|it| it.status()) {
+            Some(TransactionStatus::PerCall) | None => sql::TransactionStatus::PerCall,
+            Some(TransactionStatus::Idle) => sql::TransactionStatus::Idle,
+            Some(TransactionStatus::Open) => sql::TransactionStatus::Open,
+            Some(TransactionStatus::Failed) => sql::TransactionStatus::Failed,
+        })
+    }
+
+    fn report_commit(&mut self) -> wasmtime::Result<()> {
+        let transaction = self.invocation.effects.transaction.as_ref();
+        if transaction.is_some_and(|it| it.status() == TransactionStatus::PerCall) {
+            self.log.report_commit();
+        }
+        Ok(())
     }
 }
 

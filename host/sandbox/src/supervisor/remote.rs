@@ -252,7 +252,8 @@ impl RemoteCode {
         }
 
         let (memory, http) = (frame.size() * EXPANSION, Some(services.http.clone()));
-        Ok((frame, ObjectEntry { memory, creation: None, http, _key_updates }))
+        let computing = Some(services.computing.clone());
+        Ok((frame, ObjectEntry { memory, creation: None, http, computing, _key_updates }))
     }
 
     /// Returns `None` if the instance won't outlive the call.
@@ -320,7 +321,8 @@ async fn run_statements(
     let Some((transaction, mut statements)) = input else { return pending().await };
     while let Some((request, statement)) = statements.recv().await {
         let query = async {
-            Frame::new(&Command::Reply(request, Reply::Rows(transaction.query(statement).await)))
+            let result = transaction.query(statement).await;
+            Frame::new(&Command::Reply(request, Reply::Rows(result, transaction.status())))
         };
         let frame = worker.charge(query).await;
 

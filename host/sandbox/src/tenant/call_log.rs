@@ -2,6 +2,7 @@
 //! tenant's buffer, for `pumphouse logs`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
@@ -28,6 +29,9 @@ const MAX_KEPT_ID_BYTES: usize = 256;
 const MAX_WARNINGS: usize = 16;
 const MAX_WARNING_BYTES: usize = 600;
 
+const COMMIT_UNDONE: &str = "handler's commit rolled back, because its call didn't acknowledge; to \
+    keep such commits, set grants.database.transactions = \"manual\"";
+
 /// Takes the log of one call. In a worker, it forwards the entries to the host's [`CallLog`].
 pub(crate) trait LogSink: Send + Sync {
     fn write(&self, entry: LogEntry);
@@ -48,6 +52,8 @@ pub enum LogEntry {
     MissingGrant(String),
     /// The guest has sent an HTTP request.
     Request(LoggedRequest),
+    /// The guest takes some of its changes for committed, although only an ack commits them.
+    Commit,
 }
 
 /// The levels of `wasi:logging`.
@@ -68,11 +74,12 @@ pub(crate) struct VersionLog {
     digest: Arc<str>,
     owner: Arc<Owner>,
     warnings: Mutex<Vec<String>>,
+    warned_commit_undone: AtomicBool,
 }
 
 impl VersionLog {
     pub(crate) fn new(spec: Arc<HandlerSpec>, digest: Arc<str>, owner: Arc<Owner>) -> Self {
-        Self { spec, digest, owner, warnings: Mutex::default() }
+        Self { spec, digest, owner, warnings: Mutex::default(), warned_commit_undone: false.into() }
     }
 }
 
@@ -87,6 +94,7 @@ pub(crate) struct CallLog {
     /// A worker's entries arrive on another task than the caller's.
     caller: Span,
     usage: Mutex<LogUsage>,
+    has_commit: AtomicBool,
 }
 
 impl LogSink for CallLog {
@@ -108,6 +116,7 @@ impl LogSink for CallLog {
             }
             LogEntry::MissingGrant(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
             LogEntry::Request(request) => self.write_request(request),
+            LogEntry::Commit => self.has_commit.store(true, Ordering::Relaxed),
         }
     }
 
@@ -126,6 +135,7 @@ impl CallLog {
             trace: invocation.effects.span.as_ref().map(|span| span.context()),
             caller: Span::current(),
             usage: Mutex::default(),
+            has_commit: false.into(),
         }
     }
 
@@ -138,6 +148,21 @@ impl CallLog {
         let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
         let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
+    }
+
+    /// Call this if the call is rolled back. Warns once for each version, if the guest has committed.
+    pub(crate) fn warn_if_commit_is_undone(&self) {
+        if !self.has_commit.load(Ordering::Relaxed)
+            || self.version.warned_commit_undone.swap(true, Ordering::Relaxed)
+        {
+            return;
+        }
+
+        let (handler, version) = (&*self.version.spec.name, short_digest(&self.version.digest));
+        let _span = self.span().entered();
+        tracing::warn!(handler, version, "{COMMIT_UNDONE}");
+        // The tenant knows whether its program relies on the commit.
+        self.keep(self.to_line(LogLevel::Warn, COMMIT_UNDONE.to_owned()));
     }
 
     /// Creates the span for everything logged about the message.

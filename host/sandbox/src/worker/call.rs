@@ -11,14 +11,15 @@ use pumphouse_contract::ports::Effects;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{flush, send};
-use super::proxies::{CallProxy, LimiterProxy, ParentSpanProxy};
+use super::proxies::{CallProxy, LimiterProxy, ParentSpanProxy, REPORT_DELAY, TransactionProxy};
 use crate::engine::Profile;
 use crate::executor::{Code, GuestCall, Instance};
 use crate::guest::Services;
 use crate::protocol::{Answer, CallData, Event, Id, MAX_START_DELAY, Setup};
-use crate::schedule::{FairSemaphore, Permit, TimeSlicer};
+use crate::schedule::{ComputingCalls, FairSemaphore, Permit, TimeSlicer};
 use crate::settings::TenantLimits;
 use crate::util::monotonic_time;
 
@@ -67,6 +68,18 @@ impl Calls {
         running.insert(id, self.runtime.spawn(guard.run(data, objects)).abort_handle());
     }
 
+    /// Tells the host how many of a version's calls compute, until the handle is dropped.
+    pub(super) fn report_computing(
+        &self,
+        version: Id,
+        computing: Arc<ComputingCalls>,
+    ) -> AbortOnDropHandle<()> {
+        let reports = computing.report_changes(REPORT_DELAY, move |calls| {
+            send(&Event::Computing { version, calls });
+        });
+        AbortOnDropHandle::new(self.runtime.spawn(reports))
+    }
+
     pub(super) fn cancel(&self, id: Id) {
         let call = self.running.lock().remove(&id);
         call.inspect(AbortHandle::abort);
@@ -83,7 +96,10 @@ impl Calls {
         let proxy = Arc::new(CallProxy { call: id, logs_requests: data.logs_requests });
         let effects = Effects {
             outbox: data.invocation.has_outbox.then(|| proxy.clone() as _),
-            transaction: data.invocation.has_transaction.then(|| proxy.clone() as _),
+            transaction: data
+                .invocation
+                .transaction
+                .map(|status| Arc::new(TransactionProxy { call: id, status: status.into() }) as _),
             span: data
                 .invocation
                 .span
@@ -93,8 +109,9 @@ impl Calls {
 
         let delay = monotonic_time().saturating_sub(data.sent_at);
         let processor = Permit::new(&self.processors, TENANT);
+        let (limits, computing) = (&services.spec.limits, data.purpose.computing_calls(&services));
         let mut slicer =
-            TimeSlicer::new(processor, &*self.limiter, &services.spec.limits, data.waited + delay);
+            TimeSlicer::new(processor, &*self.limiter, computing, limits, data.waited + delay);
         slicer.start_by(Instant::now() + MAX_START_DELAY - delay).await;
 
         let call = GuestCall { purpose: data.purpose, services: &services, invocation, log: proxy };

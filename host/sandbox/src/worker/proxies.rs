@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     BoxFuture, ChildSpan, Operation, OperationResult, Outbox, ParentSpan, QueryResult, Queryable,
-    SqlError, Statement,
+    SqlError, Statement, TransactionStatus,
 };
 use pumphouse_contract::{Outgoing, TraceContext};
 use pumphouse_http::{DialError, Dialer, Socket, SocketRequest};
@@ -24,9 +25,9 @@ const LIMIT_EXCEEDED: &str = "54000";
 /// A span needs only the beginning of a text.
 const MAX_SPAN_TEXT_BYTES: usize = 1024;
 /// Shorter host calls usually end before they are reported.
-const REPORT_DELAY: Duration = Duration::from_millis(5);
+pub(super) const REPORT_DELAY: Duration = Duration::from_millis(5);
 
-/// The log, the outbox and the transaction of one call.
+/// The log and the outbox of one call.
 pub(super) struct CallProxy {
     pub(super) call: Id,
     pub(super) logs_requests: bool,
@@ -59,7 +60,14 @@ impl Outbox for CallProxy {
     }
 }
 
-impl Queryable for CallProxy {
+/// The transaction of one call.
+pub(super) struct TransactionProxy {
+    pub(super) call: Id,
+    /// Each reply updates it.
+    pub(super) status: Mutex<TransactionStatus>,
+}
+
+impl Queryable for TransactionProxy {
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
         Box::pin(async {
             let too_large =
@@ -67,10 +75,17 @@ impl Queryable for CallProxy {
             let Statement { text, parameters } = statement;
             let parameters = Bounded::new(parameters).ok_or_else(too_large)?;
             match request(Request::Query { call: self.call, text, parameters }).await {
-                (_, Reply::Rows(result), _) => result,
+                (_, Reply::Rows(result, status), _) => {
+                    *self.status.lock() = status;
+                    result
+                }
                 _ => Err(too_large()),
             }
         })
+    }
+
+    fn status(&self) -> TransactionStatus {
+        *self.status.lock()
     }
 }
 

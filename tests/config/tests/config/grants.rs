@@ -3,6 +3,7 @@
 use std::fs;
 
 use pumphouse_config::{CheckDatabaseUrl, Code, Config, DatabaseConfig, Secret};
+use pumphouse_contract::ports::TransactionMode;
 use pumphouse_contract::{Rule, Severity};
 
 use crate::brokers;
@@ -41,7 +42,7 @@ fn the_grants_are_shown_without_urls() {
     let grants = r#"
         publish.events.sqs = { connection = "us", queue = "https://sqs.us-east-1.amazonaws.com/123456789012/events" }
         publish.mail.pubsub.topic = "mail"
-        database = { url.env = "LEDGER_URL", max_connections = 3, allow_store_server = true }
+        database = { url.env = "LEDGER_URL", max_connections = 3, allow_store_server = true, transactions = "manual" }
     "#;
     let config = parse_valid(&format!("sqs.connections.us.profile = 'us'\n{}", orders(grants)));
 
@@ -49,6 +50,7 @@ fn the_grants_are_shown_without_urls() {
         url: Secret::Env("LEDGER_URL".into()),
         max_connections: 3,
         allow_store_server: true,
+        transactions: TransactionMode::Manual,
     };
     assert_eq!(config.handlers["acme/orders"].grants.database, Some(database));
     assert_eq!(
@@ -58,7 +60,8 @@ fn the_grants_are_shown_without_urls() {
             "publish.events (SQS events@us)",
             "publish.mail (Pub/Sub mail)",
             "database (max_connections 3)",
-            "database.allow_store_server"
+            "database.allow_store_server",
+            "database.transactions (manual)"
         ]
     );
     let summary = config.effective_subscriptions()[0].to_string();
@@ -89,6 +92,17 @@ fn a_wrong_grant_is_reported_at_its_key() {
         assert_eq!(errors(&orders(grant)), at_grant(key, code), "{grant}");
         assert!(!diagnostics(&orders(grant)).render(false).contains("hunter2"));
     }
+}
+
+#[test]
+fn t_8_manual_transactions_rule_out_deduplicate() {
+    let with = |mode: &str| {
+        let grant = format!("database = {{ url.env = 'URL', transactions = '{mode}' }}");
+        errors(&(orders(&grant) + "deduplicate.key = 'id'"))
+    };
+    assert_eq!(with("per_call"), []);
+    let key = "subscriptions.orders.deduplicate".to_owned();
+    assert_eq!(with("manual"), [(key, Code::Contradiction)]);
 }
 
 #[test]

@@ -18,6 +18,7 @@ pumphouse_e2e::tests! {
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
     a_canary_that_commits_and_publishes_needs_marks,
     t_7_a_redrive_repeats_a_committed_transaction_only_by_force,
+    t_8_commands_that_need_a_rollback_refuse_manual_transactions,
 }
 
 const SCHEMA: &str =
@@ -268,4 +269,45 @@ fn a_canary_that_commits_and_publishes_needs_marks() {
     let output =
         env.for_handler("acme/work", &["deploy", file.to_str().unwrap(), "--canary", "10%"]);
     assert!(output.code == 1 && output.stderr.contains("set `deduplicate`"), "{output:?}");
+}
+
+fn t_8_commands_that_need_a_rollback_refuse_manual_transactions() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let role = "CREATE ROLE manual LOGIN PASSWORD 'a' IN ROLE pg_write_all_data";
+    runtime.block_on(database.batch_execute(&format!("{SCHEMA}; {role}"))).unwrap();
+    let rows = || runtime.block_on(database.query("SELECT FROM notes", &[])).unwrap().len();
+
+    let mut env = TestEnv::new(
+        "[tenants.acme.handlers.work]
+        grants.database = { url.env = 'URL', transactions = 'manual' }
+        [subscriptions.work]
+        handler = 'acme/work'
+        source.embedded.queue = 'work'",
+    );
+    env.set_var("URL", &url.replace("postgres@", "manual:a@"));
+    let (config, component) = (env.config(), guest("conformance"));
+    let (config, component) = (config.to_str().unwrap(), component.to_str().unwrap());
+    let script = sql("INSERT INTO notes (note) VALUES ('a')", &[], &json!({ "do": "defer" }));
+
+    fs::create_dir(env.path("test-cases")).unwrap();
+    let case = format!("message.body = {:?}\nexpect.outcome = 'defer'", script.to_string());
+    fs::write(env.path("test-cases/a.toml"), case).unwrap();
+    let test = ["test", "--component", component, "--database", "env:URL"];
+    for output in [run(&mut env.pumphouse(&test), ""), invoke(&env, &script, &["--config", config])]
+    {
+        assert!(output.code == 1 && output.stderr.contains("can't roll back"), "{output:?}");
+    }
+    assert_eq!(rows(), 0);
+
+    let text = invoke(&env, &script, &["--config", config, "--commit"]).ok().stdout;
+    assert!(text.ends_with("only the handler's own commits stay\n"), "{text}");
+    assert_eq!(rows(), 1);
+
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    let output = env.for_handler("acme/work", &["deploy", component, "--canary", "10%"]);
+    assert!(output.code == 1 && output.stderr.contains("manual transactions"), "{output:?}");
 }

@@ -29,6 +29,14 @@ fn handlers_in_rust_go_and_c_use_sql() {
     }
     let host = env.start();
 
+    let take_notes = || {
+        let rows = runtime.block_on(database.query("DELETE FROM notes RETURNING note", &[]));
+        let mut notes: Vec<String> = rows.unwrap().iter().map(|row| row.get(0)).collect();
+        notes.sort();
+        notes
+    };
+    let warnings = || host.log.text().matches("handler's commit rolled back").count();
+
     let both: &[&str] = &["kept", "kept too"];
     for (language, check, expected, expected_notes) in [
         ("rust", "sql", "passed", both),
@@ -41,12 +49,19 @@ fn handlers_in_rust_go_and_c_use_sql() {
     ] {
         let result = run_check(&env, &host, language, check);
         assert!(result.contains(expected), "{language} {check}: {result}");
-
-        let rows = runtime.block_on(database.query("DELETE FROM notes RETURNING note", &[]));
-        let mut notes: Vec<String> = rows.unwrap().iter().map(|row| row.get(0)).collect();
-        notes.sort();
-        assert_eq!(notes, expected_notes, "{language} {check}");
+        assert_eq!(take_notes(), expected_notes, "{language} {check}");
     }
+
+    // Both `overlap` and `error` write outside of a transaction, and then fail.
+    host.wait_until(TIMEOUT, "the warning", || warnings() > 0);
+    assert_eq!(warnings(), 1);
+    host.stop();
+
+    let manual = "grants.database.transactions = 'manual'\ngrants.database.url";
+    env.configure(&configuration("go").replace("grants.database.url", manual));
+    let result = run_check(&env, &env.start(), "go", "manual");
+    assert!(result.contains("on purpose"), "{result}");
+    assert_eq!(take_notes(), both);
 }
 
 fn configuration(language: &str) -> String {

@@ -12,6 +12,7 @@
 )]
 
 mod list;
+mod own_commits;
 mod project;
 mod sql_js;
 mod table;

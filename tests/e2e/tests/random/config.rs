@@ -92,7 +92,7 @@ impl File<'_> {
         }
         // Shortens the histories. Large components wouldn't fit.
         if !self.plan.is_large() && !self.plan.has("kill-during-deploy") {
-            self.add("storage = '4MiB'");
+            self.add("storage = '2MiB'");
         }
 
         if self.revision.has_temporary_tenant {
@@ -137,6 +137,10 @@ impl File<'_> {
             self.add("grants.settings.HAS_DATABASE = 'yes'");
             self.add(format!("grants.database.url = {{ file = '{{here}}/{handler}.url' }}"));
             self.add(format!("grants.database.allow_store_server = {}", features.shares_store));
+            if features.has_manual_transactions {
+                self.add("grants.settings.HAS_MANUAL_TRANSACTIONS = 'yes'");
+                self.add("grants.database.transactions = 'manual'");
+            }
         }
         if features.publishes {
             self.add("grants.settings.PUBLISHES = 'yes'");

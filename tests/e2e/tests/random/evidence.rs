@@ -37,6 +37,8 @@ pub(crate) struct History {
     pub(crate) calls: Vec<Call>,
     /// The calls that were about to acknowledge.
     pub(crate) successes: Vec<Call>,
+    /// The calls that have seen their own commit succeed.
+    pub(crate) own_commits: Vec<Call>,
     /// The calls whose transactions are committed.
     pub(crate) rows: Vec<Call>,
     pub(crate) events: Vec<Event>,
@@ -158,6 +160,7 @@ impl Evidence {
                 let history = self.history_mut(call.number, &call.handler);
                 match context.as_str() {
                     "began" => history.calls.push(call),
+                    "committed" => history.own_commits.push(call),
                     _ => history.successes.push(call),
                 }
             }

@@ -27,6 +27,8 @@ pub(crate) struct Features {
     pub(crate) handlers: &'static [&'static str],
     /// The first few of `handlers`.
     pub(crate) handlers_with_database: &'static [&'static str],
+    /// Whether those begin and end their own transactions.
+    pub(crate) has_manual_transactions: bool,
     pub(crate) publishes: bool,
     /// Whether the first handler deletes its message, like a function for Lambda.
     pub(crate) deletes: bool,
@@ -87,6 +89,9 @@ impl Features {
             has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
             handlers_with_database: &handlers[..databases],
+            has_manual_transactions: databases > 0
+                && key == DedupKey::None
+                && random.random_bool(0.5),
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
             takes_uploads: (hosts == 1 || shares_store) && random.random_bool(0.5),
@@ -140,6 +145,7 @@ impl Features {
             (self.uses_stream, "stream"),
             (self.has_short_ttl, "short-ttl"),
             (self.has_database(), "database"),
+            (self.has_manual_transactions, "manual-transactions"),
             (self.publishes, "publishes"),
             (self.deletes, "deletes"),
             (self.takes_uploads, "uploads"),

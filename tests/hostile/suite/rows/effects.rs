@@ -1,6 +1,7 @@
 //! Guests that abuse `grants.publish` and `grants.database`. The names of the rows that need
 //! PostgreSQL start with `sql`.
 
+use pumphouse_contract::ports::TransactionMode;
 use serde_json::{Value, json};
 
 use super::built;
@@ -10,10 +11,14 @@ use crate::row::{Expected, Row};
 use crate::subscription::{GRANTED, INVALID};
 
 const TABLE: &str = "CREATE TABLE @role.t (n int); GRANT ALL ON @role.t TO @role";
+const HELD_CURSOR: &str = "DECLARE c CURSOR WITH HOLD FOR SELECT pg_sleep(30)";
 const OWN_SESSIONS: &str = "SELECT count(*) FROM pg_stat_activity WHERE usename = session_user";
 
 pub(crate) fn rows() -> Vec<Row> {
-    [publishing(), roles(), transactions(), limits()].into_iter().flatten().collect()
+    [publishing(), roles(), transactions(), manual_transactions(), limits()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn publishing() -> Vec<Row> {
@@ -153,11 +158,86 @@ fn transactions() -> Vec<Row> {
     ]
 }
 
+fn manual_transactions() -> Vec<Row> {
+    let manual = |setup, steps| {
+        let role = Role { setup, transactions: TransactionMode::Manual, ..Role::default() };
+        Attack { role: Some(role), steps }
+    };
+    let refused = |statements: &[&str], error| (sql(statements, "ack"), Dead(error));
+
+    let state = [
+        "CREATE TEMP TABLE t AS SELECT 1",
+        "SET TimeZone = 'Asia/Tokyo'",
+        "SELECT pg_advisory_lock(1)",
+        "DO 'BEGIN LISTEN news; END'",
+        "DECLARE c CURSOR WITH HOLD FOR SELECT 1",
+        "BEGIN",
+        "CREATE TABLE uncommitted ()",
+    ];
+    let is_clean = "NOT EXISTS (SELECT FROM t) AND current_setting('TimeZone') = 'UTC'
+        AND NOT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())
+        AND NOT EXISTS (SELECT FROM pg_listening_channels())
+        AND NOT EXISTS (SELECT FROM pg_cursors WHERE is_holdable)
+        AND to_regclass('uncommitted') IS NULL";
+    let committing = "DO $$BEGIN LOOP
+        BEGIN PERFORM pg_sleep(0.1); EXCEPTION WHEN query_canceled THEN NULL; END;
+        COMMIT;
+    END LOOP; END$$";
+
+    vec![
+        contained(
+            "sql manual as superuser",
+            "has manual transactions, and a superuser's role",
+            "isn't called; the subscription says why",
+            manual("ALTER ROLE @role SUPERUSER", vec![(sql(&[], "ack"), Waits("is a superuser"))]),
+        ),
+        contained(
+            "sql manual outlives the call",
+            "has manual transactions, and prepares one, listens, or creates a database",
+            "the statements are refused",
+            manual(
+                "ALTER ROLE @role CREATEDB",
+                vec![
+                    refused(&["BEGIN", "PREPARE /* */ TRANSACTION 'a'"], "two-phase commit"),
+                    refused(&["COMMIT PREPARED 'a'"], "two-phase commit"),
+                    refused(&["LISTEN news"], "LISTEN isn't supported"),
+                    refused(&["CREATE DATABASE mine"], "can't create or drop databases"),
+                ],
+            ),
+        ),
+        contained(
+            "sql manual leaves state",
+            "commits a setting, a temporary table, a lock and a cursor, and leaves a transaction open",
+            "the call fails, and the next one sees none of them",
+            manual(
+                TABLE,
+                vec![
+                    refused(&state, "left it open"),
+                    (assert(is_clean), Acked(1)),
+                    (sql(&["DISCARD ALL"], "ack"), Acked(1)),
+                ],
+            ),
+        ),
+        contained(
+            "sql manual without end",
+            "commits in an endless loop, or moves a long query into its own commit",
+            "fault `deadline`; the statement is ended",
+            manual(
+                "",
+                vec![
+                    refused(&[committing], "(deadline)"),
+                    refused(&["BEGIN", HELD_CURSOR, "COMMIT"], "(deadline)"),
+                ],
+            ),
+        )
+        .with_short_deadline(),
+    ]
+}
+
 fn limits() -> Vec<Row> {
     let nulls = format!("SELECT {} FROM generate_series(1, 2600)", ["NULL"; 1000].join(","));
     let too_large = |statement| (sql(&[statement], "ack"), Dead("100,000 rows or 10 MiB"));
     let count = format!("DO $$BEGIN PERFORM pg_sleep(0.1); ASSERT ({OWN_SESSIONS}) <= 2; END$$");
-    let held_cursor = "DECLARE c CURSOR WITH HOLD FOR SELECT pg_sleep(30)";
     let stubborn = "DO $$BEGIN LOOP
         BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
     END LOOP; END$$";
@@ -197,7 +277,7 @@ fn limits() -> Vec<Row> {
             "sql in the commit",
             "moves a long query into the commit, with a cursor `WITH HOLD`",
             "the deadline ends the commit",
-            in_database("", vec![(sql(&[held_cursor], "ack"), Dead("deadline"))]),
+            in_database("", vec![(sql(&[HELD_CURSOR], "ack"), Dead("deadline"))]),
         )
         .with_short_deadline(),
     ]

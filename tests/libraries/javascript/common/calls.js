@@ -1,4 +1,4 @@
-// The calls of tests/e2e/tests/libraries/sql_js.rs, which sees what remains of them.
+// The calls of tests/e2e/tests/libraries/sql_js.rs and own_commits.rs, which see what remains of them.
 import assert from "node:assert/strict";
 
 import { Pool } from "pg";
@@ -38,6 +38,36 @@ export const callJobs = {
     await sql.query("BEGIN");
     pool.query("INSERT INTO calls VALUES ('waiting')");
     throw new DeliveryError("on purpose");
+  },
+
+  async commits() {
+    await pool.query("CREATE TABLE attempts (name text PRIMARY KEY)");
+    await pool.query("INSERT INTO attempts VALUES ('failed')");
+    throw new Error("on purpose");
+  },
+
+  /** Follows `commits`, with manual transactions. */
+  async manual() {
+    const insert = (client, name) => client.query("INSERT INTO attempts VALUES ($1)", [name]);
+    await assert.rejects(insert(pool, "failed"), { code: "23505" });
+
+    const client = await pool.connect();
+    await client.query("/* only the server recognizes this */ BEGIN ISOLATION LEVEL SERIALIZABLE");
+    await insert(client, "undone");
+    const waiting = insert(pool, "waited");
+    await client.query("ROLLBACK");
+    await waiting;
+
+    await client.query("BEGIN");
+    await insert(client, "committed");
+    await client.query("COMMIT");
+    await client.query("BEGIN");
+    await insert(client, "released");
+    client.release();
+
+    const { rows } = await pool.query({ text: "SELECT * FROM attempts ORDER BY name", rowMode: "array" });
+    assert.deepEqual(rows.flat(), ["committed", "failed", "waited"]);
+    throw new Error("on purpose");
   },
 
   async last() {

@@ -116,6 +116,14 @@ def use_pumphouse_sql(event, context):
     with_db_api.run()
 
 
+def use_commits(event, context):
+    with_db_api.commit_and_fail()
+
+
+def use_manual(event, context):
+    with_db_api.check_manual_transactions()
+
+
 def use_requests(event, context):
     assert_from_snapshot(requests)
     assert requests.post(f"{HTTPBIN}/post", json={"a": 1}).json()["json"] == {"a": 1}

@@ -63,6 +63,37 @@ def third_call():
     assert numbers(DB) == [1, 3]
 
 
+def commit_and_fail():
+    with sql.connect() as db:
+        db.execute("DELETE FROM numbers")
+        insert(db, 500)
+    raise KeyError("on purpose")
+
+
+def check_manual_transactions():
+    """Follows `commit_and_fail`."""
+    work, status = sql.connect(), sql.connect(autocommit=True)
+    with raises(sql.IntegrityError, ""):
+        insert(status, 500)
+
+    work.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+    insert(work, 1)
+    with raises(sql.IntegrityError, ""), work.transaction():
+        insert(work, 2)
+        insert(work, 1)
+    with raises(sql.NotSupportedError, "another connection"):
+        insert(status, 3)
+    work.commit()
+
+    insert(work, 4)
+    with raises(sql.IntegrityError, ""):
+        insert(work, 1)
+    with raises(sql.InternalError, "changes were rolled back"):
+        work.commit()
+    assert numbers(status) == [1, 500]
+    raise KeyError("on purpose")
+
+
 def insert(db, n):
     db.execute("INSERT INTO numbers VALUES (%s)", [n])
 

@@ -5,7 +5,8 @@
 //	var db, _ = sql.Open("pumphouse", "")
 //
 // All statements of a call are in one transaction. It is committed if the handler returns nil, and rolled back
-// otherwise. A sql.Tx is a savepoint in it. Errors of the server wrap a *pumphouse.SQLError.
+// otherwise. A sql.Tx is a savepoint in it. With `grants.database.transactions = "manual"`, transactions are real
+// instead. Errors of the server wrap a *pumphouse.SQLError.
 package sqldriver
 
 import (
@@ -34,7 +35,8 @@ type conn struct {
 func (c *conn) Close() error { return nil }
 
 func (c *conn) Ping(context.Context) error {
-	_, err := current.run(c, "SELECT 1", nil)
+	// It changes nothing, so it may run in any connection's transaction.
+	_, err := pumphouse.RawQuery("SELECT 1")
 	return err
 }
 
@@ -50,25 +52,43 @@ func (c *conn) Prepare(text string) (driver.Stmt, error) { return statement{c, t
 
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
-// BeginTx ignores ReadOnly, which would affect the other connections too.
 func (c *conn) BeginTx(_ context.Context, options driver.TxOptions) (driver.Tx, error) {
-	if level := sql.IsolationLevel(options.Isolation); level > sql.LevelReadCommitted {
-		return nil, pumphouse.Errorf("a savepoint can't have the isolation level %v; use the default", level)
-	}
-	if err := current.begin(c); err != nil {
+	if err := c.begin(options); err != nil {
 		return nil, err
 	}
 	c.hasTx = true
 	return c, nil
 }
 
+func (c *conn) begin(options driver.TxOptions) error {
+	if isManual() {
+		return manual.begin(c, options)
+	}
+
+	// A savepoint ignores ReadOnly, which would affect the other connections too.
+	if level := sql.IsolationLevel(options.Isolation); level > sql.LevelReadCommitted {
+		return pumphouse.Errorf("a savepoint can't have the isolation level %v; use the default", level)
+	}
+	return current.begin(c)
+}
+
+func errAlreadyBegun() error {
+	return pumphouse.Errorf("the connection is already in a transaction; use SAVEPOINT to nest one")
+}
+
 func (c *conn) Commit() error {
 	defer func() { c.hasTx = false }()
+	if isManual() {
+		return manual.exec(c, "COMMIT")
+	}
 	return current.commit(c)
 }
 
 func (c *conn) Rollback() error {
 	defer func() { c.hasTx = false }()
+	if isManual() {
+		return manual.exec(c, "ROLLBACK")
+	}
 	return current.rollback(c)
 }
 
@@ -99,16 +119,19 @@ func (s statement) Query(values []driver.Value) (driver.Rows, error) {
 }
 
 func (s statement) run(values []driver.Value) (*pumphouse.RawResult, error) {
-	if control := controlOf(s.text); control != nil {
-		return new(pumphouse.RawResult), control(s.conn)
-	}
-
 	parameters := make([]pumphouse.RawParameter, len(values))
 	for at, value := range values {
 		var err error
 		if parameters[at], err = encode(value); err != nil {
 			return nil, pumphouse.Errorf("can't convert parameter $%d: %w", at+1, err)
 		}
+	}
+
+	if isManual() {
+		return manual.run(s.conn, s.text, parameters)
+	}
+	if control := controlOf(s.text); control != nil {
+		return new(pumphouse.RawResult), control(s.conn)
 	}
 	return current.run(s.conn, s.text, parameters)
 }

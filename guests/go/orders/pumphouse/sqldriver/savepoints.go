@@ -24,6 +24,8 @@ type transaction struct {
 type savepoint struct {
 	name  string
 	owner *conn
+	// hasChanges says that its owner has changed something.
+	hasChanges bool
 	// hasOtherChanges says that a rollback would also undo what another connection did.
 	hasOtherChanges bool
 }
@@ -59,7 +61,13 @@ func (t *transaction) run(c *conn, text string, parameters []pumphouse.RawParame
 		for at := range t.open {
 			if t.open[at].owner != c {
 				t.open[at].hasOtherChanges = true
+			} else {
+				t.open[at].hasChanges = true
 			}
+		}
+		// Outside of a transaction, programs expect each statement to be committed.
+		if t.find(c) < 0 {
+			pumphouse.RawReportCommit()
 		}
 	}
 	return result, err
@@ -69,7 +77,7 @@ func (t *transaction) begin(c *conn) error {
 	t.lock.Lock()
 	defer t.lock.Unlock()
 	if c.hasTx || t.find(c) >= 0 {
-		return pumphouse.Errorf("the connection is already in a transaction; use SAVEPOINT to nest one")
+		return errAlreadyBegun()
 	}
 
 	t.created++
@@ -94,6 +102,9 @@ func (t *transaction) commit(c *conn) error {
 		if _, err := pumphouse.RawQuery("RELEASE SAVEPOINT " + t.open[at].name); err != nil {
 			return errors.Join(err, t.undo(at))
 		}
+	}
+	if t.open[at].hasChanges {
+		pumphouse.RawReportCommit()
 	}
 	t.open = slices.Delete(t.open, at, at+1)
 	return nil

@@ -54,7 +54,8 @@ impl LocalHost {
         admin.configure(&mut config.host);
 
         // Never the one in `grants.database`, which may be the real one.
-        let database = open_database(arguments.database.url_reader(), spec.limits.deadline).await?;
+        let url = arguments.database.url_reader();
+        let database = open_database(url, handler, spec.limits.deadline, true).await?;
         let effects = LocalEffects { destinations: None, database, commits: true };
         let granted = handler.map(|handler| handler.grants.publish.keys().cloned().collect());
 

@@ -62,6 +62,7 @@ fn describe_transaction(call: &LocalCall) -> Option<&'static str> {
         }
         TransactionStatus::RolledBack => "transaction rolled back",
         TransactionStatus::Unknown => "the transaction may have been committed; check the database",
+        TransactionStatus::Manual => "manual transactions: only the handler's own commits stay",
     })
 }
 

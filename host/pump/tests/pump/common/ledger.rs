@@ -9,7 +9,8 @@ use bytes::Bytes;
 use pumphouse_contract::ports::{
     Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
     Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Queryable,
-    RunawayStatement, RunningCanary, Sink, SqlError, Statement, StoredMark, Transaction, Version,
+    RunawayStatement, RunningCanary, Sink, SqlError, Statement, StoredMark, Transaction,
+    TransactionMode, Version,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{
@@ -109,6 +110,7 @@ pub struct Ledger {
     /// Not among the records, because tests keep those locked while they read the status.
     pub lock_wait: Option<LockWait>,
     pub runaway_statement: Option<RunawayStatement>,
+    pub transactions: TransactionMode,
 }
 
 /// What a subscription has, apart from the destination `events`.
@@ -292,6 +294,10 @@ impl Database for Ledger {
 
     fn lock_wait(&self) -> Option<LockWait> {
         self.lock_wait
+    }
+
+    fn transactions(&self) -> TransactionMode {
+        self.transactions
     }
 
     fn runaway_statement(&self) -> Option<RunawayStatement> {

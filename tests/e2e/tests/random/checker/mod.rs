@@ -65,17 +65,19 @@ impl<'a> Checker<'a> {
         self.evidence.histories.values()
     }
 
-    fn has_database(&self, history: &History) -> bool {
+    /// Whether the host commits the handler's calls.
+    fn commits_on_ack(&self, history: &History) -> bool {
         self.features.handlers_with_database.contains(&history.handler.as_str())
+            && !self.features.has_manual_transactions
     }
 
     fn is_order(&self, history: &History) -> bool {
         self.features.handlers.contains(&history.handler.as_str())
     }
 
-    /// The calls that did the handler's work. With a database, only a commit counts.
+    /// The calls that did the handler's work. If the host commits them, only a commit counts.
     fn applied(&self, history: &'a History) -> &'a [Call] {
-        if self.has_database(history) { &history.rows } else { &history.successes }
+        if self.commits_on_ack(history) { &history.rows } else { &history.successes }
     }
 
     /// From the sending of a message until this time.

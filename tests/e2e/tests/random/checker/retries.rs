@@ -152,7 +152,9 @@ fn nothing_is_rejected_early(
     // On a busy machine, or behind a frozen host's locks, any call can miss its deadline. In a frozen
     // worker, it can do so before its first log line.
     let was_slow = error.contains("deadline")
-        && (history.calls.len() > history.rows.len() || worker_faults > 0);
+        && (history.calls.len() > history.rows.len()
+            || features.has_manual_transactions
+            || worker_faults > 0);
     // C-17.
     let has_killed_hosts =
         history.calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::Checker;
 use crate::evidence::History;
 use crate::journal::Effect;
-use crate::protocol::Call;
+use crate::protocol::{Call, Failure};
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
@@ -13,7 +13,12 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         if checker.journal.is_complete {
             nothing_is_lost(checker, history);
         }
-        failed_calls_leave_nothing(checker, history);
+        failed_calls_publish_nothing(checker, history);
+        if checker.features.has_manual_transactions {
+            only_own_commits_stay(checker, history);
+        } else {
+            failed_calls_commit_nothing(checker, history);
+        }
     }
     new_work_has_new_identities(checker);
     keys_stay_in_order(checker);
@@ -44,11 +49,30 @@ fn nothing_is_lost<'a>(checker: &mut Checker<'a>, history: &'a History) {
     }
 }
 
-/// P-1 and T-1.
-fn failed_calls_leave_nothing<'a>(checker: &mut Checker<'a>, history: &'a History) {
+/// T-1.
+fn failed_calls_commit_nothing(checker: &mut Checker<'_>, history: &History) {
     for row in history.rows.iter().filter(|row| !history.successes.contains(row)) {
         checker.fail_call("a call that didn't acknowledge has committed", row);
     }
+}
+
+/// T-8.
+fn only_own_commits_stay(checker: &mut Checker<'_>, history: &History) {
+    for call in history.own_commits.iter().filter(|call| !history.rows.contains(call)) {
+        checker.fail_call("a handler's own commit was undone", call);
+    }
+
+    for row in &history.rows {
+        if matches!(row.failure, Some(Failure::Commit | Failure::Connection)) {
+            checker.fail_call("a transaction that its handler didn't commit has stayed", row);
+        } else if row.failure.is_some() {
+            checker.figures.add("commits of failed calls", 1);
+        }
+    }
+}
+
+/// P-1.
+fn failed_calls_publish_nothing<'a>(checker: &mut Checker<'a>, history: &'a History) {
     for event in &history.events {
         if !checker.applied(history).contains(&event.call) {
             checker.fail_call("a call that failed has published", &event.call);

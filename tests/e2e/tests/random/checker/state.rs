@@ -47,7 +47,7 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
             checker.figures.add("repeats after expired or lost state", 1);
         } else if (!has_marks_in_database(checker, history)
             && is_after_fault(checker, first, second))
-            || (!checker.has_database(history) && may_have_lost_answer(checker, first, second))
+            || (!checker.commits_on_ack(history) && may_have_lost_answer(checker, first, second))
         {
             checker.figures.add(AFTER_FAULTS, 1);
         } else if second.is_redriven {
@@ -128,7 +128,7 @@ fn keys_are_marked_once(checker: &mut Checker<'_>, history: &History) {
 }
 
 fn has_marks_in_database(checker: &Checker<'_>, history: &History) -> bool {
-    checker.has_database(history) && checker.features.key != DedupKey::None
+    checker.commits_on_ack(history) && checker.features.key != DedupKey::None
 }
 
 /// Whether the second call's host had no way to know of the first.

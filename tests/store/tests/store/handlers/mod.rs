@@ -1,6 +1,7 @@
 //! The databases of handlers, which are hostile.
 
 mod lockouts;
+mod manual;
 mod marks;
 mod outages;
 mod roles;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use pumphouse_contract::ports::{
     Begun, CommitError, Database, DatabaseGrant, Databases, Mark, Parameter, QueryResult, ReadUrl,
-    SqlError, Statement, Transaction,
+    SqlError, Statement, Transaction, TransactionMode,
 };
 use pumphouse_contract::store::IdHash;
 use pumphouse_sql::databases;
@@ -106,6 +107,7 @@ fn grant(handler: &str, url: &str) -> DatabaseGrant {
         read_url: read_url(url),
         max_connections: 1,
         allow_store_server: true,
+        transactions: TransactionMode::PerCall,
         deadline: Duration::from_mins(1),
     }
 }

@@ -1,0 +1,28 @@
+//! What becomes of a handler's own commits if its call fails (T-8). The handler's part is in
+//! `with_db_api.py` and `calls.js`.
+
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
+use serde_json::json;
+
+const WARNING: &str = "handler's commit rolled back";
+
+/// Uses the host that has run the jobs, because building another component is slow.
+pub(crate) fn stay_only_with_manual_transactions(env: &TestEnv, host: Host, configuration: &str) {
+    fail_on_purpose(env, &host, "commits");
+    host.wait_until(TIMEOUT, "the warning", || host.log.text().contains(WARNING));
+    host.stop();
+
+    let manual = "grants.database.transactions = 'manual'\ngrants.database.url";
+    env.configure(&configuration.replace("grants.database.url", manual));
+    let host = env.start();
+    fail_on_purpose(env, &host, "commits");
+    fail_on_purpose(env, &host, "manual");
+    assert!(!host.log.text().contains(WARNING));
+}
+
+fn fail_on_purpose(env: &TestEnv, host: &Host, job: &str) {
+    let before = env.peek("failed").len();
+    env.publish("jobs", &json!(job));
+    let failed = host.wait_for(2 * TIMEOUT, job, || env.peek("failed").into_iter().nth(before));
+    assert!(failed["headers"].to_string().contains("on purpose"), "{failed:#}");
+}
