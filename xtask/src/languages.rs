@@ -103,11 +103,11 @@ pub(crate) fn node() -> Result<()> {
     check(Command::new("npm").arg("--version"))
 }
 
-/// Loads the example and the packages that it imports. This fails if Go is too old.
+/// Downloads the packages that the probes import. This fails if Go is too old.
 fn go_modules() -> Result<()> {
     let mut go = Command::new("go");
-    go.args(["list", "-deps", "."]).env("GOOS", "wasip1").env("GOARCH", "wasm");
-    check(go.current_dir(root().join("guests/go/orders")))
+    go.args(["list", "-deps", "./..."]).env("GOOS", "wasip1").env("GOARCH", "wasm");
+    check(go.current_dir(root().join("guests/go/probes")))
 }
 
 struct Builder {
@@ -149,7 +149,7 @@ fn c(builder: &Builder, component: &Path) -> Result<()> {
 }
 
 fn go(builder: &Builder, component: &Path) -> Result<()> {
-    builder.build_project(&root().join("guests/go/http"), &folder().join("http-go.wasm"))?;
+    builder.build_project(&root().join("guests/go/probes"), &folder().join("probes-go.wasm"))?;
     builder.build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
     builder.build_project(&root().join("guests/go/orders"), component)
 }

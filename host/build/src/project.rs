@@ -22,12 +22,13 @@ const NPM_LINKS_FOLDER: &str = "node_modules/.bin";
 
 /// Files that show the language, in the order of their importance. A name that starts with a dot is
 /// an ending.
-const LANGUAGE_MARKERS: [(Language, &[&str]); 7] = [
+const LANGUAGE_MARKERS: [(Language, &[&str]); 8] = [
     (Language::Rust, &["Cargo.toml"]),
     (Language::Go, &["go.mod"]),
     (Language::C, &[".c"]),
     (Language::Python, &["requirements.txt", "pyproject.toml"]),
     (Language::JavaScript, &["package.json"]),
+    (Language::Go, &[".go"]),
     (Language::Python, &[".py"]),
     (Language::JavaScript, &[".js", ".mjs", ".cjs", ".ts", ".mts"]),
 ];
@@ -49,7 +50,7 @@ pub(crate) struct Project {
     /// The name of the folder.
     pub(crate) name: String,
     pub(crate) language: Language,
-    /// The entry point, as `MODULE.FUNCTION`.
+    /// The entry point, as `MODULE.FUNCTION`. In Go, it is the folder of a package.
     pub(crate) entry: Option<String>,
 }
 
@@ -69,10 +70,8 @@ impl Project {
                 folder.display()
             );
         };
-        if entry.is_some() && !matches!(language, Language::Python | Language::JavaScript) {
-            bail!(
-                "an entry point is only for Python and JavaScript, and this project is in {language:?}"
-            );
+        if entry.is_some() && matches!(language, Language::Rust | Language::C) {
+            bail!("a project in {language:?} has no entry point to choose");
         }
 
         let name = folder.file_name().map_or("handler".into(), |name| name.to_string_lossy());
@@ -136,7 +135,7 @@ impl Project {
     /// Leaves out what often holds secrets: hidden files, those that Git ignores, and those that a
     /// host's configuration names. Doesn't follow links, which could lead to such files.
     pub(crate) fn own_files(&self) -> Result<Vec<PathBuf>> {
-        let mut walk = self.walk();
+        let mut walk = walk(&self.folder);
 
         // A configuration that Git ignores may name a secret file that Git tracks.
         let mut all_files = WalkBuilder::new(&self.folder);
@@ -154,15 +153,22 @@ impl Project {
         Ok(files)
     }
 
-    /// Visits everything in the project that Git doesn't ignore.
-    pub(crate) fn walk(&self) -> WalkBuilder {
-        // Only committed rules count, so that every machine builds the same component.
-        let is_in_repository = self.folder.ancestors().any(|folder| folder.join(".git").exists());
-        let mut walk = WalkBuilder::new(&self.folder);
-        walk.standard_filters(false).git_ignore(true);
-        walk.parents(is_in_repository).require_git(is_in_repository);
-        walk
+    /// The folder that has all of the project's code. In Go, that is the module's, which may be
+    /// above.
+    pub(crate) fn source_folder(&self) -> &Path {
+        let module = self.folder.ancestors().find(|folder| folder.join("go.mod").exists());
+        module.filter(|_| self.language == Language::Go).unwrap_or(&self.folder)
     }
+}
+
+/// Visits everything in a folder that Git doesn't ignore.
+pub(crate) fn walk(folder: &Path) -> WalkBuilder {
+    // Only committed rules count, so that every machine builds the same component.
+    let is_in_repository = folder.ancestors().any(|folder| folder.join(".git").exists());
+    let mut walk = WalkBuilder::new(folder);
+    walk.standard_filters(false).git_ignore(true);
+    walk.parents(is_in_repository).require_git(is_in_repository);
+    walk
 }
 
 /// The user's folder for caches.
@@ -213,6 +219,7 @@ mod tests {
             (&["lambda_function.py"][..], Some(Language::Python)),
             (&["package.json", "deploy.py"], Some(Language::JavaScript)),
             (&["requirements.txt", "handler.c"], Some(Language::C)),
+            (&["main.go", "deploy.py"], Some(Language::Go)),
             (&["index.mjs"], Some(Language::JavaScript)),
             (&["README.md"], None),
         ] {

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use anyhow::Result;
 use ignore::DirEntry;
 
-use crate::project::{Project, should_bundle};
+use crate::project::{Project, should_bundle, walk};
 
 /// Endings of editors' temporary files, and of logs. Most temporary files are hidden anyway.
 const TEMPORARY_ENDINGS: [&str; 9] =
@@ -28,7 +28,7 @@ pub type Snapshot = BTreeSet<SourceFile>;
 /// A file, with the metadata that changes when it is saved.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SourceFile {
-    /// Relative to the project's folder.
+    /// Relative to the project's folder, or in Go to the module's.
     pub path: PathBuf,
     modified: SystemTime,
     size: u64,
@@ -42,7 +42,7 @@ impl Sources {
 
     /// Skips what can't be read, because files come and go while an editor saves.
     pub fn scan(&self) -> Snapshot {
-        let entries = self.0.walk().filter_entry(is_source).build().flatten();
+        let entries = walk(self.0.source_folder()).filter_entry(is_source).build().flatten();
         // Git may ignore the configuration.
         let paths = entries.map(DirEntry::into_path).chain([self.0.folder.join("pumphouse.toml")]);
         paths.filter_map(|path| self.describe(&path)).collect()
@@ -51,7 +51,7 @@ impl Sources {
     fn describe(&self, path: &Path) -> Option<SourceFile> {
         let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
         Some(SourceFile {
-            path: path.strip_prefix(&self.0.folder).ok()?.to_owned(),
+            path: path.strip_prefix(self.0.source_folder()).ok()?.to_owned(),
             modified: metadata.modified().ok()?,
             size: metadata.len(),
         })
@@ -65,4 +65,21 @@ fn is_source(entry: &DirEntry) -> bool {
     let is_temporary = has_ending(&TEMPORARY_ENDINGS) || name == VIM_PROBE;
     let is_cargo_output = name == "target" && entry.path().with_file_name("Cargo.toml").exists();
     should_bundle(entry) && !is_temporary && !is_cargo_output && !has_ending(&BUILD_ENDINGS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sources_of_a_go_program_are_those_of_its_module() {
+        let module = tempfile::tempdir().unwrap();
+        let program = module.path().join("cmd/orders");
+        std::fs::create_dir_all(&program).unwrap();
+        let files = ["cmd/orders/main.go", "go.mod", "store.go"].map(PathBuf::from);
+        files.iter().for_each(|path| std::fs::write(module.path().join(path), "").unwrap());
+
+        let found = Sources::open(&program).unwrap().scan();
+        assert_eq!(Vec::from_iter(found.into_iter().map(|file| file.path)), files);
+    }
 }

@@ -169,6 +169,9 @@ var handler Handler
 // Handle registers the handler. Call it in an init function, because main is never called.
 func Handle(function Handler) { handler = function }
 
+// HasHandler reports whether Handle was called. If it wasn't, a program with lambda.Start runs as a Lambda function.
+func HasHandler() bool { return handler != nil }
+
 type outcome struct {
 	kind        uint8
 	hasDelay    bool

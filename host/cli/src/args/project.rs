@@ -44,8 +44,8 @@ pub(crate) struct Dev {
 A build can run code of the project and its dependencies, as your user and outside the sandbox.
 Build only projects that you trust.")]
 pub(crate) struct Build {
-    /// The function to call in Python or JavaScript; saved in pumphouse.toml unless you give --output
-    #[arg(long, value_name = "MODULE.FUNCTION")]
+    /// MODULE.FUNCTION in Python or JavaScript, or a folder in Go; saved in pumphouse.toml unless you give --output
+    #[arg(long)]
     pub(crate) entry: Option<String>,
     /// Where to write the component [default: the folder's name with `.wasm`]
     #[arg(long, short, value_name = "FILE")]

@@ -152,8 +152,12 @@ impl FaultContext<'_> {
         if error.is::<DeadlinePassed>() {
             self.explain_deadline("computing")
         } else if let Some(I32Exit(status)) = error.downcast_ref() {
-            let detail =
+            let mut detail =
                 format!("the handler ended with exit status {status} instead of an outcome");
+            // Programs print the reason before they exit, as Go's `log.Fatal` does.
+            if let Some(line) = self.last_logs.last().filter(|_| *status != 0) {
+                detail += &format!("; its last output: {}", shorten(line, MAX_DETAIL_BYTES));
+            }
             Fault::new(FaultKind::Exit, detail)
         } else if matches!(error.downcast_ref(), Some(ResourceTableError::Full))
             // The engine has no type for this error.

@@ -1,12 +1,52 @@
-// Lets the library that the message names do its job.
+// Lets the library that the message names do its job. It is a Lambda function that also uses our library.
 package main
 
-import "orders/pumphouse"
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
 
-var jobs = map[string]func() error{"net/http": callHttpbin, "aws-sdk-go-v2": storeObject}
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambda"
 
-func init() {
-	pumphouse.Handle(func(message *pumphouse.Message) error { return jobs[string(message.Body)]() })
+	"orders/pumphouse"
+)
+
+var jobs = map[string]func() error{
+	"aws-lambda-go": func() error { return nil }, // readName has done it
+	"net/http":      callHttpbin,
+	"aws-sdk-go-v2": storeObject,
 }
 
-func main() {}
+func main() { lambda.StartHandlerFunc(handle) }
+
+func handle(_ context.Context, event json.RawMessage) (any, error) {
+	name, err := readName(event)
+	if err != nil {
+		return nil, err
+	}
+	pumphouse.Log(pumphouse.Info, name)
+	return nil, jobs[name]()
+}
+
+// readName fails unless the library's type for SQS or SNS has a field for everything in the event.
+func readName(event json.RawMessage) (string, error) {
+	decode := func(value any) error {
+		decoder := json.NewDecoder(bytes.NewReader(event))
+		decoder.DisallowUnknownFields()
+		return decoder.Decode(value)
+	}
+
+	var sqs events.SQSEvent
+	sqsError := decode(&sqs)
+	if sqsError == nil {
+		return sqs.Records[0].Body, nil
+	}
+
+	var sns events.SNSEvent
+	if snsError := decode(&sns); snsError != nil {
+		return "", errors.Join(sqsError, snsError)
+	}
+	return sns.Records[0].SNS.Message, nil
+}

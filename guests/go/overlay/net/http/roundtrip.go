@@ -14,8 +14,15 @@ import (
 	"time"
 )
 
+// WASILocalServers answer the requests for their hosts inside the component, whichever Transport sends them.
+var WASILocalServers = map[string]RoundTripper{}
+
 // RoundTrip sends the request through wasi:http. The host connects, so the Transport's dialer isn't used.
 func (t *Transport) RoundTrip(req *Request) (*Response, error) {
+	if req.URL != nil && WASILocalServers[req.URL.Host] != nil {
+		return WASILocalServers[req.URL.Host].RoundTrip(req)
+	}
+
 	outgoing, err := t.wasiRequest(req)
 	if err != nil {
 		req.closeBody()

@@ -1,4 +1,4 @@
-//! Go's `net/http`, with the probes in `guests/go/http`.
+//! Go's `net/http` and its Lambda functions, with the probes in `guests/go/probes`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,14 +8,15 @@ use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use axum::routing::{any, get, post};
-use pumphouse_contract::ports::Handler;
+use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::{Fault, Message, Outcome, Reason, Rejection};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler,
 };
 use tokio::sync::Barrier;
 
 use crate::borrowed::BorrowedHandler;
-use crate::common::{self, description};
+use crate::common;
 use crate::languages::built;
 
 const MIB: u64 = 1024 * 1024;
@@ -30,7 +31,7 @@ macro_rules! probes {
         #[tokio::test]
         #[ignore = "needs `cargo xtask guests --all`"]
         async fn $test() {
-            let result = call(&*load().await, $probe).await;
+            let result = error(&*load().await, $probe).await;
             assert!(result.contains($expected), "{result}");
         }
     )+};
@@ -53,10 +54,71 @@ probes! {
     an_error_of_the_body_fails_the_request: "broken" => "the source failed";
     forgotten_bodies_are_closed: "unclosed" => "200 OK";
     one_import_adds_time_zones: "zone" => "09:00";
+    a_function_gets_its_context_and_deadline: "context" =>
+        "probes-go 32 arn:pumphouse:lambda:::function:probes-go 36 true";
+    a_response_that_fails_halfway_is_an_error: "stream" => "the stream failed";
 }
 
-async fn call(handler: &LoadedHandler, probe: &str) -> String {
-    description(&handler.version().call(common::invocation(probe, "")).await).to_owned()
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn main_runs_once_for_each_instance_and_a_crash_ends_the_instance() {
+    let handler = load().await;
+    assert_eq!(error(&handler, "steps").await, "[init main call]");
+    assert_eq!(error(&handler, "steps").await, "[init main call call]");
+
+    for (probe, expected) in [
+        ("panic", "panic: assignment to entry in nil map (main.go:"),
+        ("fatal", " the table is gone"),
+    ] {
+        let detail = error(&handler, probe).await;
+        assert!(detail.contains(expected), "{detail}");
+        assert_eq!(error(&handler, "steps").await, "[init main call]");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_batch_item_failure_is_retried() {
+    let handler = load().await;
+    for (probe, body, expected) in [
+        ("succeed", "", Outcome::Ack),
+        ("retry", "", Outcome::Defer(None)),
+        ("respond", r#""done""#, Outcome::Ack),
+        ("respond", r#"{"batchItemFailures": []}"#, Outcome::Ack),
+        ("respond", r#"{"batchItemFailures": "malformed"}"#, Outcome::Defer(None)),
+        ("respond", r#"{"BatchItemFailures": [{}]}"#, Outcome::Defer(None)),
+        ("respond", r#""{\"batchItemFailures\": [{}]}""#, Outcome::Defer(None)),
+    ] {
+        assert_eq!(call(&handler, probe, body.as_bytes()).await.unwrap(), expected, "{body}");
+    }
+
+    let outcome = call(&handler, "succeed", b"\xff").await.unwrap();
+    assert!(matches!(outcome, Outcome::Reject(Rejection { reason: Reason::Unacceptable, .. })));
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_version_whose_main_does_not_reach_start_is_refused() {
+    let handler = load().await;
+    let file = handler.component_file().unwrap();
+    for (setup, expected) in
+        [("fails", "TABLE isn't set"), ("returns", "main returned without calling lambda.Start")]
+    {
+        let config = Some([("SETUP".into(), setup.into())].into());
+        handler.set_grants(Grants { config, ..Grants::default() });
+        let error = handler.prepare(file).await.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+async fn call(handler: &LoadedHandler, probe: &str, body: &[u8]) -> Result<Outcome, Fault> {
+    let message = Message { id: probe.into(), body: body.to_vec().into(), ..Message::default() };
+    let invocation = Invocation { message: Arc::new(message), ..common::invocation(probe, "") };
+    handler.version().call(invocation).await.result
+}
+
+async fn error(handler: &LoadedHandler, probe: &str) -> String {
+    call(handler, probe, b"").await.unwrap_err().detail
 }
 
 async fn load() -> BorrowedHandler {
@@ -73,7 +135,7 @@ async fn load() -> BorrowedHandler {
         limits: Limits { deadline: Duration::from_secs(60), memory: 32 * MIB, ..Limits::default() },
         instances: Some(InstancePolicy::Reused),
         grants,
-        ..common::spec("http-go", &built("http-go.wasm"))
+        ..common::spec("probes-go", &built("probes-go.wasm"))
     };
     BorrowedHandler::load(spec).await
 }

@@ -1,6 +1,3 @@
-// Exercises net/http for tests. It isn't part of `orders`, because net/http makes a component much larger.
-//
-// The message's ID names a probe, and the handler rejects the message with the probe's result.
 package main
 
 import (
@@ -21,8 +18,6 @@ import (
 	"testing/iotest"
 	"time"
 	_ "time/tzdata"
-
-	"orders/pumphouse"
 )
 
 var (
@@ -30,7 +25,7 @@ var (
 	answerAtStart = text(http.Get(server + "/hello"))
 )
 
-var probes = map[string]func() string{
+var httpProbes = map[string]func() string{
 	"start":    func() string { return answerAtStart },
 	"redirect": func() string { return text(http.Get(server + "/redirect")) },
 	"gzip":     func() string { return text(http.Get(server + "/gzip")) },
@@ -47,14 +42,6 @@ var probes = map[string]func() string{
 	"unclosed": unclosed,
 	"zone":     zone,
 }
-
-func init() {
-	pumphouse.Handle(func(message *pumphouse.Message) error {
-		return pumphouse.Reject("%s", probes[message.ID]())
-	})
-}
-
-func main() {}
 
 func text(response *http.Response, err error) string {
 	if err != nil {

@@ -1,7 +1,0 @@
-module http
-
-go 1.25
-
-require orders v0.0.0
-
-replace orders => ../orders

@@ -1,0 +1,29 @@
+// `pumphouse build` adds this file to the package main of a Lambda function. The project's go.mod decides the version
+// of the language, so it uses no recent features. The imports have names that the package is unlikely to declare.
+
+package main
+
+import (
+	pumphouse_lambda "0pumphouse/lambda"
+	pumphouse_sdk "0pumphouse/sdk"
+)
+
+func init() {
+	if pumphouse_sdk.HasHandler() {
+		return
+	}
+
+	pumphouse_lambda.Start(main)
+	pumphouse_sdk.Handle(func(*pumphouse_sdk.Message) error {
+		event, err := pumphouse_lambda.Event()
+		if err != nil {
+			return pumphouse_sdk.Unacceptable("%v", err)
+		}
+
+		err = pumphouse_lambda.Invoke(event)
+		if err == pumphouse_lambda.ErrBatchItemFailure {
+			return pumphouse_sdk.Defer()
+		}
+		return err
+	})
+}

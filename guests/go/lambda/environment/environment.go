@@ -1,0 +1,83 @@
+// Package environment sets the variables that a function expects on Lambda.
+//
+// Other packages read them while they are initialized. This one comes first, because its path sorts first, and
+// because it imports only what they need to read a variable.
+package environment
+
+import (
+	"structs"
+	"syscall"
+	"unsafe"
+)
+
+// APIHost is the address of the runtime API. No real server can have it.
+const APIHost = "lambda.invalid"
+
+// FunctionARN is the same as in Python and JavaScript.
+var FunctionARN string
+
+func init() {
+	context := getContext()
+	name, version := context.name.String(), context.version.String()
+	region, _ := syscall.Getenv("AWS_REGION")
+	FunctionARN = "arn:pumphouse:lambda:" + region + "::function:" + name
+
+	setDefault("AWS_LAMBDA_FUNCTION_NAME", name)
+	setDefault("AWS_LAMBDA_FUNCTION_VERSION", version)
+	setDefault("AWS_LAMBDA_FUNCTION_MEMORY_SIZE", decimal(context.memoryLimit))
+	setDefault("AWS_LAMBDA_LOG_GROUP_NAME", name)
+	setDefault("AWS_LAMBDA_LOG_STREAM_NAME", version)
+
+	// With other values, the library would wait for its events elsewhere, or for several at a time.
+	syscall.Setenv("AWS_LAMBDA_RUNTIME_API", APIHost)
+	syscall.Unsetenv("AWS_LAMBDA_MAX_CONCURRENCY")
+	syscall.Unsetenv("_LAMBDA_SERVER_PORT")
+
+	// AWS SDKs from before November 2023 refuse the role's address in its full form.
+	if uri, _ := syscall.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"); uri == "http://169.254.170.2/credentials" {
+		syscall.Unsetenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+		syscall.Setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/credentials")
+	}
+}
+
+func setDefault(name, value string) {
+	if _, isSet := syscall.Getenv(name); !isSet {
+		syscall.Setenv(name, value)
+	}
+}
+
+// decimal avoids importing strconv, which could delay this package.
+func decimal(number uint32) string {
+	digit := string(rune('0' + number%10))
+	if number < 10 {
+		return digit
+	}
+	return decimal(number/10) + digit
+}
+
+// RemainingMilliseconds is the time until the host ends the call.
+func RemainingMilliseconds() int64 { return int64(getContext().remainingMilliseconds) }
+
+// Text is a string that the host has written. Its address has 32 bits, and the garbage collector doesn't see it.
+type Text struct{ address, len uint32 }
+
+// String returns a copy.
+func (t Text) String() string {
+	return string(unsafe.Slice((*byte)(unsafe.Pointer(uintptr(t.address))), t.len))
+}
+
+type abiContext struct {
+	_                     structs.HostLayout
+	name, version         Text
+	memoryLimit           uint32
+	remainingMilliseconds uint64
+}
+
+func getContext() *abiContext {
+	context := new(abiContext)
+	abiGetContext(unsafe.Pointer(context))
+	return context
+}
+
+//go:wasmimport pumphouse:handler/lambda@1.0.0 get-context
+func abiGetContext(to unsafe.Pointer)

@@ -1,0 +1,79 @@
+// An ordinary Lambda function for tests, which also exercises net/http. It isn't part of `orders`, because net/http
+// makes a component much larger.
+//
+// The message's ID names a probe. Most probes return their result as an error.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing/iotest"
+	"time"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambda"
+	"github.com/aws/aws-lambda-go/lambdacontext"
+)
+
+var steps []string
+
+func init() { steps = append(steps, "init") }
+
+func main() {
+	switch os.Getenv("SETUP") {
+	case "fails":
+		log.Fatal("TABLE isn't set")
+	case "returns":
+		return
+	}
+
+	defer func() { steps = append(steps, fmt.Sprint("deferred ", recover())) }()
+	steps = append(steps, "main")
+
+	// Waiting for a signal must not stall the requests of the probes.
+	_, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	stop()
+	lambda.StartWithOptions(handle, lambda.WithEnableSIGTERM(func() {}))
+}
+
+func handle(ctx context.Context, event events.SQSEvent) (any, error) {
+	record := event.Records[0]
+	switch record.MessageId {
+	case "steps":
+		steps = append(steps, "call")
+		return nil, fmt.Errorf("%v", steps)
+	case "context":
+		return nil, errors.New(describe(ctx))
+	case "succeed":
+		return events.SQSEventResponse{}, nil
+	case "retry":
+		failure := events.SQSBatchItemFailure{ItemIdentifier: record.MessageId}
+		return events.SQSEventResponse{BatchItemFailures: []events.SQSBatchItemFailure{failure}}, nil
+	case "respond":
+		return json.RawMessage(record.Body), nil
+	case "stream":
+		return io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("the stream failed"))), nil
+	case "panic":
+		var prices map[string]int
+		prices[record.Body] = 1
+	case "fatal":
+		log.Fatal("the table is gone")
+	}
+	return nil, errors.New(httpProbes[record.MessageId]())
+}
+
+func describe(ctx context.Context) string {
+	call, _ := lambdacontext.FromContext(ctx)
+	deadline, _ := ctx.Deadline()
+	remaining := time.Until(deadline)
+	return fmt.Sprintln(lambdacontext.FunctionName, lambdacontext.MemoryLimitInMB, call.InvokedFunctionArn,
+		len(call.AwsRequestID), 10*time.Second < remaining && remaining <= time.Minute)
+}

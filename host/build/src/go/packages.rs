@@ -1,0 +1,174 @@
+//! Asks `go list` about a project's packages.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, anyhow, bail};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::tool;
+
+const FIELDS: &str = "-json=ImportPath,Name,Dir,Module,GoFiles,CgoFiles,Imports,Deps,Error";
+
+/// The most packages that an error names as the causes of one import's failure.
+const MAX_CAUSES: usize = 3;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Package {
+    pub(super) import_path: String,
+    name: String,
+    /// Missing if Go can't find or download the package.
+    dir: Option<PathBuf>,
+    module: Module,
+    go_files: Vec<String>,
+    cgo_files: Vec<String>,
+    imports: Vec<String>,
+    /// Includes indirect imports.
+    deps: Vec<String>,
+    error: Option<IgnoredAny>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Module {
+    /// Whether it is the project's, and not a dependency.
+    main: bool,
+}
+
+impl Package {
+    /// Whether it is the copy of our library that `pumphouse new` writes.
+    pub(super) fn is_sdk(&self) -> bool {
+        self.name == "pumphouse" && self.go_files.iter().any(|name| name == "abi.go")
+    }
+}
+
+/// Runs `go list`. Packages with errors are listed too.
+pub(super) fn list(mut go: Command, arguments: &[&str]) -> Result<Vec<Package>> {
+    let printed = tool::run(go.args(["list", "-e", FIELDS]).args(arguments))?;
+    let packages = serde_json::Deserializer::from_str(&printed).into_iter();
+    packages.collect::<Result<_, _>>().context("can't read the output of `go list`")
+}
+
+/// Returns the folder of the package `main` to build.
+pub(super) fn find_main(go: Command, folder: &Path, entry: Option<&str>) -> Result<PathBuf> {
+    let packages = list(go, &["-find", "./..."])?;
+    let mains = packages.iter().filter(|package| package.name == "main");
+    let mains = mains.filter_map(|package| package.dir.as_ref()?.strip_prefix(folder).ok());
+    Ok(folder.join(choose_main(&mains.collect::<Vec<_>>(), entry)?))
+}
+
+/// The paths are relative to the project's folder, so its own is empty.
+fn choose_main<'a>(mains: &[&'a Path], entry: Option<&str>) -> Result<&'a Path> {
+    let wanted = Path::new(entry.unwrap_or_default());
+    let wanted = wanted.strip_prefix(".").unwrap_or(wanted);
+    if let Some(main) = mains.iter().find(|main| **main == wanted) {
+        return Ok(main);
+    }
+
+    let names = mains.iter().map(|main| main.to_str().filter(|it| !it.is_empty()).unwrap_or("."));
+    let choices = names.collect::<Vec<_>>().join(" or ");
+    match (mains, entry) {
+        ([], _) => bail!("the project has no package `main`"),
+        (_, Some(entry)) => {
+            bail!("entry point {entry} isn't a folder with a package `main`; use {choices}")
+        }
+        ([only], None) => Ok(only),
+        (_, None) => bail!("the project has several programs; use --entry with {choices}"),
+    }
+}
+
+/// Names the project's imports that don't compile. Go's own errors only name packages deep inside
+/// them, and don't mention cgo.
+///
+/// `compiled` comes from `go list -export`, and `with_cgo` from a `go list` that allows cgo.
+pub(super) fn explain(compiled: &[Package], with_cgo: &[Package]) -> Option<anyhow::Error> {
+    let uses_cgo = |package: &Package| {
+        with_cgo.iter().any(|it| it.import_path == package.import_path && !it.cgo_files.is_empty())
+    };
+    // Other errors in the project's own code are its author's to read.
+    let is_blamed = |package: &&Package| !package.module.main || uses_cgo(package);
+    let failed = compiled.iter().filter(|package| package.error.is_some() && package.dir.is_some());
+    let failed: Vec<_> = failed.filter(is_blamed).collect();
+
+    let own = compiled.iter().filter(|package| package.module.main);
+    let own: BTreeSet<_> = own.flat_map(|it| it.imports.iter().chain([&it.import_path])).collect();
+
+    let mut problems = Vec::new();
+    for import in compiled.iter().filter(is_blamed).filter(|it| own.contains(&it.import_path)) {
+        let name = &import.import_path;
+        let causes = failed.iter().filter(|it| import.deps.contains(&it.import_path));
+        let causes: Vec<_> = causes.take(MAX_CAUSES).map(|it| it.import_path.as_str()).collect();
+
+        if !causes.is_empty() {
+            problems.push(format!("{name} (needs {})", causes.join(", ")));
+        } else if import.error.is_some() && uses_cgo(import) {
+            problems.push(format!("{name} (uses cgo)"));
+        } else if import.error.is_some() && import.dir.is_some() {
+            problems.push(name.clone());
+        }
+    }
+
+    let problems = problems.join(", ");
+    (!problems.is_empty()).then(|| {
+        anyhow!("these packages don't compile for WASI; update, replace or remove them: {problems}")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn the_program_is_the_named_one_or_the_folders_or_the_only_one() {
+        for (mains, entry, expected) in [
+            (&["", "cmd/a"][..], None, ""),
+            (&["", "cmd/a"], Some("."), ""),
+            (&["", "cmd/a"], Some("./cmd/a/"), "cmd/a"),
+            (&["cmd/a"], None, "cmd/a"),
+            (&[], None, "the project has no package `main`"),
+            (&["a", "b"], None, "the project has several programs; use --entry with a or b"),
+            (
+                &["", "a"],
+                Some("bootstrap"),
+                "entry point bootstrap isn't a folder with a package `main`; use . or a",
+            ),
+        ] {
+            let mains: Vec<_> = mains.iter().map(Path::new).collect();
+            let chosen = choose_main(&mains, entry).map(|path| path.display().to_string());
+            assert_eq!(chosen.unwrap_or_else(|error| error.to_string()), expected);
+        }
+    }
+
+    #[test]
+    fn all_imports_that_do_not_compile_are_named_and_no_others() {
+        let packages = |list: Value| from_value::<Vec<Package>>(list).unwrap();
+        let compiled = packages(json!([
+            { "ImportPath": "agent/unix", "Dir": "/", "Error": {} },
+            { "ImportPath": "agent", "Dir": "/", "Deps": ["agent/unix"] },
+            { "ImportPath": "kafka", "Dir": "/", "Error": {} },
+            { "ImportPath": "terminal", "Dir": "/", "Error": {} },
+            { "ImportPath": "optional-cgo", "Dir": "/" },
+            { "ImportPath": "not-downloaded", "Error": {} },
+            {
+                "ImportPath": "orders", "Dir": "/", "Module": { "Main": true }, "Error": {},
+                "Imports": ["agent", "kafka", "terminal", "optional-cgo", "not-downloaded"],
+            },
+        ]));
+        let with_cgo = packages(json!([
+            { "ImportPath": "kafka", "CgoFiles": ["c.go"] },
+            { "ImportPath": "optional-cgo", "CgoFiles": ["c.go"] },
+        ]));
+
+        let error = explain(&compiled, &with_cgo).unwrap().to_string();
+        assert!(
+            error.ends_with(": agent (needs agent/unix), kafka (uses cgo), terminal"),
+            "{error}"
+        );
+        assert!(explain(&compiled[4..], &with_cgo).is_none());
+    }
+}
