@@ -6,8 +6,10 @@ use serde_json::json;
 
 const WARNING: &str = "handler's commit rolled back";
 
-/// Uses the host that has run the jobs, because building another component is slow.
-pub(crate) fn stay_only_with_manual_transactions(env: &TestEnv, host: Host, configuration: &str) {
+/// Uses the component that has run the jobs, because building another component is slow.
+pub(crate) fn stay_only_with_manual_transactions(env: &TestEnv, configuration: &str) {
+    env.configure(configuration);
+    let host = env.start();
     fail_on_purpose(env, &host, "commits");
     host.wait_until(TIMEOUT, "the warning", || host.log.text().contains(WARNING));
     host.stop();

@@ -40,16 +40,18 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     if (language.folder, project) == ("javascript", COMMON) {
         sql_js::only_complete_calls_count(&env, &host);
     }
-    if project == COMMON {
-        own_commits::stay_only_with_manual_transactions(&env, host, &configuration(&moto));
-    }
+    assert_eq!(host.stop(), 0);
 
     if !sns_names.is_empty() {
-        assert_eq!(host.stop(), 0);
         env.configure(
             &configuration(&moto).replace("component =", "lambda_trigger = 'sns'\ncomponent ="),
         );
-        start_and_run(&env, &sns_names);
+        assert_eq!(start_and_run(&env, &sns_names).stop(), 0);
+    }
+
+    // Comes last, because it leaves dead letters.
+    if project == COMMON {
+        own_commits::stay_only_with_manual_transactions(&env, &configuration(&moto));
     }
 }
 
