@@ -6,6 +6,8 @@
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
     snapshot.py   makes the component, and repairs.py corrects it
 
+overlay/ isn't a step: sql.py copies its files over the libraries, and they run in the handler.
+
 The slow steps store a digest of their inputs, and don't run again while that stays the same.
 """
 

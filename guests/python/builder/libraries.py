@@ -63,7 +63,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
-    inputs = digest(sdk_digest(), texts, provided, sql.is_imported(code), change_times(project / path for path in copies))
+    inputs = digest(sdk_digest(), texts, provided, sql.imports(code), change_times(project / path for path in copies))
 
     imported = sorted({it.package for it in code.imports} | {"tzdata"})
 
@@ -80,10 +80,10 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         remove(folder)
 
         installer = Installer(tools, project)
-        lines = with_hashes(installer.resolve(files, provided), texts)
+        lines = sql.with_drivers(with_hashes(installer.resolve(files, provided), texts), code, copies)
         paths = local_paths(project, lines)
         installer.install(lines, folder, has_local_packages=bool(paths))
-        copy(project, copies, folder)
+        copy(project, sql.without_drivers(copies), folder)
         sql.add_if_needed(folder, code)
 
         state = {"inputs": inputs, "paths": paths, "local": local_change_times(project, paths), "native": clean(folder)}

@@ -10,9 +10,8 @@ from .vendored import recorded_files
 
 NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
 
-USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy with the URL postgresql+pumphouse://"
 ALTERNATIVES = {
-    "asyncpg": USE_SQL,
+    "asyncpg": "use psycopg",
     "cryptography": "use hashlib and hmac, or the packages rsa and ecdsa",
     "grpcio": "use the service's HTTP API",
     "lxml": "use xml.etree.ElementTree",
@@ -20,9 +19,6 @@ ALTERNATIVES = {
     "numpy": "use math and statistics",
     "orjson": "use json",
     "pandas": "use csv or sqlite3",
-    "psycopg-binary": USE_SQL,
-    "psycopg2": USE_SQL,
-    "psycopg2-binary": USE_SQL,
     "pydantic-core": "use marshmallow or dataclasses",
     "rpds-py": "use fastjsonschema, or jsonschema<4.18",
     "ujson": "use json",

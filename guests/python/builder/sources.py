@@ -19,9 +19,7 @@ MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler
 #: `lambda_handler`, we assume that a function named `handle` or `handler` is only its helper.
 FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
 
-#: We record every import from `pumphouse.sql` as this statement, so that the snapshot never imports the submodule
-#: `dialect`. That module subclasses SQLAlchemy's classes. An instance may import SQLAlchemy again from files, and a
-#: dialect from the snapshot would then still use the snapshot's copy of SQLAlchemy.
+#: We record every import from `pumphouse.sql` as this statement, which sql.py looks for.
 SQL_IMPORT = "import pumphouse.sql"
 
 

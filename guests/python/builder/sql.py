@@ -1,17 +1,67 @@
-"""Adds the package `pumphouse.sql` to the libraries, but only for handlers that may use it."""
+"""Adds `pumphouse.sql` and the psycopg drivers to the libraries, but only for handlers that may use them.
 
+The drivers are the real packages. The files in overlay/ replace their native code, and send statements through
+`pumphouse.sql`. They depend on the packages' private names, so we install the releases that we test, whatever the
+project asks for.
+"""
+
+import re
 import shutil
 from pathlib import Path
 
 from . import SDK
 from .sources import SQL_IMPORT, Code
+from .unused import package_name
+
+OVERLAY = SDK / "builder/overlay"
+
+#: For each module, what we install.
+DRIVERS = {
+    "psycopg": "psycopg==3.3.11",
+    "psycopg2": "psycopg2-binary==2.9.13",
+    "psycopg_pool": "psycopg-pool==3.3.4",
+}
+
+#: The drivers that a package or module needs. SQLAlchemy chooses one by a URL, which we may never see.
+NEEDS = {
+    **dict.fromkeys(["aws-psycopg2", "psycopg2", "psycopg2-binary"], ["psycopg2"]),
+    **dict.fromkeys(["psycopg", "psycopg-binary", "psycopg-c"], ["psycopg"]),
+    "psycopg-pool": ["psycopg", "psycopg_pool"],
+    "sqlalchemy": ["psycopg", "psycopg2"],
+}
+REPLACED = NEEDS.keys() - {"sqlalchemy"}
 
 
-def is_imported(code: Code) -> bool:
-    return any(it.statement == SQL_IMPORT for it in code.imports)
+def imports(code: Code) -> list[str]:
+    """Returns the handler's imports that this file depends on."""
+    packages = {package_name(it.package) for it in code.imports} & NEEDS.keys()
+    return sorted(packages | {it.statement for it in code.imports if it.statement == SQL_IMPORT})
+
+
+def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
+    """Changes the lines of a requirements file. A Lambda function may get its driver from a layer, and list none."""
+    names = {*map(package_name, lines), *imports(code), *map(package_of, copies)}
+    drivers = {driver for name in names for driver in NEEDS.get(name, [])}
+    return [line for line in lines if package_name(line) not in REPLACED] + sorted(DRIVERS[it] for it in drivers)
+
+
+def without_drivers(copies: set[str]) -> set[str]:
+    return {path for path in copies if package_of(path) not in REPLACED}
+
+
+def package_of(path: str) -> str:
+    """Returns `psycopg2-binary` for a file in `psycopg2_binary.libs` or `psycopg2_binary-2.9.9.dist-info`."""
+    return package_name(re.split(r"[-./]", path)[0])
 
 
 def add_if_needed(libraries: Path, code: Code):
-    # SQLAlchemy imports it by the name in a URL.
-    if is_imported(code) or (libraries / "sqlalchemy").is_dir():
+    drivers = [name for name in ("psycopg", "psycopg2") if (libraries / name).is_dir()]
+    if drivers or SQL_IMPORT in imports(code):
         shutil.copytree(SDK / "pumphouse/sql", libraries / "pumphouse/sql", dirs_exist_ok=True)
+    for name in [*drivers, "pumphouse"] if drivers else []:
+        shutil.copytree(OVERLAY / name, libraries / name, dirs_exist_ok=True)
+
+    if "psycopg" in drivers:
+        # Python for WebAssembly has no ctypes, and psycopg needs it only to find libpq.
+        path = libraries / "psycopg/pq/misc.py"
+        path.write_bytes(path.read_bytes().replace(b"import ctypes.util", b""))

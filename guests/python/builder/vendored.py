@@ -9,7 +9,9 @@ from pathlib import Path
 
 def find(project: Path) -> set[str]:
     """Returns their files, relative to the project."""
-    return {path for record in project.glob("*.dist-info/RECORD") for path in recorded_files(record)}
+    recorded = {path for record in project.glob("*.dist-info/RECORD") for path in recorded_files(record)}
+    # Many Lambda functions contain a build of psycopg2 that was copied by hand, so no installer has listed its files.
+    return recorded | {path.relative_to(project).as_posix() for path in project.glob("psycopg2/**/*") if path.is_file()}
 
 
 def recorded_files(record: Path) -> list[str]:

@@ -22,6 +22,7 @@ The map:
     one thread    threads.py               makes executors work
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
+                  postgresql.py            the same for psycopg and SQLAlchemy
                   shortcuts.py             changes that only make it faster
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object

@@ -19,8 +19,9 @@ OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
-POSTGRESQL_DRIVERS = {"asyncpg", "pg8000", "psycopg", "psycopg2"}
-USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy with the URL postgresql+pumphouse://"
+#: They need a socket.
+POSTGRESQL_DRIVERS = {"asyncpg", "pg8000"}
+USE_SQL = "use psycopg or psycopg2"
 
 
 def to_text(value) -> str:

@@ -20,6 +20,8 @@ class Host:
     #: False while the handler is imported. Publishing and SQL are refused then: the import runs during an instance's
     #: first message, so the outcome of that unrelated message would commit or drop its effects.
     is_in_call = False
+    #: Counts the calls, so that a connection of psycopg notices when it has outlived one.
+    call_number = 0
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None
 
@@ -54,6 +56,7 @@ class Host:
             return None, error.value
 
     def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
+        self.call_number += 1
         self.is_in_call = True
         try:
             outcome = pumphouse.answer(function, message)

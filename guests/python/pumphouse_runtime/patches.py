@@ -5,6 +5,7 @@ When `imports.Finder` has imported a module in `BY_MODULE`, it passes the module
 
 import asyncio
 
+from . import postgresql
 from .connection import Connection
 from .env_file import patch_dotenv
 from .sockets import Socket
@@ -83,14 +84,9 @@ def patch_httpcore(httpcore):
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
 
 
-def patch_sqlalchemy(dialects):
-    """Without this, SQLAlchemy would find no driver for the URL `postgresql+pumphouse://`."""
-    dialects.registry.register("postgresql.pumphouse", "pumphouse.sql.dialect", "Dialect")
-
-
 BY_MODULE = {
     "dotenv.main": patch_dotenv,
     "httpcore": patch_httpcore,
-    "sqlalchemy.dialects": patch_sqlalchemy,
     "urllib.request": patch_urllib,
+    **postgresql.BY_MODULE,
 }

@@ -23,7 +23,7 @@ LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.lat
 #: The same for libraries, by the library that needs them.
 LATE_LIBRARY_IMPORTS = {
     "httpx": ["import certifi", "import httpcore"],
-    "sqlalchemy": ["import pumphouse.sql", "import sqlalchemy.dialects.postgresql"],
+    "sqlalchemy": ["import psycopg", "import psycopg2.extras", "import sqlalchemy.dialects.postgresql"],
 }
 
 

@@ -26,6 +26,7 @@ import jwt
 import requests
 import urllib3
 import with_db_api
+import with_psycopg2
 import yaml
 from aws_lambda_powertools import Logger
 from aws_lambda_powertools.utilities import batch, parameters
@@ -40,7 +41,7 @@ with_sqlalchemy = importlib.import_module("with_sqlalchemy")
 
 
 def lambda_handler(event, context):
-    name = event["Records"][0]["body"].lower().replace("-", "_").replace(".", "_")
+    name = event["Records"][0]["body"].lower().replace("-", "_").replace(".", "_").replace(" ", "_")
     return globals()[f"use_{name}"](event, context)
 
 
@@ -108,7 +109,12 @@ def use_botocore(event, context):
         session.create_client("sts", aws_access_key_id=key_id, aws_secret_access_key="wrong").get_caller_identity()
 
 
-def use_pumphouse_sql_dialect(event, context):
+def use_psycopg2(event, context):
+    assert_from_snapshot(with_psycopg2.psycopg2)
+    with_psycopg2.run()
+
+
+def use_sqlalchemy_with_psycopg2(event, context):
     with_sqlalchemy.run()
 
 

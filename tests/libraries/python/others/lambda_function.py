@@ -4,6 +4,7 @@ import json
 import os
 
 import requests
+import with_psycopg
 from sqlalchemy import create_engine, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
@@ -19,6 +20,13 @@ def lambda_handler(event, context):
     globals()[f"use_{name}"]()
 
 
+def use_psycopg():
+    from pumphouse_runtime.imports import packages
+
+    assert packages["psycopg"].modules["psycopg"] is with_psycopg.psycopg, "not from the snapshot"
+    with_psycopg.run()
+
+
 def use_sqlalchemy():
     from pumphouse_runtime.imports import packages
 
@@ -32,7 +40,7 @@ def use_sqlalchemy():
         id: Mapped[int] = mapped_column(primary_key=True)
         quantity: Mapped[int]
 
-    for engine in map(create_engine, ["postgresql+pumphouse://", "sqlite://"]):
+    for engine in map(create_engine, ["postgresql://nobody:wrong@db.example.com/orders", "sqlite://"]):
         Base.metadata.create_all(engine)
         with Session(engine) as session:
             session.add_all([Order(quantity=2), Order(quantity=7)])

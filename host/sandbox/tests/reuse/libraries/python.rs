@@ -221,6 +221,7 @@ fn the_tests_in_plain_python_pass() {
         "-m",
         "unittest",
         "builder.sources_test",
+        "builder.sql_test",
         "builder.unused_test",
         "sdk_test",
     ]);
