@@ -4,6 +4,7 @@ import ast
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from . import PYTHON_VERSION, BuildError, native, say
@@ -16,6 +17,9 @@ PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
 #: The versions of Python whose wheels we try, in this order. An old release of a package has no wheel for ours. We
 #: remove the native code anyway, so a wheel for another version is just as good.
 WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9"]
+
+#: psycopg's native code, which sql.py replaces. An old release has no wheel for our Python, and would stop the build.
+EXCLUDED = ["psycopg-binary", "psycopg-c"]
 
 #: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
 PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}
@@ -31,7 +35,10 @@ class Installer:
         """Returns the lines of a requirements file that pins every package. `extra` are requirements beyond the files'.
         """
         options = ["--no-header", "--no-annotate", "--emit-index-url", "--emit-find-links", *PLATFORM]
-        result = self.run(["compile", "--python-version", PYTHON_VERSION, *options, *files, "-"], extra)
+        with tempfile.NamedTemporaryFile("w", suffix=".txt") as excluded:
+            print(*EXCLUDED, sep="\n", file=excluded, flush=True)
+            options += ["--excludes", excluded.name]
+            result = self.run(["compile", "--python-version", PYTHON_VERSION, *options, *files, "-"], extra)
         if result.returncode != 0 and "non-package mode" in result.stderr:
             raise BuildError("only Poetry can read this pyproject.toml; run `poetry export --output requirements.txt`")
         if result.returncode != 0:

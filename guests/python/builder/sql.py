@@ -22,26 +22,27 @@ DRIVERS = {
     "psycopg_pool": "psycopg-pool==3.3.4",
 }
 
-#: The drivers that a package or module needs. SQLAlchemy chooses one by a URL, which we may never see.
-NEEDS = {
+#: The packages and modules that we replace, each with the drivers that it needs.
+REPLACED = {
     **dict.fromkeys(["aws-psycopg2", "psycopg2", "psycopg2-binary"], ["psycopg2"]),
     **dict.fromkeys(["psycopg", "psycopg-binary", "psycopg-c"], ["psycopg"]),
     "psycopg-pool": ["psycopg", "psycopg_pool"],
-    "sqlalchemy": ["psycopg", "psycopg2"],
 }
-REPLACED = NEEDS.keys() - {"sqlalchemy"}
 
 
 def imports(code: Code) -> list[str]:
     """Returns the handler's imports that this file depends on."""
-    packages = {package_name(it.package) for it in code.imports} & NEEDS.keys()
+    packages = {package_name(it.package) for it in code.imports} & REPLACED.keys()
     return sorted(packages | {it.statement for it in code.imports if it.statement == SQL_IMPORT})
 
 
 def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
     """Changes the lines of a requirements file. A Lambda function may get its driver from a layer, and list none."""
     names = {*map(package_name, lines), *imports(code), *map(package_of, copies)}
-    drivers = {driver for name in names for driver in NEEDS.get(name, [])}
+    drivers = {driver for name in names for driver in REPLACED.get(name, [])}
+    if not drivers and "sqlalchemy" in names:
+        # It chooses one by a URL, which we may never see.
+        drivers = {"psycopg", "psycopg2"}
     return [line for line in lines if package_name(line) not in REPLACED] + sorted(DRIVERS[it] for it in drivers)
 
 

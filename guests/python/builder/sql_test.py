@@ -33,7 +33,10 @@ class Drivers(unittest.TestCase):
     def test_a_driver_from_a_layer_is_installed(self):
         self.assertEqual(install([], "import psycopg2.extras")[0], [DRIVERS["psycopg2"]])
         self.assertCountEqual(install([], "import psycopg_pool")[0], [DRIVERS["psycopg"], DRIVERS["psycopg_pool"]])
+
+    def test_sqlalchemy_gets_both_drivers_unless_the_project_names_one(self):
         self.assertCountEqual(install(["sqlalchemy"])[0], ["sqlalchemy", DRIVERS["psycopg"], DRIVERS["psycopg2"]])
+        self.assertEqual(install(["sqlalchemy", "psycopg2"])[0], ["sqlalchemy", DRIVERS["psycopg2"]])
 
     def test_a_copy_in_the_project_is_replaced(self):
         files = ("psycopg2/__init__.py", "psycopg2/_psycopg.so", "six-1.0.dist-info/RECORD")

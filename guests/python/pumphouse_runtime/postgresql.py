@@ -4,6 +4,7 @@ That file also fixes the drivers' versions, so the private names here can't chan
 """
 
 from functools import cached_property
+from importlib.util import find_spec
 
 
 def patch_psycopg(psycopg):
@@ -74,7 +75,13 @@ def patch_pool(psycopg_pool):
     kind.wait = lambda pool, timeout=None: pool._check_open_getconn()
 
 
-def patch_sqlalchemy(common):
+def patch_default_driver(postgresql):
+    """Since SQLAlchemy 2.1, `postgresql://` means psycopg 3. Older programs expect psycopg2, and list only that."""
+    if not find_spec("psycopg"):
+        postgresql.dialect = postgresql.base.dialect = postgresql.psycopg2.dialect
+
+
+def patch_dialects(common):
     """Replaces the base class of SQLAlchemy's dialects for both drivers."""
     from sqlalchemy import event
 
@@ -143,5 +150,6 @@ def keep_abandoned_changes(dbapi_connection, record, _state):
 BY_MODULE = {
     "psycopg": patch_psycopg,
     "psycopg_pool": patch_pool,
-    "sqlalchemy.dialects.postgresql._psycopg_common": patch_sqlalchemy,
+    "sqlalchemy.dialects.postgresql": patch_default_driver,
+    "sqlalchemy.dialects.postgresql._psycopg_common": patch_dialects,
 }

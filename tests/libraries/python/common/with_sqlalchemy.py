@@ -13,7 +13,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 raises = TestCase().assertRaisesRegex
 
-engine = sa.create_engine("postgresql+psycopg2://nobody:wrong@db.example.com/orders", pool_pre_ping=True)
+engine = sa.create_engine("postgresql://nobody:wrong@db.example.com/orders", pool_pre_ping=True)
 early_connection = engine.connect()
 
 

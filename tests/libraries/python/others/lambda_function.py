@@ -40,7 +40,7 @@ def use_sqlalchemy():
         id: Mapped[int] = mapped_column(primary_key=True)
         quantity: Mapped[int]
 
-    for engine in map(create_engine, ["postgresql://nobody:wrong@db.example.com/orders", "sqlite://"]):
+    for engine in map(create_engine, ["postgresql+psycopg://nobody:wrong@db.example.com/orders", "sqlite://"]):
         Base.metadata.create_all(engine)
         with Session(engine) as session:
             session.add_all([Order(quantity=2), Order(quantity=7)])
