@@ -40,6 +40,11 @@ def patch_connecting(psycopg):
 
         return call
 
+    def get_parameters(info):
+        """The original needs the user's home folder."""
+        return {name: value for name, value in info.pgconn._session.parameters.items() if name != "password"}
+
+    psycopg.ConnectionInfo.get_parameters = get_parameters
     psycopg.connection.conninfo_attempts = attempts
     psycopg.connection_async.conninfo_attempts_async = to_async(attempts)
     psycopg.Connection._connect_attempt = classmethod(connect)

@@ -27,7 +27,7 @@ def run():
         db.execute("CREATE TABLE items (n int CONSTRAINT one_n UNIQUE)")
         for check in [values, cursors, transactions, refusals]:
             check(db)
-    assert db.closed
+    assert db.closed and db.info.dsn == "user=nobody host=db.example.com dbname=orders"
 
     with POOL.connection() as db:
         assert db.execute("SELECT current_setting('app.name'), count(*) FROM items").fetchone() == ("pool", 9)

@@ -64,7 +64,6 @@ class PGconn:
         self._session = Session(parse_dsn(conninfo))
         self.results = deque()
 
-        self.info = Conninfo.parse(conninfo.encode())
         given = self._session.parameters
         self.db, self.port = given.get("dbname", "").encode(), given.get("port", "5432").encode()
         for name in ("host", "hostaddr", "options", "password", "user"):
