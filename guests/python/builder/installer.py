@@ -23,7 +23,7 @@ PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", 
 
 class Installer:
     def __init__(self, tools: Path, project: Path):
-        self.program = tools / "bin/uv"
+        self.tools = tools
         self.project = project
         self.environment = {"UV_SYSTEM_CERTS": "1", "UV_LINK_MODE": "copy", **pip_settings(), **os.environ}
 
@@ -63,10 +63,10 @@ class Installer:
                 reason = "\n".join(result.stderr.strip().splitlines()[:8])
                 raise BuildError(f"can't install a package; if it has native code, a handler can't use it:\n{reason}")
 
-    def run(self, arguments: list, lines: list[str]) -> subprocess.CompletedProcess:
-        command = [self.program, "pip", *arguments, "--quiet", "--python", sys.executable]
-        text = "\n".join(lines)
-        return subprocess.run(command, input=text, cwd=self.project, env=self.environment, capture_output=True, text=True)
+    def run(self, arguments: list, lines: list[str], variables: dict | None = None) -> subprocess.CompletedProcess:
+        command = [self.tools / "bin/uv", "pip", *arguments, "--quiet", "--python", sys.executable]
+        text, environment = "\n".join(lines), self.environment | (variables or {})
+        return subprocess.run(command, input=text, cwd=self.project, env=environment, capture_output=True, text=True)
 
 
 def pip_settings() -> dict[str, str]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
-from . import digest, native, read_state, remove, say, sdk_digest, sql, unused
+from . import compiled, digest, native, pyjwt, read_state, remove, say, sdk_digest, sql, unused
 from .installer import Installer
 from .sources import Code
 from .unused import package_name
@@ -72,8 +72,10 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     #   only_for  the handler's imports, if unused.py has removed all other packages
     #   paths     the requirements that are on this machine, and in `local`, when their files had changed
     #   native    the modules that native.py has removed
+    #   compiled  a digest of what decides which of them compiled.py supplies
     state = read_state(state_file)
     is_outdated = state.get("inputs") != inputs or state.get("only_for", imported) != imported
+    is_outdated = is_outdated or state["compiled"] != compiled.inputs(folder, imported, tools)
     if is_outdated or state["local"] != local_change_times(project, state["paths"]) or not folder.exists():
         say("installing the dependencies")
         remove(state_file)
@@ -85,11 +87,14 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         installer.install(lines, folder, has_local_packages=bool(paths))
         copy(project, copies, folder)
         sql.add_if_needed(folder, code)
+        pyjwt.redirect_imports(folder)
 
         state = {"inputs": inputs, "paths": paths, "local": local_change_times(project, paths), "native": clean(folder)}
         if unused.is_too_large(folder):
             unused.remove_others(folder, imported)
             state["only_for"] = imported
+        state["native"] |= compiled.add_modules(folder, imported, lines, installer, work)
+        state["compiled"] = compiled.inputs(folder, imported, tools)
         state_file.write_text(json.dumps(state))
 
     return Libraries(folder, digest(state, state_file.stat().st_mtime_ns), state["native"])

@@ -1,6 +1,7 @@
 """Removes native code from installed packages, because it can't run in WebAssembly.
 
 Many packages then fall back to plain Python. We needn't know which: the others fail when the build imports them.
+compiled.py replaces the native code of a few packages.
 """
 
 import re
@@ -13,19 +14,16 @@ NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
 USE_SQL = "instead of a driver, use `from pumphouse import sql`, or SQLAlchemy with the URL postgresql+pumphouse://"
 ALTERNATIVES = {
     "asyncpg": USE_SQL,
-    "cryptography": "use hashlib and hmac, or the packages rsa and ecdsa",
+    "cryptography": "use hashlib and hmac, PyJWT for tokens, or the packages rsa and ecdsa",
     "grpcio": "use the service's HTTP API",
     "lxml": "use xml.etree.ElementTree",
     "mysqlclient": "a handler can reach only PostgreSQL and HTTP, so use an API such as the RDS Data API",
     "numpy": "use math and statistics",
-    "orjson": "use json",
     "pandas": "use csv or sqlite3",
     "psycopg-binary": USE_SQL,
     "psycopg2": USE_SQL,
     "psycopg2-binary": USE_SQL,
-    "pydantic-core": "use marshmallow or dataclasses",
-    "rpds-py": "use fastjsonschema, or jsonschema<4.18",
-    "ujson": "use json",
+    "ujson": "use json or orjson",
 }
 
 

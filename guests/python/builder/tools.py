@@ -16,10 +16,13 @@ def install(tools_folder: Path) -> Path:
         if not (folder / "done").exists():
             say(f"installing {' and '.join(TOOLS)}")
             remove(folder)
-
-            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--only-binary=:all:"]
-            result = subprocess.run([*pip, "--target", folder, *TOOLS], capture_output=True, text=True)
-            if result.returncode != 0:
-                raise BuildError(f"pip can't install the build's tools:\n{result.stderr.strip()}")
+            pip_install(TOOLS, folder)
             (folder / "done").touch()
     return folder
+
+
+def pip_install(requirements: list[str], folder: Path):
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--only-binary=:all:"]
+    result = subprocess.run([*pip, "--target", folder, *requirements], capture_output=True, text=True)
+    if result.returncode != 0:
+        raise BuildError(f"pip can't install the build's tools:\n{result.stderr.strip()}")

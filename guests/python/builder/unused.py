@@ -18,12 +18,14 @@ def is_too_large(folder: Path) -> bool:
     return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) > MAX_BYTES
 
 
-def remove_others(folder: Path, modules: list[str]):
-    """Removes all packages except those that provide the top-level `modules`, and their dependencies.
+def installed_packages(folder: Path) -> dict[str, Path]:
+    """Returns the folder with each package's metadata."""
+    return {package_name(path.name.partition("-")[0]): path for path in folder.glob("*.dist-info")}
 
-    Optional dependencies count too.
-    """
-    packages = {package_name(path.name.partition("-")[0]): path for path in folder.glob("*.dist-info")}
+
+def needed_packages(folder: Path, modules: list[str]) -> list[str]:
+    """Returns the packages that provide the top-level `modules`, and their dependencies, including optional ones."""
+    packages = installed_packages(folder)
     files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
 
     needed = [name for name in packages if any(re.split(r"[/.]", path)[0] in modules for path in files[name])]
@@ -31,6 +33,13 @@ def remove_others(folder: Path, modules: list[str]):
     for name in needed:
         dependencies = map(package_name, Distribution.at(packages[name]).requires or [])
         needed.extend((set(dependencies) & packages.keys()) - set(needed))
+    return needed
+
+
+def remove_others(folder: Path, modules: list[str]):
+    """Removes all packages that the top-level `modules` don't need."""
+    packages, needed = installed_packages(folder), needed_packages(folder, modules)
+    files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
 
     others = sorted(packages.keys() - set(needed))
     if others:

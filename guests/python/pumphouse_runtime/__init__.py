@@ -23,6 +23,7 @@ The map:
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
                   shortcuts.py             changes that only make it faster
+                  jwt_crypto/              lets PyJWT use the host's signatures
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object
 in the host, such as a request, and must be *dropped* to free that object. An *exchange* is one HTTP request and its

@@ -12,6 +12,7 @@ use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
 
+/// `guests/python/builder/cargo.py` installs the same version into the same folder.
 const ZIG_VERSION: &str = "0.17.1";
 
 /// The folders with the sources, as in the template's Makefile.

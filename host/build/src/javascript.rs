@@ -3,15 +3,12 @@
 use anyhow::Result;
 
 use crate::bundle::Built;
-use crate::guests::{Files, JAVASCRIPT_BUILDER};
+use crate::guests::JAVASCRIPT_BUILDER;
 use crate::project::Project;
 use crate::script;
 
-/// The interface that only this language uses.
-const NATIVE: &Files = &[("wit/deps/native.wit", include_str!("../../../wit/native/native.wit"))];
-
 pub(crate) fn build(project: &Project) -> Result<Built> {
-    script::build(project, "node", "build.js", &[JAVASCRIPT_BUILDER, NATIVE].concat())
+    script::build(project, "node", "build.js", JAVASCRIPT_BUILDER)
 }
 
 #[cfg(test)]

@@ -23,9 +23,11 @@ import httpx
 import jinja2
 import jmespath
 import jwt
+import orjson
 import requests
 import urllib3
 import with_db_api
+import with_pyjwt
 import yaml
 from aws_lambda_powertools import Logger
 from aws_lambda_powertools.utilities import batch, parameters
@@ -172,6 +174,19 @@ def use_pyjwt(event, context):
     assert jwt.decode(echoed, "k" * 32, ["HS256"]) == {"sub": "orders"}
     with raises(jwt.InvalidSignatureError):
         jwt.decode(echoed, "x" * 32, ["HS256"])
+    with_pyjwt.run(raises)
+
+
+def use_orjson(event, context):
+    assert_from_snapshot(orjson)
+    order = {"id": 2**63, "note": "ä😀", "prices": [9.9, None]}
+    assert orjson.loads(json.dumps(order)) == json.loads(orjson.dumps(order)) == order
+    assert orjson.dumps([datetime(2040, 12, 24), {1}], default=list) == b'["2040-12-24T00:00:00",[1]]'
+
+    # A sender must not be able to overflow the stack.
+    assert orjson.loads("[" * 1024 + "]" * 1024)
+    with raises(json.JSONDecodeError, "depth"):
+        orjson.loads("[" * 10_000 + "]" * 10_000)
 
 
 def use_pyyaml(event, context):

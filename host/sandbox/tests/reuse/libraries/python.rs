@@ -220,6 +220,7 @@ fn the_tests_in_plain_python_pass() {
         "-B",
         "-m",
         "unittest",
+        "builder.compiled_test",
         "builder.sources_test",
         "builder.unused_test",
         "sdk_test",

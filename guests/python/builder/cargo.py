@@ -1,0 +1,147 @@
+"""Compiles a package in Rust to a WebAssembly library that componentize-py can link with its interpreter."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from . import PYTHON_VERSION, lock, remove, say
+from .tools import pip_install
+
+TARGET = "wasm32-wasip2"
+
+#: Projects in C use the same folder and lock: see the command's c.rs.
+ZIG_VERSION = "0.17.1"
+
+#: Describes the interpreter to PyO3, which would otherwise ask this machine's Python.
+INTERPRETER = f"""\
+implementation=CPython
+version={PYTHON_VERSION}
+shared=true
+abi3=false
+pointer_width=32
+suppress_build_script_link_lines=true
+"""
+
+RUST_FLAGS = [
+    "-Crelocation-model=pic",
+    # The module must use the interpreter's C library. A second `malloc` would corrupt the memory.
+    "-Clink-self-contained=no",
+    # A library instead of a component. componentize-py supplies the functions of Python and C.
+    "-Clink-args=--skip-wit-component -shared --experimental-pic --unresolved-symbols=import-dynamic",
+    # Otherwise it exports thousands of its own functions. Each needs room in an instance, and the host refuses that.
+    "-Clink-args=--no-export-dynamic -Bsymbolic",
+]
+
+VARIABLES = {
+    # A host compiles the module again for every version of the handler, so we prefer small code.
+    "CARGO_PROFILE_RELEASE_OPT_LEVEL": "s",
+    "CARGO_PROFILE_RELEASE_STRIP": "symbols",
+    # Packages ask for one unit and for optimizing at link time, which is slow and uses only one processor.
+    "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "16",
+    "CARGO_PROFILE_RELEASE_LTO": "off",
+    # The package would count as the user's own code, and a wrapper such as clippy could refuse it.
+    "RUSTC_WORKSPACE_WRAPPER": "",
+    # For the crate `cc`. Its default flags name the target in a way that Zig doesn't know.
+    "CRATE_CC_NO_DEFAULTS": "1",
+    f"CC_{TARGET}": "zig-cc",
+    f"AR_{TARGET}": "zig ar",
+}
+
+#: The crate `cc` drops the `cc` of `zig cc` when it examines the compiler, so it gets this script.
+C_COMPILER = '#!/bin/sh\nexec zig cc -target wasm32-wasi -fPIC -O2 -g0 "$@"\n'
+
+#: A module is compiled again if this changes.
+RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER]
+
+
+def ask_rustc(tools: Path, *arguments: str) -> str:
+    """Returns nothing if Rust is missing. rustup chooses a release by the folder, so we ask where we compile."""
+    if not shutil.which("rustc") or not shutil.which("cargo"):
+        return ""
+    return subprocess.run(["rustc", *arguments], cwd=tools, capture_output=True, text=True).stdout.strip()
+
+
+def installed_rust(tools: Path) -> tuple[str, bool]:
+    """Returns its version, which is empty without Rust, and whether it has our target."""
+    version = ask_rustc(tools, "--version").removeprefix("rustc ").partition(" ")[0]
+    library = ask_rustc(tools, "--print", "target-libdir", "--target", TARGET)
+    return version, bool(library) and Path(library).is_dir()
+
+
+def missing_tools(source: Path, tools: Path) -> str | None:
+    """Says what the user must install to compile this source, and how."""
+    version, has_target = installed_rust(tools)
+    add_target = f"`rustup target add {TARGET}`"
+    if not version:
+        return f"Rust; install it from https://rustup.rs, and run {add_target}"
+
+    required = re.search(r'(?m)^rust-version\s*=\s*"(.+)"', (source / "Cargo.toml").read_text(encoding="utf-8"))
+    if required and release(version) < release(required[1]):
+        commands = "`rustup update`" if has_target else f"`rustup update` and {add_target}"
+        return f"Rust {required[1]} or later, but rustc is {version}; run {commands}"
+    return None if has_target else f"Rust's WebAssembly target; run {add_target}"
+
+
+def release(version: str) -> list[int]:
+    """Returns the numbers at the start of a version, for comparing."""
+    return [int(number) for number in re.findall(r"\d+", re.match(r"[\d.]*", version)[0])]
+
+
+def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | None:
+    """Compiles in `folder`, and continues an interrupted build there. Returns the module, or None if cargo has failed.
+
+    The user sees cargo's progress and errors.
+    """
+    package, target = folder / "package", folder / "target"
+    remove(package)
+    shutil.copytree(source, package)
+
+    # Otherwise cargo would fail if any folder above has a workspace.
+    manifest = (package / "Cargo.toml").read_text(encoding="utf-8")
+    if not re.search(r"(?m)^\[workspace\b", manifest):
+        (package / "Cargo.toml").write_text(f"{manifest}\n[workspace]\n", encoding="utf-8")
+
+    write_once(folder / "interpreter.txt", INTERPRETER)
+    # Rust always asks the linker for a C library, so it gets an empty one.
+    write_once(folder / "libc.a", "!<arch>\n")
+
+    # The messages of panics contain the paths of source files, and with them the user's name.
+    cargo_home = os.environ.get("CARGO_HOME") or Path.home() / ".cargo"
+    paths = {"/cargo": cargo_home, "/rust": ask_rustc(tools, "--print", "sysroot"), "/build": folder}
+    flags = [*RUST_FLAGS, f"-Lnative={folder}", *(f"--remap-path-prefix={path}={name}" for name, path in paths.items())]
+
+    environment = os.environ | VARIABLES
+    environment["CARGO_ENCODED_RUSTFLAGS"] = "\x1f".join(flags)
+    environment["CARGO_TARGET_DIR"] = environment["CARGO_BUILD_BUILD_DIR"] = str(target)
+    environment["PYO3_CONFIG_FILE"] = str(folder / "interpreter.txt")
+    if has_c_code:
+        write_once(folder / "zig-cc", C_COMPILER)
+        (folder / "zig-cc").chmod(0o755)
+        environment["PATH"] = f"{folder}:{install_zig(tools.parent)}:{environment['PATH']}"
+
+    command = ["cargo", "rustc", "--lib", "--crate-type=cdylib", "--release", "--locked", "--target", TARGET]
+    if subprocess.run(command, cwd=package, env=environment, stdout=sys.stderr).returncode != 0:
+        return None
+    return next((target / TARGET / "release").glob("*.wasm"))
+
+
+def write_once(path: Path, text: str):
+    """cargo compiles everything again if one of its inputs is newer than its results."""
+    if not path.exists() or path.read_text() != text:
+        path.write_text(text)
+
+
+def install_zig(tools_folder: Path) -> Path:
+    """Returns the folder of a C compiler that has the headers for WASI."""
+    folder, download = tools_folder / f"zig-{ZIG_VERSION}", tools_folder / "zig.partial"
+    with lock(tools_folder / "zig.lock"):
+        if not folder.exists():
+            say("installing the C compiler")
+            remove(download)
+            pip_install([f"ziglang=={ZIG_VERSION}"], download)
+            (download / "ziglang").rename(folder)
+            remove(download)
+    return folder
