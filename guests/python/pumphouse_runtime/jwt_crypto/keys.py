@@ -238,4 +238,17 @@ class _EdwardsKey:
     from_private_bytes = public_bytes = verify = _refuse
 
 
-Ed25519PrivateKey = Ed25519PublicKey = Ed448PrivateKey = Ed448PublicKey = _EdwardsKey
+class Ed25519PrivateKey(_EdwardsKey):
+    pass
+
+
+class Ed25519PublicKey(_EdwardsKey):
+    pass
+
+
+class Ed448PrivateKey(_EdwardsKey):
+    pass
+
+
+class Ed448PublicKey(_EdwardsKey):
+    pass

@@ -22,13 +22,13 @@ _CURVE_TAG, _POINT_TAG = 0xA0, 0xA1
 
 def load_pem_public_key(data: bytes, backend=None):
     # Only the first block counts, as in cryptography.
-    block = _PEM_BLOCK.match(data, max(data.find(b"-----BEGIN "), 0))
-    if not block or block[1] not in (b"PUBLIC KEY", b"RSA PUBLIC KEY"):
+    label, body = _blocks(data)[0]
+    if label == b"RSA PUBLIC KEY":
+        return _rsa_public_key(_decode(body))
+    if label != b"PUBLIC KEY":
         raise ValueError("found no public key in PEM")
-    if block[1] == b"RSA PUBLIC KEY":
-        return _rsa_public_key(_decode(block[2]))
 
-    [sequence] = der.read(_decode(block[2]), SEQUENCE)
+    [sequence] = der.read(_decode(body), SEQUENCE)
     algorithm, bits = der.read(sequence, SEQUENCE, BIT_STRING)
     curve, key = _curve_of(algorithm), der.read_bits(bits)
     return _point(key, curve).public_key() if curve else _rsa_public_key(key)
@@ -36,7 +36,7 @@ def load_pem_public_key(data: bytes, backend=None):
 
 def load_pem_private_key(data: bytes, password=None, backend=None):
     # `openssl ecparam` writes another block before the key.
-    blocks = [(label, body) for label, body in _PEM_BLOCK.findall(data) if label.endswith(b"PRIVATE KEY")]
+    blocks = [(label, body) for label, body in _blocks(data) if label.endswith(b"PRIVATE KEY")]
     if not blocks:
         raise ValueError("found no private key in PEM")
 
@@ -79,11 +79,19 @@ def _shape(data: bytes) -> list[int]:
     return [tag for tag, _ in der.read_all(content)] if tag == SEQUENCE else []
 
 
+def _blocks(data: bytes) -> list[tuple[bytes, bytes]]:
+    """Returns the label and the body of each block of PEM. Other text may surround them, but no broken block."""
+    blocks = _PEM_BLOCK.findall(data)
+    if not blocks or b"--" in _PEM_BLOCK.sub(b"", data) or b"------" in data:
+        raise ValueError("the key isn't valid PEM")
+    return blocks
+
+
 def _decode(body: bytes) -> bytes:
     text = b"".join(body.split())
     data = base64.b64decode(text)
-    # `b64decode` skips what it doesn't know.
-    if base64.b64encode(data) != text:
+    # `b64decode` skips what it doesn't know. An empty line would make the text before it a header.
+    if base64.b64encode(data) != text or re.search(rb"\n\n|\r\n\r\n", body.lstrip()):
         raise ValueError(MALFORMED)
     return data
 
