@@ -45,13 +45,14 @@ def inputs(libraries: Path, imported: list[str], tools: Path) -> str:
     return digest(names, names and cargo.installed_rust(tools))
 
 
-def add_modules(libraries: Path, imported: list[str], lines: list[str], installer: Installer, work: Path) -> dict:
-    """Adds the modules that the handler can import. Returns an explanation for each of the others.
+def add_modules(
+    libraries: Path, imported: list[str], explanations: dict, lines: list[str], installer: Installer, work: Path
+):
+    """Adds the modules that the handler can import, and updates native.py's `explanations` of the missing ones.
 
     `imported` are the handler's imports, and `lines` the requirements that `installer` has installed.
     """
     installed, needed = unused.installed_packages(libraries), unused.needed_packages(libraries, imported)
-    explanations = {}
     for name in sorted(PACKAGES.keys() & installed.keys()):
         module = PACKAGES[name].module
         if name not in needed:
@@ -61,10 +62,10 @@ def add_modules(libraries: Path, imported: list[str], lines: list[str], installe
         try:
             path = find_or_compile(name, Distribution.at(installed[name]).version, lines, installer, work)
             (libraries / (module.replace(".", "/") + SUFFIX)).write_bytes(path.read_bytes())
+            explanations.pop(module, None)
         except Unavailable as error:
             say(f"warning: {error}")
             explanations[module] = str(error)
-    return explanations
 
 
 def find_or_compile(name: str, version: str, lines: list[str], installer: Installer, work: Path) -> Path:

@@ -45,7 +45,8 @@ class Compiled(unittest.TestCase):
 
     def test_a_package_that_no_import_leads_to_is_not_compiled(self):
         install(self.folder, "orjson", "orjson/__init__.py", [])
-        explanations = compiled.add_modules(self.folder, ["json"], [], installer=None, work=self.folder)
+        explanations = {}
+        compiled.add_modules(self.folder, ["json"], explanations, [], installer=None, work=self.folder)
         self.assertIn("only if an `import` statement", explanations["orjson.orjson"])
 
     def test_the_build_tries_again_after_a_new_import_or_a_new_rust(self):

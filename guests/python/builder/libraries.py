@@ -93,7 +93,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         if unused.is_too_large(folder):
             unused.remove_others(folder, imported)
             state["only_for"] = imported
-        state["native"] |= compiled.add_modules(folder, imported, lines, installer, work)
+        compiled.add_modules(folder, imported, state["native"], lines, installer, work)
         state["compiled"] = compiled.inputs(folder, imported, tools)
         state_file.write_text(json.dumps(state))
 
