@@ -15,6 +15,9 @@ TARGET = "wasm32-wasip2"
 #: Projects in C use the same folder and lock: see the command's c.rs.
 ZIG_VERSION = "0.17.1"
 
+#: PyO3 needs types for WASI that older releases of the crate `libc` lack.
+MIN_LIBC = "0.2.185"
+
 #: Describes the interpreter to PyO3, which would otherwise ask this machine's Python.
 INTERPRETER = f"""\
 implementation=CPython
@@ -122,10 +125,19 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
         (folder / "zig-cc").chmod(0o755)
         environment["PATH"] = f"{folder}:{install_zig(tools.parent)}:{environment['PATH']}"
 
+    update_libc(package, environment)
     command = ["cargo", "rustc", "--lib", "--crate-type=cdylib", "--release", "--locked", "--target", TARGET]
     if subprocess.run(command, cwd=package, env=environment, stdout=sys.stderr).returncode != 0:
         return None
     return next((target / TARGET / "release").glob("*.wasm"))
+
+
+def update_libc(package: Path, environment: dict):
+    locked = re.search(r'name = "libc"\s+version = "(.+)"', (package / "Cargo.lock").read_text(encoding="utf-8"))
+    if locked and release(locked[1]) < release(MIN_LIBC):
+        # This fails if the source brings its own copies of its crates. Those may still be good enough.
+        command = ["cargo", "update", "libc", "--precise", MIN_LIBC]
+        subprocess.run(command, cwd=package, env=environment, capture_output=True)
 
 
 def write_once(path: Path, text: str):
