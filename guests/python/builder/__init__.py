@@ -4,6 +4,7 @@
     sources.py    finds the handler's function, and what its code imports
     tools.py      installs componentize-py and uv
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
+                  compiled.py and cargo.py compile native modules, and pyjwt.py lets PyJWT use the host's signatures
     snapshot.py   makes the component, and repairs.py corrects it
 
 overlay/ isn't a step: sql.py copies its files over the libraries, and they run in the handler.

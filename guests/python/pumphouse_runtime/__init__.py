@@ -24,6 +24,7 @@ The map:
     libraries     patches.py, env_file.py  changes without which a library would fail
                   postgresql.py            the same for psycopg and SQLAlchemy
                   shortcuts.py             changes that only make it faster
+                  jwt_crypto/              lets PyJWT use the host's signatures
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object
 in the host, such as a request, and must be *dropped* to free that object. An *exchange* is one HTTP request and its
