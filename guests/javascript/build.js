@@ -15,9 +15,10 @@
 //   handler.js   bundles the project's own code with esbuild; refusals.js names the imports that can't work
 //   snapshot.js  bundles the runtime and the libraries, and lets componentize-qjs make the snapshot
 //
-// Both bundling steps use lowering.js, which replaces `async`, and places.js, which writes tables for stack traces.
+// Both bundling steps use lowering.js, which replaces `async`, places.js, which writes tables for stack traces, and
+// unusable.js, which lets some imports fail only when they run.
 import { BuildError } from "./build/errors.js";
-import { installDependencies, installTools, removeIncompleteProvided } from "./build/install.js";
+import { installDependencies, installTools, isMissingDevDependency, removeIncompleteProvided } from "./build/install.js";
 
 const [project, work, tools, entry] = process.argv.slice(2);
 
@@ -33,8 +34,14 @@ try {
   const { bundleHandler } = await import("./build/handler.js");
   const { updateSnapshot } = await import("./build/snapshot.js");
 
-  const libraries = await bundleHandler(project, work, await findEntry(project, entry));
-  await updateSnapshot(project, work, libraries);
+  const found = await findEntry(project, entry);
+  const bundle = async () => updateSnapshot(project, work, await bundleHandler(project, work, found));
+  await bundle().catch((error) => {
+    // Projects that bundle their code may list all packages in `devDependencies`.
+    if (!error.unresolved?.some((name) => isMissingDevDependency(project, name))) throw error;
+    installDependencies(project, { withDev: true });
+    return bundle();
+  });
 } catch (error) {
   if (!(error instanceof BuildError)) throw error;
   console.error(`error: ${error.message}`);

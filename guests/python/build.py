@@ -27,7 +27,7 @@ from builder import BuildError, libraries, snapshot, sources, tools, vendored
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
     copies = vendored.find(project)
     own_files = (work / "own-files.txt").read_text(encoding="utf-8").splitlines()
-    code = sources.scan(project, entry, copies, own_files)
+    code = sources.scan(project, entry, copies, own_files, tools_folder)
     installed_tools = tools.install(tools_folder)
 
     files = work / "files"

@@ -1,17 +1,21 @@
 // The errors that a build shows to its user.
 
 /** A problem that the project's author can fix. It's printed without a stack trace. */
-export class BuildError extends Error {}
+export class BuildError extends Error {
+  /** The imports that weren't found, if that is the problem. */
+  unresolved = [];
+}
 
-const MAX_SHOWN = 5;
+/** Returns the import that an error of esbuild is about, if it wasn't found. */
+export const unresolvedName = ({ text }) => /^Could not resolve "(.*)"$/.exec(text)?.[1];
 
 export const describe = ({ text, location }) => text + (location ? ` (${location.file}:${location.line})` : "");
 
-/** Throws esbuild's errors in a few lines. */
+/** Throws esbuild's errors. Each appears once, with its first place. */
 export function explainFailure(failure) {
   if (!failure.errors) throw failure;
 
-  const lines = failure.errors.slice(0, MAX_SHOWN).map(describe);
-  if (failure.errors.length > MAX_SHOWN) lines.push(`and ${failure.errors.length - MAX_SHOWN} more errors`);
-  throw new BuildError(lines.join("\n"));
+  const errors = failure.errors.filter((error, at, all) => all.findIndex(({ text }) => text === error.text) === at);
+  const unresolved = errors.map(unresolvedName).filter(Boolean);
+  throw Object.assign(new BuildError(errors.map(describe).join("\n")), { unresolved });
 }

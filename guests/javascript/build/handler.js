@@ -6,10 +6,11 @@ import path from "node:path";
 import { build, transform } from "esbuild";
 
 import { describe, explainFailure } from "./errors.js";
-import { installProvided, providedModules } from "./install.js";
+import { installProvided, providedModules, readTsconfig } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 import { refuseModule, refusePackage } from "./refusals.js";
+import { failing, failingImports, isGuarded } from "./unusable.js";
 
 /** Options that let esbuild resolve imports as Node does. */
 export const likeNode = (project, work) => ({
@@ -37,6 +38,9 @@ export async function bundleHandler(project, work, entry) {
     bundled = await bundle(project, work, entry, imports);
   }
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
+  // Without the types, NestJS would silently pass `undefined` to constructors.
+  if (/^\s*"emitDecoratorMetadata"\s*:\s*true/m.test(readTsconfig(project)))
+    console.error("warning: the build ignores `emitDecoratorMetadata`; name types, as in `@Inject(Prices)`, or run tsc first");
 
   // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has
   // wrapped all code in one.
@@ -95,7 +99,7 @@ function bundle(project, work, { file, name }, imports) {
     sourcemap: "inline",
     banner: { js: "__define_handler(async function (require, __export_handler) {" },
     footer: { js: "});" },
-    plugins: [externalImports(project, imports), filePaths(project)],
+    plugins: [failingImports(), externalImports(project, imports), filePaths(project)],
   }).catch(explainFailure);
 }
 
@@ -139,7 +143,7 @@ const externalImports = (project, { libraries, missing }) => ({
         if (!found.path.includes("/node_modules/")) return undefined;
 
         const refusal = refusePackage(found.path);
-        if (refusal) return refuse(refusal);
+        if (refusal) return (await isGuarded({ path: name, importer, kind })) ? failing(refusal) : refuse(refusal);
 
         const library = `./${path.relative(project, found.path)}`;
         libraries.add(library);

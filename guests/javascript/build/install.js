@@ -77,14 +77,39 @@ export function readManifest(folder) {
   }
 }
 
+/** Returns only the text, because the file may have comments, which JSON doesn't allow. */
+export function readTsconfig(project) {
+  const file = path.join(project, "tsconfig.json");
+  return fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "";
+}
+
+/** In a workspace, packages and lock files are in a parent folder. */
+const existsAround = (project, name) => parents(project).some((folder) => fs.existsSync(path.join(folder, name)));
+
+/** Whether an import leads into one of the `devDependencies` that isn't installed. */
+export const isMissingDevDependency = (project, specifier) =>
+  Object.keys(readManifest(project).devDependencies ?? {}).some(
+    (name) => `${specifier}/`.startsWith(`${name}/`) && !existsAround(project, `node_modules/${name}`),
+  );
+
+/**
+ * Most `devDependencies` are large tools that a build doesn't need. This finds the cases in which leaving them out
+ * wouldn't cause an error, but another result.
+ */
+function needsDevDependencies(project, names) {
+  const bases = /"extends"\s*:\s*("[^"]*"|\[[^\]]*\])/.exec(readTsconfig(project))?.[1] ?? "";
+  // Projects list the AWS SDK there because Lambda provides it. `installProvided` would ignore their versions.
+  return names.some((name) => name.startsWith("@aws-sdk/") || bases.includes(`"${name}`));
+}
+
 /** Installs what package.json lists, if something is missing, the list has changed, or the last installation failed. */
-export function installDependencies(project) {
+export function installDependencies(project, { withDev = false } = {}) {
   const { dependencies, devDependencies } = readManifest(project);
-  const names = Object.keys({ ...dependencies, ...devDependencies });
+  withDev ||= needsDevDependencies(project, Object.keys(devDependencies ?? {}));
+  const names = Object.keys({ ...dependencies, ...(withDev && devDependencies) });
   if (names.length === 0) return;
 
-  // In a workspace, packages and lock files are in a parent folder.
-  const exists = (name) => parents(project).some((folder) => fs.existsSync(path.join(folder, name)));
+  const exists = (name) => existsAround(project, name);
   const isMissing = (name) => !exists(`node_modules/${name}`);
   const otherLock = !fs.existsSync(path.join(project, "package-lock.json")) && Object.keys(OTHER_MANAGERS).find(exists);
   if (otherLock) {
@@ -107,7 +132,13 @@ export function installDependencies(project) {
   if (changedAt(record) && !isStale && !names.some(isMissing)) return;
 
   console.error("installing the packages of package.json, without their install scripts");
-  install(project, root, "--no-save", "--include=dev");
+  // With `--omit`, npm would also remove those that are installed.
+  install(project, root, "--no-save", withDev || hasInstalledDev(record) ? "--include=dev" : "--omit=dev");
+}
+
+function hasInstalledDev(record) {
+  const { packages = {} } = fs.existsSync(record) ? JSON.parse(fs.readFileSync(record, "utf8")) : {};
+  return Object.values(packages).some(({ dev }) => dev);
 }
 
 const parents = (folder) => (folder === path.dirname(folder) ? [folder] : [folder, ...parents(path.dirname(folder))]);

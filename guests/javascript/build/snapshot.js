@@ -7,9 +7,10 @@ import { build } from "esbuild";
 
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
-import { SDK, lockFiles } from "./install.js";
+import { SDK, isMissingDevDependency, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
+import { failingImports } from "./unusable.js";
 
 /**
  * Options for esbuild that make the snapshot smaller. QuickJS keeps each function's source text in memory. That text
@@ -123,7 +124,7 @@ async function bundleLibraries(project, work, libraries) {
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
 
   const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
-  const { outputFiles, metafile } = await build({
+  const { outputFiles, metafile } = await buildWithoutMissing(project, {
     ...likeNode(project, work),
     ...LOWERING,
     ...COMPACT,
@@ -140,11 +141,27 @@ async function bundleLibraries(project, work, libraries) {
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
     plugins: [serviceModels(files)],
-  }).catch(explainFailure);
+  });
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
   writePlaces(path.join(files, "libraries"), output(".map"));
   return { code: finishLowering(output(".js")), inputs: Object.keys(metafile.inputs) };
+}
+
+/** If libraries name packages that aren't installed, this builds again, and lets those imports fail when they run. */
+async function buildWithoutMissing(project, options) {
+  const attempt = (missing) =>
+    build({ ...options, plugins: [...options.plugins, failingImports(missing)] }).catch(explainFailure);
+  try {
+    return await attempt();
+  } catch (error) {
+    // ../build.js installs a missing one of the `devDependencies`.
+    if (!error.unresolved?.length || error.unresolved.some((name) => isMissingDevDependency(project, name))) throw error;
+    const built = await attempt(new Set(error.unresolved));
+    const names = error.unresolved.join(", ");
+    console.error(`warning: libraries import ${names}, which the project lacks; features that need that fail`);
+    return built;
+  }
 }
 
 /** Version 2 of the AWS SDK describes hundreds of services. As files, the unused ones need no memory. */

@@ -2,12 +2,9 @@
 // is loaded when it's first imported.
 //
 // In this folder, a name such as "buffer" or "events" means the package for browsers in ../package.json.
-import lambda from "pumphouse:handler/lambda@1.0.0";
-
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../runtime/pumphouse.js";
-import { throwIfBuilding } from "../runtime/snapshot.js";
 import { Buffer } from "./buffer.js";
-import { refuse, refuseOthers } from "./unsupported.js";
+import { UNSUPPORTED, refuse, refuseOthers, unsupportedError } from "./unsupported.js";
 
 const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
 const load = (name) => requireBuiltin(name);
@@ -35,6 +32,7 @@ const MODULES = {
     Buffer,
     constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 },
   }),
+  child_process: () => refuseOthers("child_process", { spawnSync }),
   "cls-hooked": () => require("./cls-hooked.js"),
   "cls-hooked/context": () => load("cls-hooked"),
   console: () => console,
@@ -81,8 +79,7 @@ const MODULES = {
 };
 
 /** Modules that libraries can import, but of which nothing works. */
-const EMPTY_MODULES =
-  "child_process cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
+const EMPTY_MODULES = "cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
 
 /**
  * The package `got` creates one while it loads, to find a class in `_handle`. If that threw, `got` couldn't be
@@ -93,11 +90,14 @@ function TLSSocket() {
   this.write = this.connect = this.on = refuse("tls.TLSSocket");
 }
 
-/** Clients limit the size of responses by the size of the heap. The host gives its limit in MiB. */
-function getHeapStatistics() {
-  throwIfBuilding();
-  return { heap_size_limit: lambda.getContext().memoryLimit * 2 ** 20 };
+/** As in Node, a program that can't start is a result, and not an exception. Callers take their fallback from that. */
+function spawnSync() {
+  const error = unsupportedError("child_process.spawnSync", UNSUPPORTED.child_process);
+  return { error, pid: 0, status: null, signal: null, output: null, stdout: null, stderr: null };
 }
+
+/** Clients limit the size of responses by the size of the heap. */
+const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
 
 const loaded = new Map();
 

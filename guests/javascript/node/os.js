@@ -1,4 +1,7 @@
 // node:os. It describes the sandbox, never the host's machine.
+import lambda from "pumphouse:handler/lambda@1.0.0";
+
+import { throwIfBuilding } from "../runtime/snapshot.js";
 
 export const EOL = "\n";
 export const constants = { signals: {}, errno: {} };
@@ -15,3 +18,10 @@ export const release = () => "0.0.0";
 export const tmpdir = () => "/tmp";
 export const type = () => "Linux";
 export const uptime = () => process.uptime();
+export const freemem = () => totalmem() - process.memoryUsage().rss;
+
+/** The host gives the handler's limit in MiB. */
+export function totalmem() {
+  throwIfBuilding();
+  return lambda.getContext().memoryLimit * 2 ** 20;
+}

@@ -96,6 +96,7 @@ export const process = Object.assign(new EventEmitter(), {
   pid: 1,
   argv: ["pumphouse", "/"],
   execArgv: [],
+  execPath: "/pumphouse",
   version: `v${VERSION}`,
   versions: { node: VERSION },
   release: { name: "node" },

@@ -19,12 +19,13 @@ export const UNSUPPORTED = {
   vm: NO_ENGINE,
 };
 
+export const unsupportedError = (what, advice) =>
+  Object.assign(new Error(`${what} isn't supported${advice ? `; ${advice}` : ""}`), { code: "ERR_NOT_SUPPORTED" });
+
 /** Returns a function that throws. It isn't an arrow function, so that a library's class can extend it. */
 export function refuse(what, advice) {
   return function () {
-    throw Object.assign(new Error(`${what} isn't supported${advice ? `; ${advice}` : ""}`), {
-      code: "ERR_NOT_SUPPORTED",
-    });
+    throw unsupportedError(what, advice);
   };
 }
 

@@ -1,6 +1,7 @@
 // Uses Node's modules and returns what they did. A test compares the component's result with Node's.
 import assert from "node:assert";
 import { AsyncLocalStorage } from "node:async_hooks";
+import { tracingChannel } from "node:diagnostics_channel";
 import { EventEmitter, on, once } from "node:events";
 import fs from "node:fs";
 import { isIP } from "node:net";
@@ -94,7 +95,20 @@ async function streamsAndEvents() {
   ];
 }
 
+async function tracing() {
+  const [channel, storage, seen] = [tracingChannel("probe"), new AsyncLocalStorage(), []];
+  for (const event of ["start", "end", "asyncStart", "asyncEnd", "error"])
+    channel.subscribe({ [event]: ({ result, error }) => seen.push([event, result, error]) });
+  channel.start.bindStore(storage, ({ id }) => id);
+
+  seen.push(channel.traceSync(() => storage.getStore(), { id: 1 }));
+  seen.push(await channel.tracePromise(async () => storage.getStore(), { id: 2 }));
+  seen.push(await channel.tracePromise(() => Promise.reject("failed")).catch(String));
+  return seen;
+}
+
 async function texts() {
+  const timestamp = { year: "numeric", month: "2-digit", day: "2-digit", hour: "numeric", minute: "numeric", second: "numeric" };
   const words = ["b", "B", "a-b", "a_b", "Ab", "ab", "a", "10", "9", "a b"];
   return [
     util.format("%s %d %j", "a", 1.5, { b: 1 }, new Map([[1, { c: [new Date(0)] }]])),
@@ -109,7 +123,8 @@ async function texts() {
     [1234567.0005, -0.5, 1000].map((number) => number.toLocaleString("en-US")),
     // Some versions of Node have a narrow space before "PM".
     new Date(1e12 + 4e7).toLocaleString("en-US", { timeZone: "UTC" }).replace("\u202f", " "),
+    new Intl.DateTimeFormat("en-US", { ...timestamp, timeZone: "UTC" }).format(1e12).replace("\u202f", " "),
   ];
 }
 
-export const useModules = async () => JSON.stringify([buffers(), await files(), await compression(), await streamsAndEvents(), await texts()]);
+export const useModules = async () => JSON.stringify([buffers(), await files(), await compression(), await streamsAndEvents(), await tracing(), await texts()]);

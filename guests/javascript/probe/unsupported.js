@@ -3,10 +3,11 @@ import { createCipheriv, createHash } from "node:crypto";
 import https from "node:https";
 import { brotliCompressSync } from "node:zlib";
 
-import sockets from "imports-sockets";
+import sockets, { loadOptional } from "imports-sockets";
 
 const uses = {
   timeZone: () => new Date(0).toLocaleString("en-US", { timeZone: "Asia/Tokyo" }),
+  zoneCheck: () => new Intl.DateTimeFormat("en-US", { timeZone: "Nowhere" }),
   locale: () => (1.5).toLocaleString("de-DE"),
   collation: () => "ä".localeCompare("b"),
   currency: () => new Intl.NumberFormat("en-US", { style: "currency", currency: "EUR" }).format(1),
@@ -22,10 +23,11 @@ const uses = {
     request.end("body");
   },
   brotli: () => brotliCompressSync("a"),
+  optional: loadOptional,
   ...sockets,
 };
 
 export function useUnsupported() {
-  const throws = (use) => Promise.try(use).then(() => false, (error) => error.message.includes("isn't supported"));
+  const throws = (use) => Promise.try(use).then(() => false, (error) => /isn't supported|add its package/.test(error.message));
   return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then((names) => names.join(""));
 }

@@ -73,12 +73,34 @@ String.prototype.localeCompare = function (other, locale, options) {
   return Math.sign(rank(lowerA) - rank(lowerB));
 };
 
-// Libraries for dates ask for the default locale and time zone before they do anything else.
+/** The options with which loggers ask for the date and the time, such as that of NestJS. */
+const TIMESTAMP = {
+  year: "numeric",
+  month: "2-digit",
+  day: "2-digit",
+  hour: "numeric",
+  minute: "numeric",
+  second: "numeric",
+};
+
+// Libraries for dates ask for the default locale and time zone before they do anything else. Others create a format
+// while they load, so only using it throws.
 function DateTimeFormat(locale, options) {
-  requireDefault("Intl.DateTimeFormat", locale, options);
+  const { timeZone, ...fields } = options ?? {};
+  // Code checks the name of a time zone by creating a format. We must not call every name valid.
+  requireDefault("Intl.DateTimeFormat", undefined, { timeZone });
+
+  const isTimestamp = Object.keys({ ...TIMESTAMP, ...fields }).every((key) => fields[key] === TIMESTAMP[key]);
   return {
-    resolvedOptions: () => ({ locale: "en-US", calendar: "gregory", numberingSystem: "latn", timeZone: "UTC" }),
-    format: (date = Date.now()) => day(new Date(date)),
+    resolvedOptions() {
+      requireDefault("Intl.DateTimeFormat", locale, fields);
+      return { locale: "en-US", calendar: "gregory", numberingSystem: "latn", timeZone: "UTC" };
+    },
+    format(value = Date.now()) {
+      requireDefault("Intl.DateTimeFormat", locale, isTimestamp ? {} : fields);
+      const date = new Date(value);
+      return isTimestamp ? `${day(date).replace(/\b\d(?=\/)/g, "0$&")}, ${time(date)}` : day(date);
+    },
     formatToParts: () => unsupported("formatToParts()"),
   };
 }

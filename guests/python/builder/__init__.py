@@ -1,7 +1,7 @@
 """The steps of build.py, and their helpers. They run in the Python of the build machine, in this order:
 
     vendored.py   finds *copies*: packages that were installed into the project's own folder
-    sources.py    finds the handler's function, and what its code imports
+    sources.py    finds the handler's function, and what its code imports; syntax.py parses that code
     tools.py      installs componentize-py and uv
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
     snapshot.py   makes the component, and repairs.py corrects it

@@ -31,13 +31,17 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
         say("importing the libraries into a snapshot; changes to your own code won't need this step")
         remove(state_file)
         request = {
-            "imports": list(dict.fromkeys(it.statement for it in imports)),
+            # Required imports come first, so that a failed optional one can't leave a library half loaded for them.
+            "imports": list(dict.fromkeys(it.statement for it in sorted(imports, key=lambda it: it.is_optional))),
             "required": [it.statement for it in imports if not it.is_optional],
             "aws_services": sorted(code.aws_services),
             "native_modules": libraries.native_modules,
             "needs_standard_library": not standard_library.exists(),
         }
-        failures = componentize(request, work, tools, libraries.folder, standard_library)
+        report = componentize(request, work, tools, libraries.folder, standard_library)
+        failures = report["failures"]
+        for library, names in report["deferred"].items():
+            say(f"warning: {library} imports {', '.join(names)}, which a handler can't use; features that need that fail")
 
         # A snapshot that fails this check is incomplete, so the next build must not keep it.
         check(imports, failures)
@@ -79,9 +83,11 @@ def componentize(request: dict, work: Path, tools: Path, libraries: Path, standa
             intersect_world=None,
         )
     except AssertionError as error:
-        raise BuildError(f"the interpreter crashed while it imported the libraries:\n{error}") from None
+        if not read_state(shared / "report.json").get("has_failed"):
+            raise BuildError(f"the interpreter crashed while it imported the libraries:\n{error}") from None
+    else:
+        repairs.apply(work / "component.wasm")
 
-    repairs.apply(work / "component.wasm")
     if request["needs_standard_library"]:
         move_atomically(shared / "python", standard_library)
     return json.loads((shared / "report.json").read_text())

@@ -7,11 +7,10 @@ that were installed into the project's folder: see vendored.py.
 
 import ast
 import sys
-import warnings
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import PYTHON_VERSION, BuildError, say
+from . import BuildError, say, syntax
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
@@ -64,8 +63,9 @@ class Code:
     aws_services: set[str] = field(default_factory=set)
 
 
-def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str]) -> Code:
-    scanner = Scanner(project, copies, own_files)
+def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str], tools: Path | None = None) -> Code:
+    """Without the folder for `tools`, this accepts only the syntax of the build machine's Python."""
+    scanner = Scanner(project, copies, own_files, tools)
     scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
     scanner.follow(scanner.code.module, "the entry", is_early=True, is_optional=False)
     return scanner.code
@@ -102,8 +102,9 @@ def explain_left_out(project: Path, path: str) -> str:
 
 
 class Scanner:
-    def __init__(self, project: Path, copies: set[str], own_files: list[str]):
+    def __init__(self, project: Path, copies: set[str], own_files: list[str], tools: Path | None):
         self.project = project
+        self.tools = tools
         # In lowercase, because macOS ignores case. There, `from models import User` seems to import models/User.py if
         # models/user.py exists, and we would report that file as left out.
         self.own_files = {path.lower() for path in own_files}
@@ -154,19 +155,7 @@ class Scanner:
         return top not in sys.stdlib_module_names and bool(self.file_of(module) or has_code)
 
     def parse(self, path: str) -> ast.Module:
-        source = (self.project / path).read_bytes()
-        try:
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                # Parsing alone accepts some mistakes, such as `return` outside of a function.
-                compile(source, path, "exec", dont_inherit=True)
-                return ast.parse(source)
-        except (SyntaxError, ValueError) as error:
-            text = f"{path}:{getattr(error, 'lineno', 1)}: {getattr(error, 'msg', error)}"
-            ours = "%d.%d" % sys.version_info[:2]
-            if sys.version_info[:2] < tuple(map(int, PYTHON_VERSION.split("."))):
-                text += f" (checked with Python {ours}; newer syntax needs a newer python3)"
-            raise BuildError(text) from None
+        return syntax.parse((self.project / path).read_bytes(), path, self.tools)
 
     def names_in(self, module: str) -> set[str]:
         """Returns the names that a module defines outside of its functions and classes, except by a plain `import`."""

@@ -10,15 +10,15 @@ from . import BuildError, digest, lock, remove, say
 TOOLS = ["componentize-py==0.25.1", "uv==0.13.15"]
 
 
-def install(tools_folder: Path) -> Path:
-    folder = tools_folder / f"python-{digest(TOOLS)[:12]}"
+def install(tools_folder: Path, packages: list[str] = TOOLS) -> Path:
+    folder = tools_folder / f"python-{digest(packages)[:12]}"
     with lock(tools_folder / "python.lock"):
         if not (folder / "done").exists():
-            say(f"installing {' and '.join(TOOLS)}")
+            say(f"installing {' and '.join(packages)}")
             remove(folder)
 
             pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--only-binary=:all:"]
-            result = subprocess.run([*pip, "--target", folder, *TOOLS], capture_output=True, text=True)
+            result = subprocess.run([*pip, "--target", folder, *packages], capture_output=True, text=True)
             if result.returncode != 0:
                 raise BuildError(f"pip can't install the build's tools:\n{result.stderr.strip()}")
             (folder / "done").touch()

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 import sample_date
 import sample_plain
 import sample_time
+import sample_unusable
 from pumphouse import Ack, FetchError, fetch
 
 LARGE = bytes(range(256)) * 12_000
@@ -37,6 +38,34 @@ def late_imports():
 
     noon = datetime.strptime("24.12.2026 12:00 Z", "%d.%m.%Y %H:%M %z")
     assert noon.astimezone(ZoneInfo("Asia/Tokyo")).hour == 21
+
+
+def unusable_imports():
+    import importlib.util
+
+    library = sample_unusable
+    assert library.sep == "/" and library.multiprocessing.current_process().name == "MainProcess"
+    assert library.termios is None and library.sample_terminal is None and not library.HAS_FLOCK
+    assert importlib.util.find_spec("fcntl") is None
+
+    for use, reason in [
+        (library.Bits, "no module _ctypes"),
+        (library.fork, "no os.fork"),
+        (library.speed, "sample needs native code"),
+        (lambda: library.FLAGS == 6, "no module fcntl"),
+        (lambda: bool(library.resource), "no module resource"),
+        (lambda: __import__("fcntl"), "No module named 'fcntl'"),
+    ]:
+        with raises(ImportError, reason):
+            use()
+    with raises(AttributeError, "can't use multiprocessing.synchronize.Lock"):
+        library.multiprocessing.synchronize.Lock
+
+
+def new_syntax():
+    from new_syntax import Box
+
+    assert Box().label({"id": 7}) == ("7", ({"id": 7},))
 
 
 def files():

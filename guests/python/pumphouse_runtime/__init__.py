@@ -22,6 +22,8 @@ The map:
     one thread    threads.py               makes executors work
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
+                  unusable.py              lets a library load although it imports something that can't work
+                  agents.py                lets monitoring agents send without a thread
                   shortcuts.py             changes that only make it faster
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object

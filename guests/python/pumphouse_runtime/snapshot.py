@@ -14,7 +14,7 @@ import traceback
 import pumphouse
 
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
-from . import sockets, threads, tls
+from . import agents, sockets, threads, tls, unusable
 from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
@@ -43,18 +43,22 @@ def prepare():
     with recorder.recording(), clock.watching():
         for name in LATE_IMPORTS:
             importlib.import_module(name)
-        failures = {statement: failure for statement in request["imports"] if (failure := try_import(statement))}
+        results = {it: try_import(it, is_required=it in request["required"]) for it in request["imports"]}
+        failures = {statement: failure for statement, failure in results.items() if failure}
         for library in LATE_LIBRARY_IMPORTS.keys() & sys.modules.keys():
             for statement in LATE_LIBRARY_IMPORTS[library]:
                 try_import(statement)
 
-        # These steps are slow, so we skip them if the build is going to fail.
-        if not any(failures[statement]["is_final"] for statement in failures.keys() & request["required"]):
-            bytecode.compile_libraries(LIBRARIES)
-            aws.preload(request["aws_services"])
+        has_failed = any(failures[statement]["is_final"] for statement in failures.keys() & request["required"])
+        deferred = {library: sorted(names) for library, names in unusable.deferred.items()}
+        with open(f"{BUILD}/report.json", "w") as file:
+            json.dump({"failures": failures, "has_failed": has_failed, "deferred": deferred}, file)
+        if has_failed:
+            # Ends componentize-py. The remaining steps are slow, and would only delay the errors.
+            raise ImportError("see report.json")
 
-    with open(f"{BUILD}/report.json", "w") as file:
-        json.dump(failures, file)
+        bytecode.compile_libraries(LIBRARIES)
+        aws.preload(request["aws_services"])
 
     imports.set_aside()
     # An instance's files are read-only.
@@ -81,12 +85,12 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["pwd"] = None
 
     imports.native_modules.update(native_modules)
-    sys.meta_path.insert(0, imports.Finder(patches.BY_MODULE | shortcuts.BY_MODULE))
-    for module in (event_loop, host, shortcuts, sockets, threads):
+    sys.meta_path.insert(0, imports.Finder(agents.BY_MODULE | patches.BY_MODULE | shortcuts.BY_MODULE))
+    for module in (event_loop, host, shortcuts, sockets, threads, unusable):
         module.install()
 
 
-def try_import(statement: str) -> dict | None:
+def try_import(statement: str, is_required: bool = False) -> dict | None:
     """Runs an import statement. Returns None, or the failure's `text` and `is_final`.
 
     `is_final` means that the import would fail in an instance too. Other failures may happen only during the build,
@@ -94,17 +98,19 @@ def try_import(statement: str) -> dict | None:
     """
     imports.missed_modules.clear()
     try:
-        exec(statement, {})
+        # The handler may guard an optional import. Without our `try`, unusable.py wouldn't let that import fail.
+        exec(statement if is_required else f"try: {statement}\nexcept ImportError: raise", {})
         return None
     except BaseException as error:
-        text = imports.explain_native(error)
+        text = unusable.explain(error, imports.missed_modules) or imports.explain_native(error)
         is_final = text is not None or isinstance(error, (ImportError, SyntaxError))
 
-        # Some libraries catch the error about their native module, and raise another that doesn't name it.
-        if is_final and not text and imports.missed_modules and not isinstance(error, ModuleNotFoundError):
-            text = imports.native_modules[imports.missed_modules[-1]]
-
         package = statement.split()[1].partition(".")[0]
+        # An instance may import the package successfully. It would then lack the submodules that have loaded now.
+        if package not in sys.modules:
+            for name in [name for name in sys.modules if name.startswith(f"{package}.")]:
+                del sys.modules[name]
+
         if not text and package in POSTGRESQL_DRIVERS:
             text, is_final = f"{package} can't work in a handler; {USE_SQL}", True
         if not is_final:
@@ -117,8 +123,6 @@ def describe(error: BaseException) -> str:
     places = [f"{path.removeprefix(f'{LIBRARIES}/')}:{line}" for path, line in places if path.startswith(LIBRARIES)]
     where = f" ({places[-1]})" if places else ""
 
-    if isinstance(error, ModuleNotFoundError) and error.name in sys.stdlib_module_names:
-        return f"Python for WebAssembly has no module {error.name}{where}"
     if isinstance(error, ModuleNotFoundError):
         return f"there is no module {error.name}{where}; add its package to requirements.txt"
     first_line = str(error).strip().partition("\n")[0]
