@@ -40,7 +40,7 @@ export async function bundleHandler(project, work, entry) {
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
   // Without the types, NestJS would silently pass `undefined` to constructors.
   if (/^\s*"emitDecoratorMetadata"\s*:\s*true/m.test(readTsconfig(project)))
-    console.error("warning: the build ignores `emitDecoratorMetadata`; name types, as in `@Inject(Prices)`, or run tsc first");
+    console.error("warning: the build ignores `emitDecoratorMetadata`; name each type, as in `@Inject(Prices)`");
 
   // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has
   // wrapped all code in one.

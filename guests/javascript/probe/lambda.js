@@ -26,6 +26,11 @@ const cases = {
   },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
   "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),
+  // Like Elastic APM, which sends its events before it passes the answer on.
+  async agent(record, context) {
+    const { succeed } = context;
+    context.succeed = () => void setTimeout(succeed, 5, failures(record));
+  },
   defers: async () => defer(),
   rejects: () => reject("invalid"),
   *generator() {},

@@ -11,16 +11,27 @@ import { randomUUID } from "./random.js";
 /** `wait` runs the event loop until a promise has its value. */
 export function callLambda(handler, wait) {
   // `answer` wraps its value, because `undefined` is an answer too.
-  let answer, failure;
+  let answer, failure, onAnswer;
   function callback(error, value) {
     answer ??= { value };
     // Lambda ignores an error after the first answer, but that could lose a message.
     failure ??= error;
+    onAnswer?.();
   }
 
   const context = createContext(callback);
+  const { succeed } = context;
   const returned = handler(readEvent(), context, callback);
-  if (typeof returned?.then === "function") {
+  const isPromise = typeof returned?.then === "function";
+  const hasAgent = isPromise && context.succeed !== succeed;
+  if (hasAgent) {
+    // Lambda passes a promise's result to these two functions, so Elastic APM replaces them to send its events. If the
+    // function that it wraps uses the callback, the promise never settles.
+    returned.then(context.succeed, context.fail);
+    if (!answer) wait(new Promise((resolve) => (onAnswer = resolve)));
+  }
+
+  if (isPromise && !hasAgent) {
     // If an async function has also called back, that came first and counts.
     const value = wait(returned);
     answer ??= { value };
@@ -96,12 +107,14 @@ function createContext(callback) {
 
   const context = { ...constants, awsRequestId: randomUUID() };
   // Lambda's older ways to answer. They don't wait for other work.
-  context.done = function (error, value) {
+  function done(error, value) {
     context.callbackWaitsForEmptyEventLoop = false;
     callback(error, value);
-  };
-  context.succeed = (value) => context.done(null, value);
+  }
+  context.done = done;
+  // Not through `context.done`: an agent that has replaced all three would see the answer twice.
+  context.succeed = (value) => done(null, value);
   // Without a default error, `fail()` would count as success.
-  context.fail = (error) => context.done(error ?? "handled");
+  context.fail = (error) => done(error ?? "handled");
   return context;
 }

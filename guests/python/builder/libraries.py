@@ -150,6 +150,12 @@ def clean(folder: Path) -> dict[str, str]:
         for path in list(folder.glob(pattern)):
             remove(path)
 
+    # A native module may have a folder of the same name for its types. Python would import that as an empty package,
+    # and libraries wouldn't get the `ModuleNotFoundError` on which they fall back.
+    for path in (folder / module.replace(".", "/") for module in native_modules):
+        if path.is_dir() and not any(file.is_file() for file in path.rglob("*")):
+            remove(path)
+
     # Older releases of botocore can read compressed descriptions, but come with 80 MB of plain ones.
     loaders = folder / "botocore/loaders.py"
     if loaders.exists() and b".json.gz" in loaders.read_bytes():

@@ -104,12 +104,12 @@ def move_atomically(source: Path, destination: Path):
 
 
 def check(imports: list[Import], failures: dict):
-    """Reports why imports have failed. Each reason appears once, with the first import that it stops."""
+    """Reports why imports have failed. Each package appears once for each reason, with its first import."""
     errors, warnings = {}, {}
     for it in imports:
         if (failure := failures.get(it.statement)) and not it.is_optional:
             lines = errors if failure["is_final"] else warnings
-            lines.setdefault(failure["text"], f"{it.place}: `{it.statement}` fails: {failure['text']}")
+            lines.setdefault((it.package, failure["text"]), f"{it.place}: `{it.statement}` fails: {failure['text']}")
 
     if errors:
         raise BuildError("\nerror: ".join(errors.values()))

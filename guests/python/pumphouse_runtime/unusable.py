@@ -108,7 +108,8 @@ def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
     # As in `from os import fork`. Without a placeholder, Python raises its usual error.
     if name.partition(".")[0] in sys.stdlib_module_names:
         missing = [member for member in fromlist or () if member != "*" and not hasattr(module, member)]
-        placeholders = {it: defer(f"{name}.{it}", f"Python for WebAssembly has no {name}.{it}", globals) for it in missing}
+        reason = f"Python for WebAssembly has no {name}"
+        placeholders = {it: defer(f"{name}.{it}", f"{reason}.{it}", globals) for it in missing}
         if placeholders and all(it is not None for it in placeholders.values()):
             return Overlay(module, placeholders)
     return module

@@ -27,7 +27,10 @@ const jobs = {
     // If AWS_LAMBDA_FUNCTION_NAME is set, these three options are the defaults.
     const likeLambda = { metricsInterval: "0s", centralConfig: false, cloudProvider: "none" };
     apm.start({ serviceName: "orders", serverUrl: `${httpbin}/anything`, ...likeLambda });
-    assert.equal(await apm.lambda(status)(event, context), 200);
+    // The wrapper answers through the callback, after it has sent the transaction.
+    const wrapped = apm.lambda((_event, _context, done) => void status().then((value) => done(null, value), done));
+    const result = await new Promise((resolve) => wrapped(event, { ...context }, (error, value) => resolve(error ?? value)));
+    assert.deepEqual([result, apm._apmClient.sent], [200, 1]);
     await apm.destroy();
   },
 

@@ -197,7 +197,7 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
     let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
 
     assert_eq!(call("returns").await, Ok(Outcome::Ack));
-    for id in ["names", "plain", "malformed", "callback", "text", "defers"] {
+    for id in ["names", "plain", "malformed", "callback", "text", "agent", "defers"] {
         assert_eq!(call(id).await, Ok(Outcome::Defer(None)), "{id}");
     }
     assert!(matches!(call("rejects").await, Ok(Outcome::Reject { .. })));
