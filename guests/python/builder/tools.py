@@ -10,13 +10,13 @@ from . import BuildError, digest, lock, remove, say
 TOOLS = ["componentize-py==0.25.1", "uv==0.13.15"]
 
 
-def install(tools_folder: Path) -> Path:
-    folder = tools_folder / f"python-{digest(TOOLS)[:12]}"
+def install(tools_folder: Path, packages: list[str] = TOOLS) -> Path:
+    folder = tools_folder / f"python-{digest(packages)[:12]}"
     with lock(tools_folder / "python.lock"):
         if not (folder / "done").exists():
-            say(f"installing {' and '.join(TOOLS)}")
+            say(f"installing {' and '.join(packages)}")
             remove(folder)
-            pip_install(TOOLS, folder)
+            pip_install(packages, folder)
             (folder / "done").touch()
     return folder
 

@@ -23,6 +23,8 @@ The map:
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
                   postgresql.py            the same for psycopg and SQLAlchemy
+                  unusable.py              lets a library load although it imports something that can't work
+                  agents.py                lets monitoring agents send without a thread
                   shortcuts.py             changes that only make it faster
                   jwt_crypto/              lets PyJWT use the host's signatures
 
