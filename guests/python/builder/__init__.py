@@ -4,7 +4,7 @@
     sources.py    finds the handler's function, and what its code imports
     tools.py      installs componentize-py and uv
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
-    snapshot.py   makes the component, and repairs.py corrects it
+    snapshot.py   makes the component, with a module from immortal.py, and repairs.py corrects it
 
 The slow steps store a digest of their inputs, and don't run again while that stays the same.
 """

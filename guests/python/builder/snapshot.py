@@ -5,7 +5,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from . import SDK, BuildError, digest, lock, read_state, remove, repairs, say, sdk_digest
+from . import SDK, BuildError, digest, immortal, lock, read_state, remove, repairs, say, sdk_digest
 from .libraries import Libraries
 from .sources import Code, Import
 
@@ -55,6 +55,7 @@ def componentize(request: dict, work: Path, tools: Path, libraries: Path, standa
     remove(shared)
     shared.mkdir()
     (shared / "request.json").write_text(json.dumps(request))
+    immortal.write(shared)
 
     # We call componentize-py as a library, because its command would add this machine's packages. This way, the
     # interpreter sees only the folders of `python_path`, as /0, /1 and /2, and none of our environment variables.

@@ -59,6 +59,31 @@ def snapshot():
     assert weakref.finalize(sample_plain, print).alive
 
 
+def sharing():
+    import gc
+    import sys
+
+    [(key, pair)] = sample_plain.UNTRACKED.items()
+    for old in (sample_plain, key, pair, *pair, sample_plain.constant.__code__, sample_plain.constant()):
+        assert sys._is_immortal(old), old
+
+    blocks = [bytes(sample_plain.BLOCK_LENGTH) for _ in range(1000)]
+    reused = sample_plain.HOLES.intersection(map(id, blocks))
+    assert len(reused) < 10, len(reused)
+
+    # A new cycle lives exactly as long as an old object refers to it.
+    def cycle():
+        pass
+
+    cycle.itself = sample_plain.UNTRACKED["new"] = cycle
+    reference = weakref.ref(cycle)
+    del cycle
+    gc.collect()
+    assert reference().itself is sample_plain.UNTRACKED.pop("new")
+    gc.collect()
+    assert reference() is None
+
+
 def clock():
     instance_started = time.time() - time.monotonic()
     assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1

@@ -16,6 +16,7 @@ The map:
     the snapshot  snapshot.py              its steps, with bytecode.py and aws.py
                   recorder.py, clock.py    record what each library uses while the build imports it
                   imports.py               decides from that whether an instance may use the snapshot's copy
+                  sharing.py               keeps instances from writing to it, so that they share its memory
     HTTP          sockets.py, tls.py       look like `socket` and `ssl` to a library such as requests
                   connection.py            parses the HTTP/1.1 that the library writes to such a socket
                   exchange.py, handles.py  pass each request to the host

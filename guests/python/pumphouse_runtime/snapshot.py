@@ -2,7 +2,6 @@
 it.
 """
 
-import gc
 import importlib
 import json
 import logging
@@ -14,7 +13,7 @@ import traceback
 import pumphouse
 
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
-from . import sockets, threads, tls
+from . import sharing, sockets, threads, tls
 from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
@@ -62,10 +61,7 @@ def prepare():
     # Python has cached the listings of the build's folders. In an instance, those folders have other contents.
     sys.path_importer_cache.clear()
 
-    # Instances share the snapshot's memory until they write to it. The garbage collector writes to every object that it
-    # visits, so each instance would get a copy of most pages. `freeze` keeps it away from the objects that exist now.
-    gc.collect()
-    gc.freeze()
+    sharing.share()
     # Must come last: it replaces `weakref.finalize`, and no library may get the replacement.
     handles.install()
 

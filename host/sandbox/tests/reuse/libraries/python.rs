@@ -37,6 +37,7 @@ checks! {
     modules_encodings_and_time_zones_load_late: "late_imports",
     bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",
+    using_a_library_does_not_write_to_the_snapshot: "sharing",
     a_library_does_not_keep_the_time_of_the_build: "clock",
     a_function_for_lambda_must_return_json: "lambda_results",
     executors_work_and_threads_fail_clearly: "threads",
