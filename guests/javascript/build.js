@@ -14,6 +14,7 @@
 //   entry.js     finds the handler's function
 //   handler.js   bundles the project's own code with esbuild; refusals.js names the imports that can't work
 //   snapshot.js  bundles the runtime and the libraries, and lets componentize-qjs make the snapshot
+//   sharing.js   changes the snapshot with wasm.js, so that instances can share its memory
 //
 // Both bundling steps use lowering.js, which replaces `async`, and places.js, which writes tables for stack traces.
 import { BuildError } from "./build/errors.js";

@@ -11,6 +11,7 @@ import { useHttp } from "./probe/http.js";
 import { libraries } from "./probe/libraries.js";
 import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
+import { checkSharing } from "./probe/sharing.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
 export { handler } from "./probe/lambda.js";
@@ -33,6 +34,7 @@ const cases = {
   http: compare(useHttp),
   unsupported: async () => reject(await useUnsupported()),
   libraries: () => reject(JSON.stringify(libraries)),
+  sharing: () => (checkSharing(), ack()),
   count: () => reject(++calls),
   cache() {
     const before = isCached;

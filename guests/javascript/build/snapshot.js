@@ -10,6 +10,7 @@ import { likeNode } from "./handler.js";
 import { SDK, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
+import { share } from "./sharing.js";
 
 /**
  * Options for esbuild that make the snapshot smaller. QuickJS keeps each function's source text in memory. That text
@@ -21,7 +22,9 @@ const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" 
 const MAIN = `import { checkLoad, createHandler } from "./runtime.js";
 import libraries from "./libraries.js";
 export const incomingHandler = createHandler(libraries);
-export const pumphouseLoad = checkLoad;`;
+export const pumphouseLoad = checkLoad;
+// The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.
+__cqjs.runGc();`;
 
 export async function updateSnapshot(project, work, libraries) {
   const [record, component] = [path.join(work, "snapshot.json"), path.join(work, "component.wasm")];
@@ -48,7 +51,7 @@ export async function updateSnapshot(project, work, libraries) {
   const built = await componentize(options).catch((error) => {
     throw new BuildError(`can't load the libraries: ${error.message.split("\n").slice(0, 8).join("\n")}`);
   });
-  fs.writeFileSync(component, built.component);
+  fs.writeFileSync(component, share(built.component));
   fs.writeFileSync(record, JSON.stringify({ inputs, fingerprint: fingerprint(project, libraries, inputs) }));
 }
 

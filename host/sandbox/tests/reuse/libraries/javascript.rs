@@ -129,6 +129,12 @@ async fn libraries_get_the_variables_time_and_random_numbers_of_their_instance()
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
+async fn the_garbage_collector_neither_visits_nor_counts_the_snapshot() {
+    assert_eq!(Probe::of("ts").await.call("sharing", "").await.result, Ok(Outcome::Ack));
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
 async fn a_module_keeps_its_state_after_an_error() {
     let probe = Probe::of("ts").await;
     assert_eq!(description(&probe.call("count", "").await), "1");

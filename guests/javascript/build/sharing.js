@@ -1,0 +1,141 @@
+// Changes the finished snapshot, so that instances can share it.
+//
+// Instances share each page of the snapshot until they write to it. QuickJS would write to most pages:
+//
+// - Its garbage collector writes to every object on its list. So we take the snapshot's objects off that list.
+// - New objects go into the holes that freed ones have left between the old. So we mark the holes as used.
+//
+// The collector also waits until the heap has grown by half. With a large snapshot, each instance would pile up
+// megabytes of garbage. So we leave the snapshot out of that calculation.
+//
+// The engine has no functions for this, so we edit its memory and its code. The names are those of quickjs.c in
+// quickjs-ng 0.16.2, which componentize-qjs 0.5.0 contains. Compare them with that file when you update the package.
+import { BuildError } from "./errors.js";
+import { editCode, editMemory, signed } from "./wasm.js";
+
+// Offsets of fields, in bytes. All lists are rings of `list_head`, which has two pointers.
+const [PREVIOUS, NEXT] = [0, 4];
+const RUNTIME = { mallocSize: 24, freeArenaLists: 288, contextList: 588, gcObjectList: 596, gcThreshold: 624 };
+const CONTEXT = { runtime: 8, link: 12 };
+const ARENA = { sizeIndex: 16, usedBlocks: 18, blocks: 20, firstFreeBlock: 22 };
+/** This header comes before an object's address. */
+const BLOCK = { typeAndMark: -5, referenceCount: -4 };
+
+const [LIST_HEAD_SIZE, ARENA_SIZE_COUNT, GC_TYPE_COUNT, NO_BLOCK] = [8, 31, 6, 0xffff];
+
+/** The heap may always grow by this much between two collections. A new engine starts with the same value. */
+const MIN_GROWTH = 256 * 1024;
+
+/** Returns the changed component. */
+export function share(component) {
+  const sizes = [];
+  const withMemory = editMemory(component, (memory) => {
+    const runtime = findRuntime(memory);
+    freezeObjects(memory, runtime);
+    fillHoles(memory, runtime);
+
+    const size = memory.readUInt32LE(runtime + RUNTIME.mallocSize);
+    memory.writeUInt32LE(size + MIN_GROWTH, runtime + RUNTIME.gcThreshold);
+    sizes.push(size);
+  });
+  expect(sizes.length === 1);
+  return replaceThreshold(withMemory, sizes[0]);
+}
+
+function expect(condition) {
+  if (!condition)
+    throw new BuildError("this machine's build of componentize-qjs isn't the expected one; please report that");
+}
+
+/** Returns the address of the `JSRuntime`. Its list has one context, which points back to it. */
+function findRuntime(memory) {
+  const read = (address) => (address >= 0 && address + 4 <= memory.length ? memory.readUInt32LE(address) : undefined);
+  const found = [];
+  for (let runtime = 0; runtime < memory.length; runtime += 8) {
+    const list = runtime + RUNTIME.contextList;
+    const link = read(list + NEXT);
+    if (read(link + NEXT) === list && read(link - CONTEXT.link + CONTEXT.runtime) === runtime) found.push(runtime);
+  }
+  expect(found.length === 1);
+  return found[0];
+}
+
+/**
+ * The collector takes a reference from an object that isn't on its list for one from outside, such as from the stack.
+ * So it keeps every new object that an old one refers to.
+ *
+ * But it expects that an object is on the list if only listed objects refer to it. So each old object gets one more
+ * reference, which nothing ever releases. It can still change, but is never freed.
+ */
+function freezeObjects(memory, runtime) {
+  for (const object of takeAll(memory, runtime + RUNTIME.gcObjectList)) {
+    const count = memory.readInt32LE(object + BLOCK.referenceCount);
+    expect(count > 0 && memory[object + BLOCK.typeAndMark] < GC_TYPE_COUNT);
+    memory.writeInt32LE(count + 1, object + BLOCK.referenceCount);
+  }
+}
+
+/** An arena has small blocks of one size. For each size, a list has the arenas that aren't full. */
+function fillHoles(memory, runtime) {
+  for (let index = 0; index < ARENA_SIZE_COUNT; index++) {
+    for (const arena of takeAll(memory, runtime + RUNTIME.freeArenaLists + index * LIST_HEAD_SIZE)) {
+      const blocks = memory.readUInt16LE(arena + ARENA.blocks);
+      expect(memory[arena + ARENA.sizeIndex] === index && memory.readUInt16LE(arena + ARENA.usedBlocks) < blocks);
+      memory.writeUInt16LE(blocks, arena + ARENA.usedBlocks);
+      memory.writeUInt16LE(NO_BLOCK, arena + ARENA.firstFreeBlock);
+    }
+  }
+}
+
+/** Empties a list, and returns its items. Each becomes a ring of one, because the engine may try to unlink it again. */
+function takeAll(memory, list) {
+  const items = [];
+  let item = list;
+  do {
+    const next = memory.readUInt32LE(item + NEXT);
+    expect(next + LIST_HEAD_SIZE <= memory.length && memory.readUInt32LE(next + PREVIOUS) === item);
+    items.push((item = next));
+  } while (item !== list);
+
+  for (const link of items) {
+    memory.writeUInt32LE(link, link + PREVIOUS);
+    memory.writeUInt32LE(link, link + NEXT);
+  }
+  return items.slice(0, -1);
+}
+
+/**
+ * After a collection, `js_trigger_gc` sets the threshold to `size + size / 2`. We replace the second term with
+ * `max((size - snapshotSize) / 2, MIN_GROWTH)`.
+ *
+ * We can't just subtract the snapshot from `malloc_size`. An instance may free old strings and arrays, and the engine
+ * aborts if that number would become negative.
+ */
+function replaceThreshold(component, snapshotSize) {
+  const constant = (value) => [0x41, ...signed(value)];
+  const [ADD, SUBTRACT, SHIFT_RIGHT, IS_GREATER, SELECT] = [0x6a, 0x6b, 0x76, 0x4b, 0x1b];
+  const [LOAD, STORE, LOCAL_GET, LOCAL_TEE] = [[0x28, 2], [0x36, 2], 0x20, 0x22];
+  const SIZE = 4; // the number of a local variable
+
+  const loadSize = [LOAD, signed(RUNTIME.mallocSize), LOCAL_TEE, SIZE];
+  const addAndStore = [LOCAL_GET, SIZE, ADD, STORE, signed(RUNTIME.gcThreshold)];
+  const half = [constant(1), SHIFT_RIGHT];
+  const growth = [
+    [constant(snapshotSize), SUBTRACT, half],
+    constant(MIN_GROWTH),
+    [LOCAL_GET, SIZE, constant(snapshotSize + 2 * MIN_GROWTH), IS_GREATER],
+    SELECT,
+  ];
+  const assemble = (term) => Buffer.from([loadSize, term, addAndStore].flat(Infinity));
+  const [original, replacement] = [assemble(half), assemble(growth)];
+
+  let count = 0;
+  const changed = editCode(component, (code) => {
+    const at = code.indexOf(original);
+    if (at < 0) return code;
+    count++;
+    return Buffer.concat([code.subarray(0, at), replacement, code.subarray(at + original.length)]);
+  });
+  expect(count === 1);
+  return changed;
+}
