@@ -5,7 +5,7 @@
     tools.py      installs componentize-py and uv
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
                   compiled.py and cargo.py compile native modules, and pyjwt.py lets PyJWT use the host's signatures
-    snapshot.py   makes the component, and repairs.py corrects it
+    snapshot.py   makes the component, with a module from immortal.py, and repairs.py corrects it
 
 overlay/ isn't a step: sql.py copies its files over the libraries, and they run in the handler.
 
