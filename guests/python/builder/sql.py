@@ -31,13 +31,13 @@ REPLACED = {
 
 
 def imports(code: Code) -> list[str]:
-    """Returns the handler's imports that this file depends on."""
+    """Returns the handler's imports of a driver or of `pumphouse.sql`."""
     packages = {package_name(it.package) for it in code.imports} & REPLACED.keys()
     return sorted(packages | {it.statement for it in code.imports if it.statement == SQL_IMPORT})
 
 
 def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
-    """Changes the lines of a requirements file. A Lambda function may get its driver from a layer, and list none."""
+    """Puts our releases into the lines of a requirements file. Imports count too: a Lambda layer may have the driver."""
     names = {*map(package_name, lines), *imports(code), *map(package_of, copies)}
     drivers = {driver for name in names for driver in REPLACED.get(name, [])}
     if not drivers and "sqlalchemy" in names:
@@ -59,8 +59,9 @@ def add_if_needed(libraries: Path, code: Code):
     drivers = [name for name in ("psycopg", "psycopg2") if (libraries / name).is_dir()]
     if drivers or SQL_IMPORT in imports(code):
         shutil.copytree(SDK / "pumphouse/sql", libraries / "pumphouse/sql", dirs_exist_ok=True)
-    for name in [*drivers, "pumphouse"] if drivers else []:
-        shutil.copytree(OVERLAY / name, libraries / name, dirs_exist_ok=True)
+    if drivers:
+        for name in [*drivers, "pumphouse"]:
+            shutil.copytree(OVERLAY / name, libraries / name, dirs_exist_ok=True)
 
     if "psycopg" in drivers:
         # Python for WebAssembly has no ctypes, and psycopg needs it only to find libpq.

@@ -30,7 +30,7 @@ def run():
 
 
 def first_call():
-    for check in [values, quoting, scripts, cursors, helpers, failures, transactions, refusals]:
+    for check in [values, quoting, scripts, cursors, helpers, failures, transactions, settings, refusals]:
         with DB, DB.cursor() as cursor:
             cursor.execute("DROP TABLE IF EXISTS items; CREATE TABLE items (n int CONSTRAINT one_n UNIQUE, note jsonb)")
         check(DB.cursor())
@@ -38,6 +38,8 @@ def first_call():
 
     DB.cursor().execute("SET app.kept = 1; SAVEPOINT a; SET app.kept = 2; ROLLBACK TO a")
     DB.commit()
+    with DB:
+        ask(DB.cursor(), "set_config('app.also_kept', %s, false)", "4")
     DB.cursor().execute("SET app.kept = 3")
     DB.rollback()
     DB.cursor().execute("INSERT INTO items VALUES (1)")  # without commit()
@@ -47,6 +49,7 @@ def second_call():
     assert not DB.closed and DB.status == extensions.STATUS_READY
     cursor = DB.cursor()
     assert ask(cursor, "current_setting('app.kept') || current_setting('statement_timeout')") == "11min"
+    assert ask(cursor, "current_setting('app.also_kept')") == "4"
     cursor.execute("INSERT INTO items VALUES (2)")
     DB.rollback()
     assert numbers(cursor) == [1]
@@ -164,6 +167,27 @@ def transactions(cursor):
     pool.closeall()
     with raises(psycopg2.InterfaceError, "closed"):
         other.cursor()
+
+
+def settings(cursor):
+    for statement in ["SET LOCAL statement_timeout = 9000", "SET statement_timeout = 9000; RESET statement_timeout"]:
+        with DB:
+            cursor.execute(statement)
+        assert ask(cursor, "current_setting('statement_timeout')") == "1min", statement
+
+    other = psycopg2.connect(**ADDRESS, dbname="orders")
+    with other:
+        other.cursor().execute("SET SCHEMA 'archive'")
+    with raises(psycopg2.NotSupportedError, "same search_path"):
+        numbers(cursor)
+    with other:
+        other.cursor().execute("RESET search_path")
+    assert numbers(cursor) == []
+
+    with raises(psycopg2.NotSupportedError, "orders and archive"):
+        numbers(psycopg2.connect(**ADDRESS, dbname="archive").cursor())
+    with raises(psycopg2.NotSupportedError, "default_transaction_isolation"):
+        cursor.execute("SET default_transaction_isolation = serializable")
 
 
 def refusals(cursor):

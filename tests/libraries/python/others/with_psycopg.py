@@ -29,9 +29,9 @@ def run():
             check(db)
     assert db.closed and db.info.dsn == "user=nobody host=db.example.com dbname=orders"
 
+    assert asyncio.run(ask_asynchronously()) == (1,)
     with POOL.connection() as db:
         assert db.execute("SELECT current_setting('app.name'), count(*) FROM items").fetchone() == ("pool", 9)
-    assert asyncio.run(ask_asynchronously()) == (1,)
 
 
 def values(db):

@@ -100,7 +100,7 @@ class IntervalFromPy(Adapter):
 
 class List(Adapter):
     def to_sql(self, values) -> str:
-        # `ARRAY[]` has no type and `ARRAY[NULL]` has text, but a literal fits every array.
+        # The server refuses `ARRAY[]`, and takes `ARRAY[NULL]` for text[]. A literal gets the type that its place needs.
         if literal := untyped_array(values):
             return f"'{literal}'"
         return "ARRAY[" + ",".join(quote(it, self.connection).decode() for it in values) + "]"
@@ -117,7 +117,7 @@ def number(text: str) -> str:
     return f" {text}" if text.startswith("-") else text
 
 
-#: `psycopg2/__init__.py` adds those for None, tuples and decimals.
+#: `psycopg2/__init__.py` adds the adapters for None, tuples and decimals.
 adapters = {
     (bool, ISQLQuote): Boolean,
     (int, ISQLQuote): Int,

@@ -8,7 +8,7 @@ from pumphouse.sql.results import DECODERS, decode_array, decode_bytes, decode_i
 
 
 class Caster:
-    """It is also a type object of the DB-API, so it is equal to the OID of each of its types."""
+    """Converts the text of some types. It equals each of their OIDs, because the DB-API requires that of `NUMBER`."""
 
     def __init__(self, values: tuple[int, ...], name: str, castobj):
         self.values, self.name, self.cast = values, name, castobj

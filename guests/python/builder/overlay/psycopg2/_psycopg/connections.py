@@ -153,7 +153,7 @@ class connection:
             self.set_session(or_default(level), autocommit=False)
 
     def set_client_encoding(self, encoding: str):
-        """Keeps UTF-8, in which every string means the same as in the other encodings."""
+        """Keeps UTF-8, because Python's strings don't depend on the encoding. The original rolls back too."""
         self.rollback()
 
     def get_backend_pid(self) -> int:
@@ -183,12 +183,12 @@ class connection:
             return self._session.run_script(script)
 
         modes = self._modes()
-        is_single = self._autocommit and not self._is_entered
-        if is_single and modes:
-            # The original makes the modes the session's defaults, but all connections of a call share the session.
+        needs_transaction = self._is_entered or not self._autocommit
+        if modes and not needs_transaction:
+            # The original makes the modes the session's defaults. We can't, because other connections share the session.
             with self:
                 return self._run_script(script)
-        if not is_single:
+        if needs_transaction:
             self._session.run(" ".join(["BEGIN", *modes]))
             self._begun_in = pumphouse._host.call_number
         return self._session.run_script(script)

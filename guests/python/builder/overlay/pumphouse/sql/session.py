@@ -1,7 +1,13 @@
-"""What libpq, PostgreSQL's C library, does for both psycopg drivers: it runs statements, and returns values as text."""
+"""What libpq, PostgreSQL's C library, does for both psycopg drivers: it runs statements, and returns values as text.
+
+On a server, each connection has a separate session that lasts until it is closed. Here, all connections of a call share
+one, and the host resets it after the call. So each `Session` remembers its settings, repeats them in later calls, and
+raises an error rather than run a statement with the settings of another.
+"""
 
 import os
 import re
+from dataclasses import dataclass, field
 from typing import NamedTuple, Optional
 
 import pumphouse
@@ -11,20 +17,15 @@ from .cursor import COUNTING
 from .errors import Error, InterfaceError, NotSupportedError
 from .parameters import Parameter
 from .savepoints import query
+from .settings import Change, check_allowed, parse_change
 from .syntax import parse_options, quote_literal, split_script
 from .types import TEXT
 
 #: libpq's numbers for the status of a connection's transaction.
 IDLE, IN_TRANSACTION, IN_FAILED_TRANSACTION, UNKNOWN = 0, 2, 3, 4
 
-#: A statement that changes a setting until the connection is closed.
-SETTING = re.compile(r'(?:SET|RESET)\s+(?:SESSION\s+)?(?!(?:LOCAL|TRANSACTION|CONSTRAINTS)\s)([\w."]+)', re.IGNORECASE)
-#: A statement after which the server would read our text differently.
-FORBIDDEN_SETTING = re.compile(
-    r"SET\s+(?:SESSION\s+|LOCAL\s+)?(NAMES|client_encoding|standard_conforming_strings)\b"
-    r"(?!\s*(?:=|TO)?\s*'?(?:UTF-?8|UNICODE|ON|TRUE|DEFAULT)\b)",
-    re.IGNORECASE,
-)
+#: Settings that change no result, so the connections of a call needn't agree on them.
+HARMLESS = re.compile(r"\w+_timeout|application_name|client_\w+|\w*work_mem")
 
 #: The host's settings that decide how dates and times look in results.
 FORMATS = {"DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC"}
@@ -51,11 +52,22 @@ class Result(NamedTuple):
         return f"INSERT 0 {self.row_count}" if self.command == "INSERT" else f"{self.command} {self.row_count}"
 
 
+@dataclass
+class Call:
+    """What the connections of one call have done to the session that they share."""
+
+    number: int
+    options: dict[str, str]
+    dbname: Optional[str] = None
+    #: For each setting, the session that has changed it last.
+    changed_by: dict[str, "Session"] = field(default_factory=dict)
+
+
 class Session:
     """One connection of a driver. As on a server, each statement is a separate transaction, except after `BEGIN`."""
 
-    #: The number of the last call that ran a statement, and the `options` of its connections.
-    options_in_use: tuple[int, dict] = (-1, {})
+    #: The last call that ran a statement.
+    call = Call(-1, {})
     #: Until a handler changes one of `FORMATS`, we needn't ask the server for them.
     has_changed_formats = False
 
@@ -66,11 +78,13 @@ class Session:
         self.connection = connect(autocommit=True)
         self.has_failed = False
 
-        #: The host resets all settings after a call, but a global connection expects to keep them. So each call repeats
-        #: these statements, which are listed by the name of their setting.
-        self.settings: dict[str, str] = {}
+        #: For each setting that the connection has changed, the statement and its parameters.
+        self.settings: dict[str, tuple] = {}
         #: `settings` at each savepoint, and under None at the start of the transaction.
         self.saved_settings: dict[Optional[str], dict] = {}
+        #: The values that `SET LOCAL` has replaced in this transaction.
+        self.values_to_restore: dict[str, Optional[str]] = {}
+        #: The last call in which we have repeated `settings`.
         self.call_number = None
 
     @property
@@ -87,44 +101,40 @@ class Session:
         if len(statements) < 2:
             return [self.run(statement) for statement in statements]
 
-        results, is_ours = [], False
+        # As the server does, we begin a transaction if the script doesn't.
+        results, is_implicit = [], False
         try:
             for statement in statements:
                 if CONTROL.fullmatch(statement):
-                    is_ours = False
+                    is_implicit = False
                 elif self.status == IDLE:
                     self.run("BEGIN")
-                    is_ours = True
+                    is_implicit = True
                 results.append(self.run(statement))
         except Error:
-            if is_ours:
+            if is_implicit:
                 self.run("ROLLBACK")
             raise
-        if is_ours:
+        if is_implicit:
             self.run("COMMIT")
         return results
 
     def run(self, statement: str, parameters: list[Parameter] = ()) -> Result:
-        if self.call_number != pumphouse._host.call_number:
-            self.apply_options()
-            for setting in self.settings.values():
-                self.send(setting)
-            self.call_number = pumphouse._host.call_number
+        self.join_call()
+        if self.call_number != Session.call.number:
+            self.repeat_settings()
         if self.status == IDLE:
-            self.saved_settings = {None: dict(self.settings)}
+            self.saved_settings, self.values_to_restore = {None: dict(self.settings)}, {}
 
-        control = CONTROL.fullmatch(statement)
-        if control and (control["rollback"] or (control["commit"] and self.status == IN_FAILED_TRANSACTION)):
-            self.settings = dict(self.saved_settings[None])
-        result = self.send(statement, parameters)
-
-        if control:
-            self.follow_savepoints(control)
+        if control := CONTROL.fullmatch(statement):
+            self.run_control(control)
             return Result([], [], statement.split()[0].upper())
-        if match := SETTING.match(statement):
-            # The order matters, because a setting can have two names.
-            self.settings.pop(match[1], None)
-            self.settings[match[1]] = statement
+
+        if change := parse_change(statement, parameters):
+            result = self.change_setting(change, statement, parameters)
+        else:
+            self.check_settings()
+            result = self.send(statement, parameters)
         row_count = result.row_count if result.command in COUNTING else None
         return Result(result.columns, result.rows, result.command, row_count)
 
@@ -132,7 +142,7 @@ class Session:
         """Returns one fact about the server. Unlike `run`, it also works while another connection has a transaction."""
         if not pumphouse._host.is_in_call:
             raise InterfaceError("the server can't be asked while the handler is imported; do that in its function")
-        self.apply_options()
+        self.join_call()
         return query(statement, parameters).rows[0][0]
 
     def setting(self, name: str) -> Optional[str]:
@@ -141,11 +151,15 @@ class Session:
         return self.ask("SELECT current_setting($1, true)", [(TEXT, name)])
 
     def send(self, statement: str, parameters: list[Parameter] = ()):
-        if match := FORBIDDEN_SETTING.match(statement):
-            raise NotSupportedError(f"a handler can't change {match[1]}; remove that setting")
+        check_allowed(statement)
+        if statement == "BEGIN":
+            # With manual transactions, the statement would count as a change, and a mere reader would block others.
+            self.has_failed &= self.status != IDLE
+            self.connection._begin()
+            return None
+
         try:
-            # As a statement, BEGIN could count as a change, and a connection that only reads would block others.
-            result = self.connection._run(statement, parameters) if statement != "BEGIN" else self.begin()
+            result = self.connection._run(statement, parameters)
         except Error as error:
             # Errors without a SQLSTATE are our own, and leave the transaction as it was.
             self.has_failed |= error.sqlstate is not None
@@ -156,27 +170,82 @@ class Session:
             Session.has_changed_formats |= bool(FORMAT_NAME.search(f"{statement} {parameters}"))
         return result
 
-    def begin(self):
-        self.connection._begin()
-
-    def apply_options(self):
-        call_number, options = Session.options_in_use
-        if call_number != pumphouse._host.call_number:
+    def join_call(self):
+        """Applies the options if we are the call's first connection. Otherwise checks that we fit the others."""
+        if Session.call.number != pumphouse._host.call_number:
             for name, value in self.options.items():
                 self.send(to_statement(name, value))
-            Session.options_in_use = pumphouse._host.call_number, self.options
-        elif options != self.options:
+            Session.call = Call(pumphouse._host.call_number, self.options)
+        elif Session.call.options != self.options:
             raise NotSupportedError("the connections of a call share one session, so they must have the same `options`")
 
-    def follow_savepoints(self, control: re.Match):
-        if control["savepoint"]:
+        # A program that copies rows to a second database would silently write to the first.
+        dbname, first = self.parameters.get("dbname"), Session.call.dbname
+        if dbname and first and dbname != first:
+            raise NotSupportedError(f"a handler has one database, but its connections name {first} and {dbname}")
+        Session.call.dbname = first or dbname
+
+    def repeat_settings(self):
+        for name, (statement, parameters) in self.settings.items():
+            self.send(statement, parameters)
+            Session.call.changed_by[name] = self
+        self.call_number = Session.call.number
+
+    def check_settings(self):
+        for name, other in Session.call.changed_by.items():
+            if other.settings.get(name) != self.settings.get(name) and not HARMLESS.fullmatch(name):
+                raise NotSupportedError(f"the connections of a call share one session, so they must have the same {name}")
+
+    def change_setting(self, change: Change, statement: str, parameters: list[Parameter]):
+        if change.is_local and change.name not in self.values_to_restore:
+            [[value]] = self.send("SELECT current_setting($1, true)", [(TEXT, change.name)]).rows
+            self.values_to_restore[change.name] = value
+
+        result = self.send(statement, parameters)
+        if not change.is_local:
+            self.remember(change, statement, parameters)
+        elif self.status == IDLE:
+            self.restore_values()
+        return result
+
+    def remember(self, change: Change, statement: str, parameters: list[Parameter]):
+        names = {change.name}
+        if change.name == "all":
+            # RESET ALL keeps the role.
+            names = {*Session.call.changed_by, *self.options, *self.values_to_restore} - {"role", "session_authorization"}
+
+        for name in names:
+            Session.call.changed_by[name] = self
+            self.settings.pop(name, None)
+            self.values_to_restore.pop(name, None)
+            if not change.is_reset:
+                self.settings[name] = statement, parameters
+            elif name in self.options:
+                # The server doesn't know that the options are this connection's defaults.
+                self.send(to_statement(name, self.options[name]))
+
+    def restore_values(self):
+        """Ends the effect of `SET LOCAL`. It would otherwise last as long as the call's one real transaction."""
+        for name, value in self.values_to_restore.items():
+            self.send("SELECT set_config($1, $2, true)", [(TEXT, name), (TEXT, value)])
+        self.values_to_restore = {}
+
+    def run_control(self, control: re.Match):
+        """Runs a statement such as COMMIT, and does to our record of the settings what the server does to them."""
+        if control["rollback"] or (control["commit"] and self.status == IN_FAILED_TRANSACTION):
+            self.settings, self.values_to_restore = dict(self.saved_settings[None]), {}
+        self.send(control.string)
+
+        if control["commit"]:
+            self.restore_values()
+        elif control["savepoint"]:
             self.saved_settings[unquote(control["savepoint"])] = dict(self.settings)
         elif control["rollback_to"]:
             self.settings = dict(self.saved_settings[unquote(control["rollback_to"])])
 
 
 def to_statement(name: str, value: str) -> str:
-    # `SET` would take a list of schemas in one literal for the name of one schema.
-    if name.lower() == "search_path":
+    # `SET` would read 'a, b' as the name of one schema.
+    if name == "search_path":
         return f"SELECT set_config('search_path', {quote_literal(value)}, false)"
     return f"SET {name} = {quote_literal(value)}"

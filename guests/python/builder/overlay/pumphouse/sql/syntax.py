@@ -81,7 +81,7 @@ def split_script(script: str) -> list[str]:
 
 
 def end_of_comment(script: str, start: int) -> int:
-    """Comments can be nested. One that never ends gives a position beyond the script, so that the server reports it."""
+    """Comments can be nested. For one that never ends, returns a position beyond the script, so that it isn't dropped."""
     depth = 0
     for match in COMMENT_EDGE.finditer(script, start):
         depth += 1 if match[0] == "/*" else -1
@@ -103,5 +103,5 @@ def parse_dsn(dsn: str) -> dict[str, str]:
 
 
 def parse_options(options: str) -> dict[str, str]:
-    """Returns the settings in a connection's `options`. Other words only help a proxy to find the server."""
-    return {name.replace("-", "_"): ESCAPE.sub(r"\1", value) for name, value in OPTION.findall(options)}
+    """Returns the settings in a connection's `options`. We ignore the rest, such as a proxy's `endpoint=…`."""
+    return {name.lower().replace("-", "_"): ESCAPE.sub(r"\1", value) for name, value in OPTION.findall(options)}

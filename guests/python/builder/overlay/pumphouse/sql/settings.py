@@ -1,0 +1,71 @@
+"""Recognizes the statements that change a setting, such as `search_path`. session.py says why it needs to know them."""
+
+import re
+from typing import NamedTuple, Optional
+
+from .errors import NotSupportedError
+from .parameters import Parameter
+
+SET = re.compile(
+    r"""(?: (?P<reset>RESET) | SET (?P<local>\s+LOCAL)? ) (?:\s+SESSION)* \s+
+        (?! (?:LOCAL|SESSION|TRANSACTION|CONSTRAINTS) \s ) (?P<name>[\w."]+) (?:\s+ZONE\b)?
+        \s* (?:=|TO\b)? \s* (?P<value>.*)""",
+    re.IGNORECASE | re.VERBOSE | re.DOTALL,
+)
+#: A literal, a parameter or a word.
+ARGUMENT = r"\s*(E?'(?:[^']|'')*'|\$\d+|[\w.]+)(?:::\w+)?\s*"
+SET_CONFIG = re.compile(rf"SELECT\s+(?:pg_catalog\.)?set_config\s*\({ARGUMENT},{ARGUMENT},{ARGUMENT}\)\s*", re.IGNORECASE)
+
+#: `SET` has special words for some settings, as in `SET TIME ZONE`.
+ALIASES = {
+    "authorization": "session_authorization",
+    "names": "client_encoding",
+    "schema": "search_path",
+    "time": "timezone",
+    "xml": "xmloption",
+}
+
+#: The only values that we accept for these settings.
+ALLOWED_VALUES = {
+    # With others, the server would read our text differently.
+    "client_encoding": r"UTF-?8|UNICODE",
+    "standard_conforming_strings": r"ON|TRUE",
+    # Others would silently have no effect, because the call's transaction has already begun.
+    "characteristics": r"AS\s+TRANSACTION\s+(?:ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)\s*$",
+    "default_transaction_isolation": r"READ COMMITTED",
+    "default_transaction_read_only": r"OFF|FALSE",
+}
+
+
+class Change(NamedTuple):
+    name: str
+    #: Whether it ends with the transaction.
+    is_local: bool
+    #: Whether the setting returns to its default.
+    is_reset: bool = False
+
+
+def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change]:
+    """Returns None for other statements. We see `set_config` only if the statement does nothing else."""
+    if match := SET.match(statement):
+        is_reset = bool(match["reset"]) or match["value"].strip().upper() == "DEFAULT"
+        return Change(name_in(match), bool(match["local"]), is_reset)
+
+    if match := SET_CONFIG.fullmatch(statement):
+        values = {f"${number}": value or "" for number, (_, value) in enumerate(parameters, 1)}
+        name, _, is_local = (values.get(it, it.strip("'")).lower() for it in match.groups())
+        return Change(name, is_local not in ("f", "false"))
+    return None
+
+
+def check_allowed(statement: str):
+    match = SET.match(statement)
+    if not match or match["reset"] or (name := name_in(match)) not in ALLOWED_VALUES:
+        return
+    if not re.match(rf"'?(?:{ALLOWED_VALUES[name]}|DEFAULT)\b", match["value"], re.IGNORECASE):
+        raise NotSupportedError(f"a handler can't change {name}; remove that setting")
+
+
+def name_in(match: re.Match) -> str:
+    name = match["name"].replace('"', "").lower()
+    return ALIASES.get(name, name)
