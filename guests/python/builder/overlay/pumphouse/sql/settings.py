@@ -48,8 +48,9 @@ class Change(NamedTuple):
 def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change]:
     """Returns None for other statements. We see `set_config` only if the statement does nothing else."""
     if match := SET.match(statement):
-        is_reset = bool(match["reset"]) or match["value"].strip().upper() == "DEFAULT"
-        return Change(name_in(match), bool(match["local"]), is_reset)
+        name, value = name_in(match), match["value"].strip().upper()
+        is_reset = bool(match["reset"]) or value == "DEFAULT" or (name, value) == ("role", "NONE")
+        return Change(name, bool(match["local"]), is_reset)
 
     if match := SET_CONFIG.fullmatch(statement):
         values = {f"${number}": value or "" for number, (_, value) in enumerate(parameters, 1)}
