@@ -56,6 +56,13 @@ VARIABLES = {
 #: The crate `cc` drops the `cc` of `zig cc` when it examines the compiler, so it gets this script.
 C_COMPILER = '#!/bin/sh\nexec zig cc -target wasm32-wasi -fPIC -O2 -g0 "$@"\n'
 
+#: Before 0.27, PyO3 uses a part of Rust's library that is unstable for our target. This allows it for that one crate.
+OLD_PYO3_WRAPPER = """\
+#!/bin/sh
+if [ "$CARGO_CRATE_NAME" = pyo3 ]; then RUSTC_BOOTSTRAP=1 exec "$@" "-Zcrate-attr=feature(wasip2)"; fi
+exec "$@"
+"""
+
 #: A module is compiled again if this changes.
 RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER]
 
@@ -121,23 +128,31 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     environment["CARGO_TARGET_DIR"] = environment["CARGO_BUILD_BUILD_DIR"] = str(target)
     environment["PYO3_CONFIG_FILE"] = str(folder / "interpreter.txt")
     if has_c_code:
-        write_once(folder / "zig-cc", C_COMPILER)
-        (folder / "zig-cc").chmod(0o755)
+        write_script(folder / "zig-cc", C_COMPILER)
         environment["PATH"] = f"{folder}:{install_zig(tools.parent)}:{environment['PATH']}"
+    if locks_older(package, "pyo3", "0.27"):
+        environment["RUSTC_WRAPPER"] = str(write_script(folder / "rustc-wrapper", OLD_PYO3_WRAPPER))
+    if locks_older(package, "libc", MIN_LIBC):
+        # This fails if the source brings its own copies of its crates. Those may still be good enough.
+        update = ["cargo", "update", "libc", "--precise", MIN_LIBC]
+        subprocess.run(update, cwd=package, env=environment, capture_output=True)
 
-    update_libc(package, environment)
     command = ["cargo", "rustc", "--lib", "--crate-type=cdylib", "--release", "--locked", "--target", TARGET]
     if subprocess.run(command, cwd=package, env=environment, stdout=sys.stderr).returncode != 0:
         return None
     return next((target / TARGET / "release").glob("*.wasm"))
 
 
-def update_libc(package: Path, environment: dict):
-    locked = re.search(r'name = "libc"\s+version = "(.+)"', (package / "Cargo.lock").read_text(encoding="utf-8"))
-    if locked and release(locked[1]) < release(MIN_LIBC):
-        # This fails if the source brings its own copies of its crates. Those may still be good enough.
-        command = ["cargo", "update", "libc", "--precise", MIN_LIBC]
-        subprocess.run(command, cwd=package, env=environment, capture_output=True)
+def locks_older(package: Path, crate: str, version: str) -> bool:
+    """Whether the package pins a release of the crate before this version."""
+    locked = re.search(rf'name = "{crate}"\s+version = "(.+)"', (package / "Cargo.lock").read_text(encoding="utf-8"))
+    return bool(locked) and release(locked[1]) < release(version)
+
+
+def write_script(path: Path, text: str) -> Path:
+    write_once(path, text)
+    path.chmod(0o755)
+    return path
 
 
 def write_once(path: Path, text: str):
