@@ -121,6 +121,17 @@ class Transactions(unittest.TestCase):
         status.commit()
         self.assertEqual(host.statements, ["INSERT", "BEGIN", "INSERT", "ROLLBACK", "BEGIN", "COMMIT"])
 
+    def test_a_manual_commit_after_a_failed_statement_raises_only_if_it_loses_changes(self):
+        host, reader, writer = self.start_call(ManualHost), sql.connect(), sql.connect()
+        reader.execute("SELECT 1")
+        with patch.object(host, "transaction_status", return_value="FAILED"):
+            reader.execute("COMMIT")
+        self.assertEqual(host.statements, ["BEGIN", "SELECT", "ROLLBACK"])
+
+        writer.execute("INSERT INTO t VALUES (1)")
+        with patch.object(host, "transaction_status", return_value="FAILED"):
+            self.assertRaisesRegex(sql.InternalError, "rolled back", writer.execute, "COMMIT")
+
     def test_a_dropped_connection_blocks_others_only_if_it_has_changes(self):
         self.start_call(ManualHost)
         sql.connect().execute("SELECT 1")

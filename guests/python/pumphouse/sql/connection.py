@@ -148,12 +148,17 @@ class Connection:
 
     def _run(self, statement: str, parameters: list[Parameter]):
         """Returns the host's result, or None if we have imitated the statement."""
+        match = CONTROL.fullmatch(statement)
         if manual.is_enabled():
             if not self._is_in_transaction():
                 self._transaction = manual.Transaction(self.autocommit)
+            elif match and match["commit"] and not match["chain"]:
+                # psycopg commits this way. The host would fail it after any failed statement, even if nothing is lost.
+                self.commit()
+                return None
             return self._transaction.run(statement, parameters)
 
-        if match := CONTROL.fullmatch(statement):
+        if match:
             self._control(match)
             return None
         if self.autocommit and not self._is_in_transaction():
