@@ -5,6 +5,7 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
+import { directRequests } from "./aws-sdk.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { SDK, lockFiles } from "./install.js";
@@ -142,7 +143,7 @@ async function bundleLibraries(project, work, libraries) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files)],
+    plugins: [serviceModels(files), directRequests],
   }).catch(explainFailure);
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;

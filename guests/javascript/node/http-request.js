@@ -93,6 +93,30 @@ export class IncomingMessage extends Stream.Readable {
   }
 }
 
+/** The caller pushes the body. `close` must end the exchange. */
+export function createResponse(exchange, statusCode, headers, close) {
+  const response = new IncomingMessage({
+    highWaterMark: 64 * 1024,
+    read: () => exchange.resume(),
+    destroy: (error, done) => {
+      response.aborted = !response.complete;
+      if (response.aborted) response.emit("aborted");
+      close();
+      // As in Node, a response without a listener for errors doesn't throw.
+      done(response.listenerCount("error") > 0 ? error : null);
+    },
+  });
+  Object.assign(response, { statusCode, statusMessage: STATUS_CODES[statusCode] ?? "" });
+  for (const [name, bytes] of headers) response.addHeader(name, decodeLatin1(bytes));
+  return response;
+}
+
+/** Matches the characters that a path or host must not have. */
+export const UNESCAPED = /[^!-\xff]/;
+
+export const withoutDefaultPort = (protocol, authority) =>
+  authority.toWellFormed().replace(protocol === "https:" ? /:443$/ : /:80$/, "");
+
 /** As in Node, it's not a full Writable: it stays open after its end, until the response is complete. */
 export class ClientRequest extends Stream {
   writable = true;
@@ -122,13 +146,14 @@ export class ClientRequest extends Stream {
       method: (options.method || "GET").toUpperCase(),
       path: options.path || "/",
     });
-    if (/[^!-\xff]/.test(this.path + host))
+    if (UNESCAPED.test(this.path + host))
       throw Object.assign(new TypeError("Request path contains unescaped characters"), {
         code: "ERR_UNESCAPED_CHARACTERS",
       });
 
     const isBareIPv6 = /^[^[].*:.*:|^::/.test(host);
-    this.#authority = this.#withoutDefaultPort(
+    this.#authority = withoutDefaultPort(
+      protocol,
       (isBareIPv6 ? `[${host}]` : host) + (options.port ? `:${options.port}` : ""),
     );
     if (Array.isArray(headers)) throw new TypeError("headers in an array aren't supported; use an object");
@@ -145,10 +170,6 @@ export class ClientRequest extends Stream {
       // it.
       if (!this.destroyed && this.hasHeader("expect")) this.emit("continue");
     });
-  }
-
-  #withoutDefaultPort(authority) {
-    return authority.toWellFormed().replace(this.protocol === "https:" ? /:443$/ : /:80$/, "");
   }
 
   #watchSignal(signal) {
@@ -289,25 +310,8 @@ export class ClientRequest extends Stream {
   }
 
   #receive(statusCode, headers) {
-    const response = new IncomingMessage({
-      highWaterMark: 64 * 1024,
-      read: () => this.#exchange.resume(),
-      destroy: (error, done) => {
-        response.aborted = !response.complete;
-        if (response.aborted) response.emit("aborted");
-        this.#close();
-        // As in Node, a response without a listener for errors doesn't throw.
-        done(response.listenerCount("error") > 0 ? error : null);
-      },
-    });
-    Object.assign(response, {
-      statusCode,
-      statusMessage: STATUS_CODES[statusCode] ?? "",
-      req: this,
-      socket: this.socket,
-      connection: this.socket,
-    });
-    for (const [name, bytes] of headers) response.addHeader(name, decodeLatin1(bytes));
+    const response = createResponse(this.#exchange, statusCode, headers, () => this.#close());
+    Object.assign(response, { req: this, socket: this.socket, connection: this.socket });
 
     this.res = response;
     this.#timeout?.refresh();

@@ -57,6 +57,7 @@ const MODULES = {
   pg: () => require("../runtime/sql/pg.js"),
   process: () => process,
   pumphouse: () => pumphouse,
+  "pumphouse/aws-sdk": () => require("./aws-sdk.js"),
   querystring: () => require("./querystring.js"),
   readline: () => refuseOthers("readline", require("./readline.js")),
   stream: () => require("./stream.js").default,

@@ -10,6 +10,7 @@ import { SQS } from "@aws-sdk/client-sqs";
 import { SSM } from "@aws-sdk/client-ssm";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import AWS from "aws-sdk";
+import { AwsClient } from "aws4fetch";
 import { addBusinessDays, format, parseISO } from "date-fns";
 import got from "got";
 import { EncryptJWT, SignJWT, jwtDecrypt, jwtVerify } from "jose";
@@ -69,6 +70,15 @@ const jobs = {
     await s3.createBucket({ Bucket: object.Bucket }).promise();
     await s3.putObject({ ...object, Body: "Grüße" }).promise();
     assert.equal((await s3.getObject(object).promise()).Body.toString(), "Grüße");
+  },
+
+  async aws4fetch() {
+    const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_ENDPOINT_URL } = process.env;
+    const aws = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", region: "us-east-1" });
+    const bucket = `${AWS_ENDPOINT_URL}/${randomUUID()}`;
+    assert.equal((await aws.fetch(bucket, { method: "PUT" })).status, 200);
+    assert.equal((await aws.fetch(`${bucket}/order.txt`, { method: "PUT", body: "Grüße" })).status, 200);
+    assert.equal(await (await aws.fetch(`${bucket}/order.txt`)).text(), "Grüße");
   },
 
   async pino() {
