@@ -5,6 +5,7 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
+import { directRequests } from "./aws-sdk.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { SDK, isMissingDevDependency, lockFiles } from "./install.js";
@@ -143,7 +144,7 @@ async function bundleLibraries(project, work, libraries) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files)],
+    plugins: [serviceModels(files), directRequests],
   });
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
@@ -162,7 +163,7 @@ async function buildWithoutMissing(project, options) {
     if (!error.unresolved?.length || error.unresolved.some((name) => isMissingDevDependency(project, name))) throw error;
     const built = await attempt(new Set(error.unresolved));
     const names = error.unresolved.join(", ");
-    console.error(`warning: libraries import ${names}, which the project lacks; features that need that fail`);
+    console.error(`warning: libraries import ${names}, which the project lacks; some features will fail`);
     return built;
   }
 }
