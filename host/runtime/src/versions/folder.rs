@@ -14,6 +14,8 @@ use pumphouse_store::versions::{CHUNK_BYTES, Digest, Hasher, Versions};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
+use super::compression::{compress, decompress};
+
 /// In the state directory. It has a folder for each tenant, and in that one for each handler.
 const DIRECTORY: &str = "components";
 /// Contains the digest of the version that ran last.
@@ -137,6 +139,7 @@ impl Component {
         let mut file = File::open(self.path()).await.map_err(disk_unavailable)?;
         let mut index = 0;
         while let Some(chunk) = read_chunk(&mut file).await.map_err(disk_unavailable)? {
+            let chunk = compress(chunk).await.map_err(disk_unavailable)?;
             store.put_chunk(handler, &self.digest, index, chunk).await?;
             index += 1;
         }
@@ -157,6 +160,7 @@ impl Component {
             let chunk = chunk.map_err(|error| ComponentError::Host(error.text))?;
             let Some(chunk) = chunk else { break };
 
+            let chunk = decompress(chunk).await.map_err(disk_error)?;
             hasher.update(&chunk);
             new.writer.write_all(&chunk).await.map_err(disk_error)?;
         }

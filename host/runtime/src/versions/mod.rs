@@ -5,6 +5,7 @@
 //! (`follower.rs`). `folder.rs` keeps the components on the host's disk. `tasks/judge.rs` ends
 //! canaries.
 
+mod compression;
 mod folder;
 mod follower;
 mod followers;

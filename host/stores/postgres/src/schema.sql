@@ -208,7 +208,7 @@ CREATE TABLE pumphouse.component_chunks (
     bytes bytea NOT NULL,
     PRIMARY KEY (handler, digest, position)
 );
--- Compressing would take processor time from the statements that messages wait for.
+-- The hosts have already compressed the bytes.
 ALTER TABLE pumphouse.component_chunks ALTER bytes SET STORAGE EXTERNAL;
 
 -- The settings and secrets that tenants have set. The hosts encrypt the secrets in the document.

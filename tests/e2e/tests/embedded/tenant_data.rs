@@ -134,14 +134,15 @@ fn an_upload_beyond_the_quota_is_refused() {
     let limited =
         |bytes| format!("{}\n[tenants.acme.limits]\nstorage = '{bytes}B'", config(&["acme"]));
     let size = |name| guest(name).metadata().unwrap().len();
-    let both = size("version_one") + size("version_two");
-    let env = TestEnv::new(&limited(both - 1));
+    let larger = size("version_one").max(size("version_two"));
+    let env = TestEnv::new(&limited(larger));
     let host = start(&env);
 
     let _ = deploy(&env, "version_one").ok();
     let refused = deploy(&env, "version_two");
     assert!(refused.stderr.contains("limits.storage"), "{refused:?}");
 
-    reload(&env, &host, &limited(both));
+    // The first version counts compressed.
+    reload(&env, &host, &limited(larger * 7 / 4));
     let _ = deploy(&env, "version_two").ok();
 }

@@ -19,6 +19,7 @@ pub struct Quota {
 
 impl Quota {
     /// `stored` has the tenant's components. `upload` is the digest and the size of the new one.
+    /// It counts uncompressed, because nothing else is known before the host receives it.
     #[must_use]
     pub fn new(
         limit: u64,

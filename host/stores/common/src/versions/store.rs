@@ -37,8 +37,8 @@ pub trait Versions: Send + Sync {
         history: &'a History,
     ) -> StoreResult<'a, bool>;
 
-    /// Stores a chunk of a component. Chunks count from 0, and all but the last have
-    /// [`CHUNK_BYTES`](super::CHUNK_BYTES).
+    /// Stores a chunk of a component. Chunks count from 0. The caller compresses each
+    /// [`CHUNK_BYTES`](super::CHUNK_BYTES) of the component into one.
     ///
     /// Read the number that you will pass as `expected` before the first chunk. If another change
     /// removes the chunks in the meantime, yours then fails.
@@ -58,7 +58,7 @@ pub trait Versions: Send + Sync {
         index: u32,
     ) -> StoreResult<'a, Option<Vec<u8>>>;
 
-    /// The sizes of a tenant's components, including those that no history names.
+    /// The stored sizes of a tenant's components, including those that no history names.
     fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes>;
 }
 
