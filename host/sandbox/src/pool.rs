@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 use crate::engine::{PoolSizes, Profile};
 use crate::executor;
-use crate::schedule::{FairSemaphore, LimitedBy, Permit};
+use crate::schedule::{ComputingCalls, FairSemaphore, LimitedBy, Permit};
 use crate::settings::{InstancePolicy, SandboxSettings};
 use crate::supervisor::RemoteInstance;
 use crate::tenant::{Owner, TenantRegistry};
@@ -51,7 +51,7 @@ struct WaitingCall {
 /// The instances of one version.
 struct InstanceGroup {
     owner: Arc<Owner>,
-    count: AtomicUsize,
+    slots: AtomicUsize,
 }
 
 impl InstanceGroup {
@@ -59,20 +59,10 @@ impl InstanceGroup {
         self.owner.tenant.id
     }
 
-    fn add_instance(&self) {
-        self.count.fetch_add(1, Relaxed);
-        self.owner.record(|usage| usage.add_instance());
-    }
-
-    fn remove_instance(&self) {
-        self.count.fetch_sub(1, Relaxed);
-        self.owner.record(|usage| usage.remove_instance());
-    }
-
     /// Whether `other` belongs to the same tenant, and has no instance or clearly fewer.
     fn should_yield_slot_to(&self, other: &Self) -> bool {
-        let theirs = other.count.load(Relaxed);
-        self.tenant() == other.tenant() && (theirs == 0 || theirs + 1 < self.count.load(Relaxed))
+        let theirs = other.slots.load(Relaxed);
+        self.tenant() == other.tenant() && (theirs == 0 || theirs + 1 < self.slots.load(Relaxed))
     }
 }
 
@@ -188,14 +178,24 @@ impl Pool {
 pub(crate) struct Slot {
     /// The instance between two calls. Without one, the next call must create it.
     pub(crate) instance: Option<InstanceState>,
+    /// Whether the usage shows it as an instance.
+    is_used: bool,
     _permit: Permit<Arc<FairSemaphore>>,
     group: Arc<InstanceGroup>,
 }
 
 impl Slot {
     fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<InstanceGroup>) -> Self {
-        group.add_instance();
-        Self { instance: None, _permit: permit, group }
+        group.slots.fetch_add(1, Relaxed);
+        Self { instance: None, is_used: false, _permit: permit, group }
+    }
+
+    /// Begins a call. Returns the instance if there is one.
+    pub(crate) fn begin_call(&mut self) -> Option<InstanceState> {
+        if !std::mem::replace(&mut self.is_used, true) {
+            self.group.owner.record(|usage| usage.add_instance());
+        }
+        self.instance.take()
     }
 
     fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
@@ -204,18 +204,24 @@ impl Slot {
 
     /// Drops the instance, and gives the slot to another group of the same tenant.
     fn move_to(&mut self, group: Arc<InstanceGroup>) {
-        self.instance = None;
-        self.group.remove_instance();
-        group.add_instance();
+        self.leave_group();
+        group.slots.fetch_add(1, Relaxed);
         self.group = group;
+    }
+
+    fn leave_group(&mut self) {
+        self.instance = None;
+        self.group.slots.fetch_sub(1, Relaxed);
+        if std::mem::take(&mut self.is_used) {
+            self.group.owner.record(|usage| usage.remove_instance());
+        }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
         // The instance must be gone before its slot counts as free.
-        self.instance = None;
-        self.group.remove_instance();
+        self.leave_group();
     }
 }
 
@@ -233,7 +239,7 @@ impl WarmPool {
             Profile::Lean | Profile::Async => InstancePolicy::Fresh,
             Profile::Heavy => InstancePolicy::Reused,
         });
-        let group = Arc::new(InstanceGroup { owner, count: AtomicUsize::new(0) });
+        let group = Arc::new(InstanceGroup { owner, slots: AtomicUsize::new(0) });
         Self { pool, group, policy }
     }
 
@@ -243,6 +249,23 @@ impl WarmPool {
             return slot;
         }
         self.pool.acquire(&self.group).await
+    }
+
+    /// Returns the slot that a call runs in. While the version's calls keep the tenant's processors
+    /// busy, an empty slot is exchanged for the next instance that becomes idle.
+    pub(crate) async fn prefer_reuse(&self, slot: Slot, computing: &ComputingCalls) -> Slot {
+        if slot.instance.is_some() {
+            computing.announce();
+            return slot;
+        }
+
+        let tenant = &self.group.owner.tenant;
+        let _waiting = tenant.count_as_waiting();
+        // While calls wait for slots, they get the instances, and none becomes idle.
+        let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
+        let find = || self.take_idle().map(Some).or_else(|| is_pool_full().then_some(None));
+        let idle = computing.wait_while_busy(tenant.limits().max_running, find).await;
+        idle.flatten().unwrap_or(slot)
     }
 
     /// Takes the most recently used instance, so that the others can expire.

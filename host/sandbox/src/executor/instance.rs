@@ -11,6 +11,7 @@ use wasmtime::component::Func;
 
 use super::Code;
 use crate::guest::{Guest, Services};
+use crate::schedule::ComputingCalls;
 use crate::tenant::LogSink;
 use crate::worlds::LinkedComponent;
 
@@ -26,6 +27,14 @@ pub enum Purpose {
     HandleAndKeep,
     /// Only starts it. The answer `ack` means that it has started.
     CheckStart,
+}
+
+impl Purpose {
+    /// Where such a call is counted. Other instances end with their call, so they cost no memory
+    /// afterwards.
+    pub(crate) fn computing_calls(self, services: &Services) -> Option<&ComputingCalls> {
+        (self == Self::HandleAndKeep).then_some(&*services.computing)
+    }
 }
 
 /// The input of one call.

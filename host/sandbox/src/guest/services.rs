@@ -8,6 +8,7 @@ use super::environment::warn_about_missing_variables;
 use crate::files::Bundle;
 use crate::redactor::Redactor;
 use crate::role::RoleKeys;
+use crate::schedule::ComputingCalls;
 use crate::settings::HandlerSpec;
 
 /// What host functions need to know about a version of a handler. All its calls share this.
@@ -19,6 +20,7 @@ pub(crate) struct Services {
     pub(crate) http: Arc<HttpClient>,
     pub(crate) role: Option<Arc<RoleKeys>>,
     pub(crate) redactor: Redactor,
+    pub(crate) computing: Arc<ComputingCalls>,
 }
 
 impl Services {
@@ -41,6 +43,6 @@ impl Services {
         }
         warn_about_missing_variables(&spec);
 
-        Self { spec, digest, bundle, http, role, redactor }
+        Self { spec, digest, bundle, http, role, redactor, computing: Arc::default() }
     }
 }

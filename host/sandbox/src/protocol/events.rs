@@ -56,6 +56,11 @@ pub enum Event {
         span: Id,
         result: Option<SpanResult>,
     },
+    /// The number of a version's calls that have a processor or wait for one.
+    Computing {
+        version: Id,
+        calls: usize,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
+use super::computing::{ComputingCalls, ComputingGuard};
 use super::concurrency::CallObserver;
 use super::queue::LimitedBy;
 use super::semaphore::{FairSemaphore, Permit};
@@ -19,6 +20,10 @@ use crate::util::thread_cpu_time;
 /// A call is late if it waited for more than a tenth of its deadline. Its tenant then has too many
 /// calls.
 const LATE_DIVISOR: u32 = 10;
+
+/// A call that has computed for longer no longer keeps other calls from starting instances, because
+/// it may never end. Starting an interpreter usually takes less.
+const LONG_CALL: Duration = Duration::from_millis(250);
 
 thread_local! {
     static YIELDED: Cell<bool> = const { Cell::new(false) };
@@ -53,6 +58,9 @@ pub(crate) enum Overrun {
 pub(crate) struct TimeSlicer<'a> {
     permit: Permit<&'a FairSemaphore>,
     observer: &'a dyn CallObserver,
+    /// `None` if the call's instance isn't reused.
+    computing_calls: Option<&'a ComputingCalls>,
+    computing: Option<ComputingGuard<'a>>,
     limits: &'a Limits,
     pub(crate) meter: Meter,
     /// When the deadline started.
@@ -74,6 +82,7 @@ impl<'a> TimeSlicer<'a> {
     pub(crate) fn new(
         permit: Permit<&'a FairSemaphore>,
         observer: &'a dyn CallObserver,
+        computing_calls: Option<&'a ComputingCalls>,
         limits: &'a Limits,
         waited: Duration,
     ) -> Self {
@@ -81,6 +90,8 @@ impl<'a> TimeSlicer<'a> {
         Self {
             permit,
             observer,
+            computing_calls,
+            computing: computing_calls.map(ComputingCalls::enter),
             limits,
             meter,
             started: Instant::now(),
@@ -130,6 +141,7 @@ impl<'a> TimeSlicer<'a> {
     /// Charges the cleanup and releases the permit. Dropping the slicer does the same.
     pub(crate) fn finish(&mut self) {
         self.leave_host_call();
+        self.set_computing(false);
 
         if let Some(LastPoll { used, cleanup }) = self.last_poll.take() {
             let cleanup = cleanup.elapsed();
@@ -144,6 +156,7 @@ impl<'a> TimeSlicer<'a> {
         cx: &mut Context<'_>,
     ) -> Poll<Result<F::Output, Overrun>> {
         self.leave_host_call();
+        self.set_computing(true);
         ready!(self.poll_permit(cx));
         let PollResult { output, used, yielded } = self.meter.poll(future, cx);
         self.throttle_if_late();
@@ -160,8 +173,17 @@ impl<'a> TimeSlicer<'a> {
             self.permit.release(used);
             self.is_in_host_call = true;
             self.observer.enter_host_call();
+            self.set_computing(false);
         }
         output
+    }
+
+    fn set_computing(&mut self, is_computing: bool) {
+        if !is_computing || self.meter.cpu > LONG_CALL {
+            self.computing = None;
+        } else if self.computing.is_none() {
+            self.computing = self.computing_calls.map(ComputingCalls::enter);
+        }
     }
 
     fn exceeds_cpu_limit(&self) -> bool {
@@ -296,7 +318,7 @@ mod tests {
         let semaphore = FairSemaphore::for_cpu(1);
         semaphore.set_tenant(0, &TenantLimits::default());
         let (permit, concurrency) = (Permit::new(&semaphore, 0), ConcurrencyLimiter::new(1));
-        let mut slicer = TimeSlicer::new(permit, &concurrency, &limits, Duration::ZERO);
+        let mut slicer = TimeSlicer::new(permit, &concurrency, None, &limits, Duration::ZERO);
 
         let guest = pin!(async {
             compute();

@@ -117,6 +117,11 @@ impl Reader<'_> {
                     self.worker.tenant.concurrency.throttle();
                 }
             }
+            Event::Computing { version, calls } => {
+                if let Some(version) = self.worker.state.lock().objects.get(&version) {
+                    version.set_computing(calls);
+                }
+            }
         }
         Ok(())
     }

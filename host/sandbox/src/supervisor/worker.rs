@@ -24,7 +24,7 @@ use super::socket::{Sockets, WorkerSocket};
 use super::watchdog::{Budget, Watchdog};
 use crate::executor::LoadError;
 use crate::protocol::{Answer, Command, Id};
-use crate::schedule::{CallObserver as _, Stopwatch};
+use crate::schedule::{CallObserver as _, ComputingCalls, Stopwatch};
 use crate::tenant::{LogSink, Tenant};
 
 /// How long a worker without instances waits for another message.
@@ -125,11 +125,19 @@ pub(super) struct ObjectEntry {
     pub(super) creation: Option<Creation>,
     /// Connects for a version.
     pub(super) http: Option<Arc<HttpClient>>,
+    /// Takes the worker's reports about a version.
+    pub(super) computing: Option<Arc<ComputingCalls>>,
     /// Sends a version's new AWS keys.
     pub(super) _key_updates: Option<AbortOnDropHandle<()>>,
 }
 
 impl ObjectEntry {
+    pub(super) fn set_computing(&self, calls: usize) {
+        if let Some(computing) = &self.computing {
+            computing.set(calls);
+        }
+    }
+
     fn is_component(&self) -> bool {
         self.creation.is_some() && self.http.is_none()
     }
@@ -254,6 +262,7 @@ impl Worker {
         let mut state = self.state.lock();
         state.calls.clear();
         state.sockets = Sockets::default();
+        state.objects.values().for_each(|object| object.set_computing(0));
         let error = LoadError::Host(state.end.unwrap_or_default().to_string());
         for creation in state.objects.drain().filter_map(|(_, object)| object.creation) {
             drop(creation.set(Err(error.clone())));

@@ -6,6 +6,7 @@ mod log_limiter;
 mod usage;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
@@ -37,6 +38,8 @@ pub(crate) struct Tenant {
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) concurrency: ConcurrencyLimiter,
+    /// Its calls that wait for a busy instance, instead of starting another one.
+    calls_without_instance: AtomicUsize,
     pub(crate) log_buffer: LogBuffer,
     /// Limits its deployments that read their files, or wait for the host's own limit.
     pub(crate) deploy_limit: Arc<Semaphore>,
@@ -58,12 +61,26 @@ impl Tenant {
         self.log_limiter.allows(&self.name, rate, author, text_bytes)
     }
 
+    /// Shows a call as waiting, until the guard is dropped.
+    pub(crate) fn count_as_waiting(&self) -> WaitingGuard<'_> {
+        self.calls_without_instance.fetch_add(1, Relaxed);
+        WaitingGuard(self)
+    }
+
     fn handler_usage(&self) -> Vec<HandlerUsage> {
         let handlers = self.handlers.lock().clone().into_iter();
         let usage = handlers.filter_map(|(name, owner)| {
             Some(HandlerUsage { name, usage: owner.upgrade()?.handler_usage.snapshot() })
         });
         usage.collect()
+    }
+}
+
+pub(crate) struct WaitingGuard<'a>(&'a Tenant);
+
+impl Drop for WaitingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.calls_without_instance.fetch_sub(1, Relaxed);
     }
 }
 
@@ -144,13 +161,14 @@ impl TenantRegistry {
         let status = tenants.values().map(|tenant| {
             let cpu = self.cpu.calls(tenant.id);
             let waiting_for_pools = pools.iter().map(|pool| pool.calls(tenant.id).waiting);
+            let without_instance = tenant.calls_without_instance.load(Relaxed);
             TenantStatus {
                 name: tenant.name.to_string(),
                 usage: tenant.usage.snapshot(),
                 handlers: tenant.handler_usage(),
                 weight: tenant.limits.load().weight,
                 running: cpu.holding,
-                waiting: cpu.waiting + waiting_for_pools.sum::<usize>(),
+                waiting: cpu.waiting + waiting_for_pools.sum::<usize>() + without_instance,
                 throttled: tenant.concurrency.is_throttled(),
                 workers: WorkerStatus::default(),
             }
@@ -180,6 +198,7 @@ impl TenantRegistry {
             name: name.into(),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
+            calls_without_instance: AtomicUsize::new(0),
             log_buffer: LogBuffer::default(),
             limits: ArcSwap::from_pointee(limits),
             usage: UsageRecorder::new(),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use pumphouse_http::{HttpClients, HttpSettings};
 use rustix::process::{Resource, getrlimit};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::call::{CallObjects, Calls, InstanceCell};
 use super::connection::{Input, receive_reply, send};
@@ -21,6 +22,7 @@ use crate::guest::Services;
 use crate::protocol::{CallData, Command, Event, Id, Object, Reply, Setup, VersionData};
 use crate::resources::build_runtime;
 use crate::role::RoleKeys;
+use crate::schedule::ComputingCalls;
 use crate::settings::HandlerSpec;
 use crate::util::spawn_thread;
 
@@ -40,6 +42,8 @@ pub(super) struct Server {
     versions: HashMap<Id, ObjectCell<Services>>,
     /// By the id of their version.
     roles: HashMap<Id, Arc<RoleKeys>>,
+    /// By the id of their version.
+    reporters: HashMap<Id, AbortOnDropHandle<()>>,
     instances: HashMap<Id, Arc<InstanceCell>>,
 }
 
@@ -75,6 +79,7 @@ impl Server {
             components: HashMap::new(),
             versions: HashMap::new(),
             roles: HashMap::new(),
+            reporters: HashMap::new(),
             instances: HashMap::new(),
         })
     }
@@ -95,6 +100,7 @@ impl Server {
                 self.components.remove(&id);
                 self.versions.remove(&id);
                 self.roles.remove(&id);
+                self.reporters.remove(&id);
                 self.instances.remove(&id);
             }
             Command::SetKeys(version, keys) => {
@@ -139,6 +145,9 @@ impl Server {
             role
         });
 
+        let computing = Arc::new(ComputingCalls::default());
+        self.reporters.insert(id, self.calls.report_computing(id, computing.clone()));
+
         let clients = self.http_clients.clone();
         let cell = self.create(id, move || {
             let spec = Arc::new(HandlerSpec::from(spec));
@@ -151,7 +160,7 @@ impl Server {
             let http = clients.create(&spec.name, &spec.grants.http.clone().unwrap_or_default());
             let http = http.map_err(|error| LoadError::Host(error.into()))?;
             let http = http.with_dialer(DialerProxy { version: id });
-            Ok(Services::new(spec, digest.into(), bundle, role, http))
+            Ok(Services { computing, ..Services::new(spec, digest.into(), bundle, role, http) })
         });
         self.versions.insert(id, cell);
     }

@@ -3,16 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use futures_util::future::join_all;
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{Count, Fault, FaultKind, Outcome};
 use pumphouse_sandbox::{
     ComponentError, HandlerSpec, InstancePolicy, Limits, LoadedHandler, Sandbox, SandboxSettings,
+    TenantLimits,
 };
 use tempfile::TempPath;
-use tokio::task::JoinSet;
+use tokio::task::coop::unconstrained;
+use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::common::{
     self, call, component, deadline_ms, eventually, fault, guest, handler_with, invocation,
+    no_deadline,
 };
 
 /// Returns a guest that defers by the number of messages that its instance handled, in
@@ -313,6 +318,38 @@ async fn concurrent_calls_have_separate_instances() {
         calls.spawn(async move { call(&handler, &body).await.result == Ok(Outcome::Ack) });
     }
     assert!(calls.join_all().await.into_iter().all(|acked| acked));
+}
+
+/// One call computes forever, and 19 sleep. The clock stands still, so no wait ends by its timeout.
+#[tokio::test]
+async fn instances_start_only_while_a_processor_is_free() {
+    let settings = SandboxSettings { max_instances: 80, ..common::settings() };
+    let sandbox = Arc::new(Sandbox::new(settings).unwrap());
+    sandbox.set_tenant("test", TenantLimits { max_running: 1, ..TenantLimits::default() });
+    let spec = reused("reused-burst", &guest("conformance"), InstancePolicy::Reused);
+    let handler = sandbox.load(HandlerSpec { limits: no_deadline(), ..spec }).await.unwrap();
+    assert_eq!(call(&handler, "good").await.result, Ok(Outcome::Ack));
+
+    tokio::time::pause();
+    let version = handler.current().unwrap();
+    let bodies = [r#"{"do":"loop"}"#].into_iter().chain([r#"{"do":"sleep","ms":600000}"#; 19]);
+    let mut calls = join_all(bodies.map(|body| version.call_inline(invocation("m-1", body))));
+    assert!(unconstrained(&mut calls).now_or_never().is_none());
+    let tenant = &sandbox.tenants()[0];
+    assert!(tenant.usage.instances < 10 && tenant.waiting >= 10, "{tenant:?}");
+
+    // The paused clock doesn't advance while a blocking task runs.
+    let all_started = spawn_blocking(move || {
+        (0..6_000).any(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            sandbox.tenants()[0].usage.instances == 20
+        })
+    });
+    tokio::select! {
+        biased;
+        all_started = all_started => assert!(all_started.unwrap()),
+        reports = calls => panic!("{reports:?}"),
+    }
 }
 
 /// Returns a guest with as much data as an interpreter.

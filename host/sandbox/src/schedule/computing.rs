@@ -1,0 +1,199 @@
+//! Keeps a version from starting instances that would only wait for a processor. See docs/adr/0076.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+/// After this time, a call starts its own instance anyway. The margin of its lease covers the wait.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+
+/// Counts the calls of one version that have a processor or wait for one.
+///
+/// The process that runs the guests counts. If that is a worker, it reports the number, and the host
+/// keeps a copy.
+#[derive(Debug, Default)]
+pub(crate) struct ComputingCalls {
+    count: Mutex<CallCount>,
+    /// Has one listener: the first waiting call, or a worker's reporter.
+    changed: Notify,
+    /// The first waiting call holds this. The others queue for it, in the order of their arrival.
+    first_in_line: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug, Default)]
+struct CallCount {
+    computing: usize,
+    /// Calls that are on their way. Without them, a whole burst would start before the first report.
+    announced: usize,
+}
+
+/// Counts a call until it is dropped.
+pub(super) struct ComputingGuard<'a>(&'a ComputingCalls);
+
+impl ComputingCalls {
+    pub(super) fn enter(&self) -> ComputingGuard<'_> {
+        self.update(|count| {
+            count.computing += 1;
+            count.announced = count.announced.saturating_sub(1);
+        });
+        ComputingGuard(self)
+    }
+
+    /// Counts a call that is about to run.
+    pub(crate) fn announce(&self) {
+        self.count.lock().announced += 1;
+    }
+
+    /// Takes a worker's report.
+    pub(crate) fn set(&self, computing: usize) {
+        self.update(|count| *count = CallCount { computing, announced: 0 });
+    }
+
+    /// Reports the number `delay` after each change, even if it is the same again: a report also ends
+    /// the host's announcements.
+    pub(crate) async fn report_changes(self: Arc<Self>, delay: Duration, report: impl Fn(usize)) {
+        loop {
+            self.changed.notified().await;
+            tokio::time::sleep(delay).await;
+            let computing = self.count.lock().computing;
+            report(computing);
+        }
+    }
+
+    /// Waits while `max_running` calls compute. Returns early with a result of `find`, which is
+    /// called again after each [`Self::notify`]. Cancel-safe.
+    pub(crate) async fn wait_while_busy<T>(
+        &self,
+        max_running: usize,
+        mut find: impl FnMut() -> Option<T>,
+    ) -> Option<T> {
+        let wait = async {
+            let _first = self.first_in_line.lock().await;
+            loop {
+                let found = find();
+                if found.is_some() || self.total() < max_running {
+                    self.announce();
+                    return found;
+                }
+                self.changed.notified().await;
+            }
+        };
+
+        timeout(MAX_WAIT, wait).await.inspect_err(|_| self.announce()).ok().flatten()
+    }
+
+    pub(crate) fn notify(&self) {
+        self.changed.notify_one();
+    }
+
+    fn total(&self) -> usize {
+        let count = self.count.lock();
+        // A compromised worker can report any number.
+        count.computing.saturating_add(count.announced)
+    }
+
+    fn update(&self, change: impl FnOnce(&mut CallCount)) {
+        change(&mut self.count.lock());
+        self.notify();
+    }
+}
+
+impl Drop for ComputingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.update(|count| count.computing -= 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::task::JoinHandle;
+    use tokio::time::{Instant, sleep};
+
+    const MAX_RUNNING: usize = 2;
+    const MOMENT: Duration = Duration::from_millis(1);
+
+    /// Calls that wait for an idle instance, which is a letter.
+    #[derive(Default)]
+    struct Burst {
+        computing: Arc<ComputingCalls>,
+        idle: Arc<Mutex<Option<char>>>,
+        calls: Vec<JoinHandle<Option<char>>>,
+    }
+
+    impl Burst {
+        fn new(calls: usize) -> Self {
+            let mut burst = Self::default();
+            for _ in 0..calls {
+                let (computing, idle) = (burst.computing.clone(), burst.idle.clone());
+                burst.calls.push(tokio::spawn(async move {
+                    computing.wait_while_busy(MAX_RUNNING, || idle.lock().take()).await
+                }));
+            }
+            burst
+        }
+
+        async fn started(&self) -> usize {
+            sleep(MOMENT).await;
+            self.calls.iter().take_while(|call| call.is_finished()).count()
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_report_starts_as_many_calls_as_processors_are_free() {
+        let burst = Burst::new(10);
+        assert_eq!(burst.started().await, 2);
+
+        for (reported, started) in [(2, 2), (1, 3), (0, 5), (usize::MAX, 5), (0, 7)] {
+            burst.computing.set(reported);
+            assert_eq!(burst.started().await, started, "after a report of {reported}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_worker_a_call_starts_when_another_stops_computing() {
+        let burst = Burst::new(10);
+        assert_eq!(burst.started().await, 2);
+        let (first, _second) = (burst.computing.enter(), burst.computing.enter());
+        assert_eq!(burst.started().await, 2);
+
+        drop(first);
+        assert_eq!(burst.started().await, 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_first_call_that_still_waits_gets_an_idle_instance() {
+        let mut burst = Burst::new(5);
+        assert_eq!(burst.started().await, 2);
+        burst.calls.remove(2).abort();
+        assert_eq!(burst.started().await, 2);
+
+        *burst.idle.lock() = Some('a');
+        burst.computing.notify();
+        assert_eq!(burst.started().await, 3);
+        assert_eq!(burst.calls.remove(2).await.unwrap(), Some('a'));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_call_waits_longer_than_the_limit() {
+        let began = Instant::now();
+        for call in Burst::new(10).calls {
+            assert_eq!(call.await.unwrap(), None);
+        }
+        assert_eq!(began.elapsed(), MAX_WAIT);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_that_came_and_went_is_reported() {
+        let computing = Arc::new(ComputingCalls::default());
+        let (sender, reports) = std::sync::mpsc::channel();
+        tokio::spawn(computing.clone().report_changes(MOMENT, move |it| sender.send(it).unwrap()));
+
+        drop(computing.enter());
+        sleep(MAX_WAIT).await;
+        assert_eq!(reports.try_iter().last(), Some(0));
+    }
+}
