@@ -25,9 +25,11 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
 /// Runs the jobs of all libraries, or only the projects whose name contains `named`. A complete run
 /// writes their table.
 pub(crate) fn libraries(named: &[&str]) -> Result<()> {
-    run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
+    // The jobs need the feature `postgres`. With the whole workspace and a test, cargo reuses what
+    // `cargo xtask test` has compiled.
+    run(&mut cargo(&["build", "--workspace", "--bin", "pumphouse", "--test", "libraries"]))?;
 
-    let mut suite = cargo(&["test", "-p", "pumphouse-e2e", "--test", "libraries", "--"]);
+    let mut suite = cargo(&["test", "--workspace", "--test", "libraries", "--"]);
     suite.args(named).env("PUMPHOUSE_BINARY", guests::pumphouse());
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
