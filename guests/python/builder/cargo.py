@@ -64,7 +64,7 @@ exec "$@"
 """
 
 #: A module is compiled again if this changes.
-RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER]
+RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER, ZIG_VERSION, MIN_LIBC, OLD_PYO3_WRAPPER]
 
 
 def ask_rustc(tools: Path, *arguments: str) -> str:
@@ -130,9 +130,9 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     if has_c_code:
         write_script(folder / "zig-cc", C_COMPILER)
         environment["PATH"] = f"{folder}:{install_zig(tools.parent)}:{environment['PATH']}"
-    if locks_older(package, "pyo3", "0.27"):
+    if pins_older(package, "pyo3", "0.27"):
         environment["RUSTC_WRAPPER"] = str(write_script(folder / "rustc-wrapper", OLD_PYO3_WRAPPER))
-    if locks_older(package, "libc", MIN_LIBC):
+    if pins_older(package, "libc", MIN_LIBC):
         # This fails if the source brings its own copies of its crates. Those may still be good enough.
         update = ["cargo", "update", "libc", "--precise", MIN_LIBC]
         subprocess.run(update, cwd=package, env=environment, capture_output=True)
@@ -143,7 +143,7 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     return next((target / TARGET / "release").glob("*.wasm"))
 
 
-def locks_older(package: Path, crate: str, version: str) -> bool:
+def pins_older(package: Path, crate: str, version: str) -> bool:
     """Whether the package pins a release of the crate before this version."""
     locked = re.search(rf'name = "{crate}"\s+version = "(.+)"', (package / "Cargo.lock").read_text(encoding="utf-8"))
     return bool(locked) and release(locked[1]) < release(version)

@@ -38,7 +38,7 @@ class Unavailable(Exception):
     """Says why a module can't be compiled on this machine or for this project, and what to do."""
 
 
-def inputs(libraries: Path, imported: list[str], tools: Path) -> str:
+def inputs_digest(libraries: Path, imported: list[str], tools: Path) -> str:
     """Changes when the handler needs other modules, or when the user installs Rust."""
     is_relevant = PACKAGES.keys() & unused.installed_packages(libraries).keys()
     names = sorted(PACKAGES.keys() & unused.needed_packages(libraries, imported)) if is_relevant else []
@@ -47,12 +47,14 @@ def inputs(libraries: Path, imported: list[str], tools: Path) -> str:
 
 def add_modules(
     libraries: Path, imported: list[str], explanations: dict, lines: list[str], installer: Installer, work: Path
-):
+) -> bool:
     """Adds the modules that the handler can import, and updates native.py's `explanations` of the missing ones.
 
-    `imported` are the handler's imports, and `lines` the requirements that `installer` has installed.
+    `imported` are the handler's imports, and `lines` the requirements that `installer` has installed. Returns
+    whether the next build should try again, because a download or the compiler has failed.
     """
     installed, needed = unused.installed_packages(libraries), unused.needed_packages(libraries, imported)
+    should_retry = False
     for name in sorted(PACKAGES.keys() & installed.keys()):
         module = PACKAGES[name].module
         if name not in needed:
@@ -63,9 +65,11 @@ def add_modules(
             path = find_or_compile(name, Distribution.at(installed[name]).version, lines, installer, work)
             (libraries / (module.replace(".", "/") + SUFFIX)).write_bytes(path.read_bytes())
             explanations.pop(module, None)
-        except Unavailable as error:
+        except (Unavailable, BuildError) as error:
             say(f"warning: {error}")
             explanations[module] = str(error)
+            should_retry |= isinstance(error, BuildError)
+    return should_retry
 
 
 def find_or_compile(name: str, version: str, lines: list[str], installer: Installer, work: Path) -> Path:
@@ -73,7 +77,7 @@ def find_or_compile(name: str, version: str, lines: list[str], installer: Instal
     if cargo.release(version) < cargo.release(package.min_version):
         raise Unavailable(f"{name} {version} is too old for Python {PYTHON_VERSION}; require {package.requirement}")
 
-    # The version alone isn't enough for a name: another project's index may have other code under it.
+    # The file's name has a digest of the source, because another project's index may have other code for this version.
     download(name, version, lines, installer, source)
     files = [(str(path.relative_to(source)), path.read_bytes()) for path in sorted(source.rglob("*")) if path.is_file()]
     stem = f"{name}-{version}-{digest(cargo.RECIPE, files)[:32]}"
@@ -111,7 +115,7 @@ def download(name: str, version: str, lines: list[str], installer: Installer, fo
     # The installation always fails: see backend/maturin.py.
     install = ["install", "--no-deps", "--target", folder.parent, "--requirements", "-"]
     install += [*PLATFORM, "--python-version", PYTHON_VERSION, "--no-binary", name, "--no-build-isolation"]
-    # Without a setting of our own, uv would take a wheel that it has once built from this source.
+    # uv would reuse a wheel that it has built from this source before. Any new setting makes it skip that cache.
     install += ["--config-settings", "pumphouse=source"]
     variables = {"PYTHONPATH": str(Path(__file__).parent / "backend"), "PUMPHOUSE_SOURCE_FOLDER": str(folder)}
     result = installer.run(install, [*options, requirement], variables)

@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from . import cargo, compiled
+from . import BuildError, cargo, compiled
 from .unused_test import install
 
 
@@ -49,12 +49,20 @@ class Compiled(unittest.TestCase):
         compiled.add_modules(self.folder, ["json"], explanations, [], installer=None, work=self.folder)
         self.assertIn("only if an `import` statement", explanations["orjson.orjson"])
 
+    def test_a_failed_download_does_not_stop_the_build_and_is_tried_again(self):
+        install(self.folder, "orjson", "orjson/__init__.py", [])
+        for error, expected in [(BuildError("can't download"), True), (compiled.Unavailable("too old"), False)]:
+            explanations = {}
+            with mock.patch.multiple(compiled, find_or_compile=mock.Mock(side_effect=error), say=mock.Mock()):
+                should_retry = compiled.add_modules(self.folder, ["orjson"], explanations, [], None, self.folder)
+            self.assertEqual((should_retry, explanations), (expected, {"orjson.orjson": str(error)}))
+
     def test_the_build_tries_again_after_a_new_import_or_a_new_rust(self):
         install(self.folder, "orjson", "orjson/__init__.py", [])
         install(self.folder, "mail", "mail.py", ["orjson; extra == 'fast'"])
 
         def inputs():
-            return [compiled.inputs(self.folder, [module], self.folder) for module in ("json", "mail")]
+            return [compiled.inputs_digest(self.folder, [module], self.folder) for module in ("json", "mail")]
 
         unneeded, needed = inputs()
         self.install_rust("1.100.0", has_target=True)

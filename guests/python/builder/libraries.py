@@ -72,10 +72,10 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     #   only_for  the handler's imports, if unused.py has removed all other packages
     #   paths     the requirements that are on this machine, and in `local`, when their files had changed
     #   native    the modules that native.py has removed
-    #   compiled  a digest of what decides which of them compiled.py supplies
+    #   compiled  a digest of compiled.py's inputs, or None if it should try again
     state = read_state(state_file)
     is_outdated = state.get("inputs") != inputs or state.get("only_for", imported) != imported
-    is_outdated = is_outdated or state["compiled"] != compiled.inputs(folder, imported, tools)
+    is_outdated = is_outdated or state["compiled"] != compiled.inputs_digest(folder, imported, tools)
     if is_outdated or state["local"] != local_change_times(project, state["paths"]) or not folder.exists():
         say("installing the dependencies")
         remove(state_file)
@@ -93,8 +93,8 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         if unused.is_too_large(folder):
             unused.remove_others(folder, imported)
             state["only_for"] = imported
-        compiled.add_modules(folder, imported, state["native"], lines, installer, work)
-        state["compiled"] = compiled.inputs(folder, imported, tools)
+        should_retry = compiled.add_modules(folder, imported, state["native"], lines, installer, work)
+        state["compiled"] = None if should_retry else compiled.inputs_digest(folder, imported, tools)
         state_file.write_text(json.dumps(state))
 
     return Libraries(folder, digest(state, state_file.stat().st_mtime_ns), state["native"])

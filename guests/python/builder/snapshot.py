@@ -41,7 +41,7 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
         report = componentize(request, work, tools, libraries.folder, standard_library)
         failures = report["failures"]
         for library, names in report["deferred"].items():
-            say(f"warning: {library} imports {', '.join(names)}, which a handler can't use; features that need that fail")
+            say(f"warning: {library} imports {', '.join(names)}, which a handler can't use; some features will fail")
 
         # A snapshot that fails this check is incomplete, so the next build must not keep it.
         check(imports, failures)

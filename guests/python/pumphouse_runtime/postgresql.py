@@ -107,8 +107,9 @@ def patch_dialects(common):
             event.listen(engine.pool, "reset", keep_abandoned_changes)
 
         def initialize(self, connection):
-            self.default_isolation_level = "READ COMMITTED"
-            self._parameters = session_of(connection.connection.dbapi_connection).parameters
+            session = session_of(connection.connection.dbapi_connection)
+            self.default_isolation_level = session.options.get("default_transaction_isolation", "read committed").upper()
+            self._parameters = session.parameters
 
         def do_ping(self, dbapi_connection):
             return True

@@ -94,7 +94,7 @@ def try_import(statement: str, is_required: bool = False) -> dict | None:
     """
     imports.missed_modules.clear()
     try:
-        # The handler may guard an optional import. Without our `try`, unusable.py wouldn't let that import fail.
+        # The handler may expect an optional import to fail. Our `try` keeps unusable.py from giving it placeholders.
         exec(statement if is_required else f"try: {statement}\nexcept ImportError: raise", {})
         return None
     except BaseException as error:

@@ -77,7 +77,7 @@ class Placeholder:
     __call__ = __enter__ = __exit__ = __index__ = __instancecheck__ = __len__ = __subclasscheck__ = __refuse
 
 
-class Overlay:
+class PartialModule:
     """A module that works, with placeholders for some of its members. Only the importing file sees those."""
 
     def __init__(self, module, members: dict):
@@ -111,7 +111,7 @@ def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
         reason = f"Python for WebAssembly has no {name}"
         placeholders = {it: defer(f"{name}.{it}", f"{reason}.{it}", globals) for it in missing}
         if placeholders and all(it is not None for it in placeholders.values()):
-            return Overlay(module, placeholders)
+            return PartialModule(module, placeholders)
     return module
 
 
@@ -135,7 +135,7 @@ def top_level_package(name: str, placeholder: Placeholder):
     value = placeholder
     while "." in name:
         name, _, member = name.rpartition(".")
-        value = Overlay(sys.modules.get(name, placeholder), {member: value})
+        value = PartialModule(sys.modules.get(name, placeholder), {member: value})
     return value
 
 

@@ -8,12 +8,14 @@ not make the others unusable.
 from dataclasses import dataclass
 
 from componentize_py_types import Err
+from jwt.exceptions import DecodeError
 from wit_world.imports import signatures
 
 from . import der
 
 #: The host ends an instance that passes more.
 MAX_DATA_BYTES = 256 * 1024
+TOO_LARGE = f"a handler can't sign or verify a token of more than {MAX_DATA_BYTES // 1024} KiB"
 
 #: The limits of the host's library.
 MIN_RSA_BITS, MAX_RSA_BITS, MAX_EXPONENT_BITS = 2048, 8192, 33
@@ -30,7 +32,8 @@ class UnsupportedAlgorithm(Exception):
 
 
 def _sign(algorithm: str, private_key: bytes, public_key: bytes, data: bytes) -> bytes:
-    _check_size(data)
+    if len(data) > MAX_DATA_BYTES:
+        raise UnsupportedAlgorithm(TOO_LARGE)
     try:
         return signatures.sign(signatures.Algorithm[algorithm], private_key, public_key, data)
     except Err as error:
@@ -38,16 +41,13 @@ def _sign(algorithm: str, private_key: bytes, public_key: bytes, data: bytes) ->
 
 
 def _verify(algorithm: str, public_key: bytes, data: bytes, signature: bytes):
-    _check_size(data)
+    # Anybody can send such a token, so `except InvalidTokenError` must catch the error.
+    if len(data) > MAX_DATA_BYTES:
+        raise DecodeError(TOO_LARGE)
     if len(signature) > MAX_DATA_BYTES:
         raise InvalidSignature
     if not signatures.verify(signatures.Algorithm[algorithm], public_key, data, signature):
         raise InvalidSignature
-
-
-def _check_size(data: bytes):
-    if len(data) > MAX_DATA_BYTES:
-        raise UnsupportedAlgorithm(f"a handler can't sign or verify a token of more than {MAX_DATA_BYTES // 1024} KiB")
 
 
 class PKCS1v15:
@@ -91,6 +91,12 @@ class RSAPrivateNumbers:
 class RSAPublicKey:
     def __init__(self, numbers: RSAPublicNumbers):
         self._numbers, self.key_size = numbers, numbers.n.bit_length()
+
+    def __eq__(self, other):
+        return isinstance(other, RSAPublicKey) and self._numbers == other._numbers
+
+    def __hash__(self):
+        return hash(self._numbers.n)
 
     def public_numbers(self):
         return self._numbers
@@ -187,6 +193,13 @@ class EllipticCurvePublicKey:
         self._numbers, self.curve, self.key_size = numbers, numbers.curve, numbers.curve.key_size
         # The first byte says that both coordinates follow. The host checks that the point is on the curve.
         self._point = b"\x04" + self.curve._encode(numbers.x, numbers.y)
+
+    def __eq__(self, other):
+        is_same_curve = isinstance(other, EllipticCurvePublicKey) and self.curve.name == other.curve.name
+        return is_same_curve and self._point == other._point
+
+    def __hash__(self):
+        return hash(self._point)
 
     def public_numbers(self):
         return self._numbers

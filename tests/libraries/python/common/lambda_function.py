@@ -129,6 +129,7 @@ def use_commits(event, context):
 
 
 def use_manual(event, context):
+    with_psycopg2.check_manual_transactions()
     with_db_api.check_manual_transactions()
 
 

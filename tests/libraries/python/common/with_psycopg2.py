@@ -55,6 +55,12 @@ def second_call():
     assert numbers(cursor) == [1]
 
 
+def check_manual_transactions():
+    strict = psycopg2.connect(options="-c default_transaction_isolation=serializable")
+    with strict:
+        assert ask(strict.cursor(), "current_setting('transaction_isolation')") == "serializable"
+
+
 def ask(cursor, expression: str, *values):
     cursor.execute(f"SELECT {expression}", values)
     return cursor.fetchone()[0]

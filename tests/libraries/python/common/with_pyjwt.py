@@ -31,6 +31,12 @@ def run(raises):
     # The host would end the instance.
     with raises(jwt.algorithms.UnsupportedAlgorithm, "256 KiB"):
         jwt.encode({"sub": "x" * 200_000}, keys["rsa"]["private"][0], "RS256")
+    header, _, signature = keys["rsa"]["tokens"]["RS256"].split(".")
+    with raises(jwt.DecodeError, "256 KiB"):
+        jwt.decode(f"{header}.{'A' * 300_000}.{signature}", keys["rsa"]["public"][0], ["RS256"])
+
+    # Each is loaded twice.
+    assert len({jwt.PyJWK(keys[name]["jwk"]).key for name in ["rsa", "p256", "p384"] * 2}) == 3
 
 
 def sign_and_verify(key, raises):

@@ -35,7 +35,7 @@ macro_rules! checks {
 
 checks! {
     modules_encodings_and_time_zones_load_late: "late_imports",
-    what_a_library_imports_in_vain_fails_only_when_it_is_used: "unusable_imports",
+    an_unusable_import_of_a_library_fails_only_when_it_is_used: "unusable_imports",
     the_handler_may_have_newer_syntax_than_the_build_machine: "new_syntax",
     bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",

@@ -3,6 +3,7 @@
 import re
 from typing import NamedTuple, Optional
 
+from . import manual
 from .errors import NotSupportedError
 from .parameters import Parameter
 
@@ -62,6 +63,10 @@ def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change
 def check_allowed(statement: str):
     match = SET.match(statement)
     if not match or match["reset"] or (name := name_in(match)) not in ALLOWED_VALUES:
+        return
+    # These work with real transactions. `characteristics` stays refused: it changes several settings under one name, so
+    # we couldn't repeat them all in the next call.
+    if name.startswith("default_transaction_") and manual.is_enabled():
         return
     if not re.match(rf"'?(?:{ALLOWED_VALUES[name]}|DEFAULT)\b", match["value"], re.IGNORECASE):
         raise NotSupportedError(f"a handler can't change {name}; remove that setting")
