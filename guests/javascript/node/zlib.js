@@ -31,10 +31,10 @@ const bytesOf = (data) => (typeof data === "string" ? Buffer.from(data) : toByte
 /** Returns the functions `write` and `end`, which pass their output to `emit`. */
 function createCodec(isPacking, windowBits, options, emit) {
   const { level = -1, dictionary, finishFlush, maxOutputLength = Infinity } = options ?? {};
-  const { Deflate, Inflate } = require("pako");
+  const pako = require("pako");
   const codec = isPacking
-    ? new Deflate({ windowBits, level, dictionary })
-    : new Inflate({ windowBits, ...(dictionary && { dictionary }) });
+    ? new pako.Deflate({ windowBits, level, dictionary })
+    : new pako.Inflate({ windowBits, ...(dictionary && { dictionary }) });
 
   let length = 0;
   codec.onData = (bytes) => {
@@ -49,7 +49,8 @@ function createCodec(isPacking, windowBits, options, emit) {
     // A gzip file may consist of several, one after another. If one ends exactly with a chunk of input, pako takes that
     // for the end, and would drop the rest. So we reset it.
     const readsGzip = !isPacking && (windowBits === GZIP || windowBits === GZIP_OR_DEFLATE);
-    if (codec.ended && readsGzip && bytes[0] === FIRST_BYTE_OF_GZIP) Object.assign(codec, new Inflate({ windowBits }));
+    if (codec.ended && readsGzip && bytes[0] === FIRST_BYTE_OF_GZIP)
+      Object.assign(codec, new pako.Inflate({ windowBits }));
     codec.push(bytes, isLast);
     if (codec.err) throw Object.assign(new Error(codec.msg || "invalid compressed data"), { code: "Z_DATA_ERROR" });
   }
@@ -83,7 +84,7 @@ function attempt(action, done) {
   done(null, result);
 }
 
-/** Returns a format's three functions: one that returns, one that calls back, and one that creates a stream. */
+/** Returns a format's function that returns, one that calls back, one that creates a stream, and that stream's class. */
 function format(isPacking, windowBits) {
   function convert(data, options) {
     const chunks = [];
@@ -93,28 +94,33 @@ function format(isPacking, windowBits) {
     return Buffer.concat(chunks);
   }
 
-  function createStream(options) {
-    const codec = createCodec(isPacking, windowBits, options, (chunk) => stream.push(chunk));
-    const stream = new Stream.Transform({
-      transform: (chunk, _, done) => attempt(() => codec.write(chunk), done),
-      flush: (done) => attempt(codec.end, done),
-    });
-    return Object.assign(stream, { close: () => stream.destroy() });
+  class FormatStream extends Stream.Transform {
+    constructor(options) {
+      const codec = createCodec(isPacking, windowBits, options, (chunk) => this.push(chunk));
+      super({
+        transform: (chunk, _, done) => attempt(() => codec.write(chunk), done),
+        flush: (done) => attempt(codec.end, done),
+      });
+    }
+
+    close() {
+      this.destroy();
+    }
   }
 
   // Without options, the callback is the second argument.
   const callBack = (data, options, done) =>
     process.nextTick(attempt, () => convert(data, done && options), done ?? options);
-  return [convert, callBack, createStream];
+  return [convert, callBack, (options) => new FormatStream(options), FormatStream];
 }
 
-export const [gzipSync, gzip, createGzip] = format(true, GZIP);
-export const [deflateSync, deflate, createDeflate] = format(true, DEFLATE);
-export const [deflateRawSync, deflateRaw, createDeflateRaw] = format(true, RAW_DEFLATE);
-export const [gunzipSync, gunzip, createGunzip] = format(false, GZIP);
-export const [inflateSync, inflate, createInflate] = format(false, DEFLATE);
-export const [inflateRawSync, inflateRaw, createInflateRaw] = format(false, RAW_DEFLATE);
-export const [unzipSync, unzip, createUnzip] = format(false, GZIP_OR_DEFLATE);
+export const [gzipSync, gzip, createGzip, Gzip] = format(true, GZIP);
+export const [deflateSync, deflate, createDeflate, Deflate] = format(true, DEFLATE);
+export const [deflateRawSync, deflateRaw, createDeflateRaw, DeflateRaw] = format(true, RAW_DEFLATE);
+export const [gunzipSync, gunzip, createGunzip, Gunzip] = format(false, GZIP);
+export const [inflateSync, inflate, createInflate, Inflate] = format(false, DEFLATE);
+export const [inflateRawSync, inflateRaw, createInflateRaw, InflateRaw] = format(false, RAW_DEFLATE);
+export const [unzipSync, unzip, createUnzip, Unzip] = format(false, GZIP_OR_DEFLATE);
 
 // `createBrotliDecompress` stays undefined: HTTP clients would ask servers for Brotli if it existed.
 export const brotliCompressSync = refuse("Brotli", "use gzip");
