@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"strings"
 	"structs"
 	"unsafe"
 
@@ -27,6 +28,21 @@ func Start(main func()) {
 		os.Exit(1)
 	}()
 	<-api.idle
+}
+
+// CheckTrigger fails unless the event comes from the trigger that the function expects: "sqs", "sns", or "" for both.
+//
+// Go ignores unknown fields in JSON. So a function would read the other trigger's record as an empty one, and its
+// success would remove the message.
+func CheckTrigger(event, expected string) error {
+	actual := "sqs"
+	if strings.Contains(event, `"EventSource":"aws:sns"`) {
+		actual = "sns"
+	}
+	if expected == "" || expected == actual {
+		return nil
+	}
+	return errors.New("the function expects another event; its configuration needs `lambda_trigger = \"" + expected + "\"`")
 }
 
 // Invoke passes an event to the function. As on Lambda, the call lasts until the function asks for the next one.
@@ -52,5 +68,5 @@ func Event() (string, error) {
 	return result.text.String(), nil
 }
 
-//go:wasmimport pumphouse:handler/lambda@1.0.0 sqs-event
+//go:wasmimport pumphouse:handler/lambda@1.0.0 event
 func abiEvent(to unsafe.Pointer)

@@ -70,7 +70,7 @@ function toOutcome(value) {
 function readEvent() {
   let text;
   try {
-    text = host.sqsEvent();
+    text = host.event();
   } catch (error) {
     throw typeof error.payload === "string" ? new Unacceptable(error.payload) : error;
   }

@@ -47,7 +47,7 @@ def adapt(function):
     def handle(_message) -> Outcome:
         try:
             # The host knows the current message, and writes it as an event with one record.
-            event = lambda_.sqs_event()
+            event = lambda_.event()
         except Err as error:
             return Reject(error.value, "unacceptable")
         return to_outcome(function(json.loads(event), LambdaContext(context)))

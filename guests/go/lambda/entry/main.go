@@ -20,6 +20,11 @@ func init() {
 			return pumphouse_sdk.Unacceptable("%v", err)
 		}
 
+		// The build replaces the last argument.
+		if err := pumphouse_lambda.CheckTrigger(event, "TRIGGER"); err != nil {
+			return err
+		}
+
 		err = pumphouse_lambda.Invoke(event)
 		if err == pumphouse_lambda.ErrBatchItemFailure {
 			return pumphouse_sdk.Defer()

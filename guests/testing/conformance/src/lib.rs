@@ -86,7 +86,7 @@ fn run(command: &Value, message: &Message) -> Answer {
         #[cfg(target_family = "wasm")]
         "lambda-event" => {
             use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
-            log::line(log::Level::Info, "lambda-event", &lambda::sqs_event()?);
+            log::line(log::Level::Info, "lambda-event", &lambda::event()?);
             then(command, message)
         }
         "publish" => after(effects::publish(command), command, message),

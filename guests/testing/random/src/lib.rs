@@ -118,7 +118,7 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
 
 /// Deletes the message from SQS, as many functions for Lambda do.
 fn delete_message(queue_url: &str) -> Result<()> {
-    let event: Value = serde_json::from_str(&lambda::sqs_event()?)?;
+    let event: Value = serde_json::from_str(&lambda::event()?)?;
     let handle = &event["Records"][0]["receiptHandle"];
     let endpoint = queue_url.rsplitn(3, '/').last().unwrap_or_default();
 

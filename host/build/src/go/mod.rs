@@ -14,7 +14,7 @@ use std::{fs, io};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
-use self::packages::{Package, find_main, list};
+use self::packages::{Package, find_main, list, own_sources};
 use crate::bundle::Built;
 use crate::guests::{GO_LAMBDA, GO_OVERLAY, GO_SDK};
 use crate::project::Project;
@@ -32,6 +32,9 @@ const SDK_PACKAGE: &str = "0pumphouse/sdk";
 /// Starts `main`, so it must follow the project's `init` functions. They run in the order of their
 /// files' names.
 const ENTRY_FILE: &str = "zzzz_pumphouse.go";
+
+/// The text in the entry file that becomes the name of the function's trigger.
+const TRIGGER_PLACEHOLDER: &str = "TRIGGER";
 
 const AWS_LAMBDA_PACKAGE: &str = "github.com/aws/aws-lambda-go/lambda";
 
@@ -96,16 +99,28 @@ fn tags_flag(mut go: Command, packages: &[Package]) -> Result<String> {
 /// Returns a file for `go build -overlay`, which adds the entry file to the package `main`.
 fn write_lambda_overlay(root: &Path, main: &Path, packages: &[Package]) -> io::Result<PathBuf> {
     let entry = root.join("src").join(LAMBDA_PACKAGE).join("entry/main.go");
+    let trigger = expected_trigger(&own_sources(packages)?).unwrap_or_default();
+    let mut text = fs::read_to_string(&entry)?.replace(TRIGGER_PLACEHOLDER, trigger);
     // Two copies of the library would export the same functions.
     if let Some(sdk) = packages.iter().find(|package| package.is_sdk()) {
-        fs::write(&entry, fs::read_to_string(&entry)?.replace(SDK_PACKAGE, &sdk.import_path))?;
+        text = text.replace(SDK_PACKAGE, &sdk.import_path);
     }
+    fs::write(&entry, text)?;
 
     let overlay = root.with_file_name("overlay.json");
     let added = main.join(ENTRY_FILE);
     let json = json!({ "Replace": { added.to_string_lossy(): entry.to_string_lossy() } });
     fs::write(&overlay, json.to_string())?;
     Ok(overlay)
+}
+
+/// The `lambda_trigger` that a program needs, if its code names only one of the two events.
+fn expected_trigger(sources: &str) -> Option<&'static str> {
+    match (sources.contains("events.SQSEvent"), sources.contains("events.SNSEvent")) {
+        (true, false) => Some("sqs"),
+        (false, true) => Some("sns"),
+        _ => None,
+    }
 }
 
 /// Creates an installation of Go that consists of the overlay, and of links to the project's Go.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, io};
 
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
@@ -50,6 +51,18 @@ pub(super) fn list(mut go: Command, arguments: &[&str]) -> Result<Vec<Package>> 
     let printed = tool::run(go.args(["list", "-e", FIELDS]).args(arguments))?;
     let packages = serde_json::Deserializer::from_str(&printed).into_iter();
     packages.collect::<Result<_, _>>().context("can't read the output of `go list`")
+}
+
+/// Returns the code of the project's own packages, as one text.
+pub(super) fn own_sources(packages: &[Package]) -> io::Result<String> {
+    let mut sources = String::new();
+    for package in packages.iter().filter(|package| package.module.main) {
+        let Some(folder) = &package.dir else { continue };
+        for name in &package.go_files {
+            sources += &fs::read_to_string(folder.join(name))?;
+        }
+    }
+    Ok(sources)
 }
 
 /// Returns the folder of the package `main` to build.

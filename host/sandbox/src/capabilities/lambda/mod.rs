@@ -22,7 +22,7 @@ pub(super) const CAPABILITY: Capability = Capability {
 };
 
 impl lambda::Host for Guest {
-    fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
+    fn event(&mut self) -> wasmtime::Result<Result<String, String>> {
         let Services { spec, role, .. } = self.services();
         let region = environment::region(spec, role.as_deref()).unwrap_or_default();
         let record = match spec.lambda_trigger {

@@ -8,6 +8,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use axum::routing::{any, get, post};
+use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{Fault, Message, Outcome, Reason, Rejection};
 use pumphouse_sandbox::{
@@ -111,6 +112,14 @@ async fn a_version_whose_main_does_not_reach_start_is_refused() {
     }
 }
 
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_function_for_sqs_does_not_acknowledge_the_event_of_sns() {
+    let spec = HandlerSpec { lambda_trigger: LambdaTrigger::Sns, ..spec("probes-go-sns").await };
+    let detail = error(&*BorrowedHandler::load(spec).await, "succeed").await;
+    assert!(detail.contains(r#"needs `lambda_trigger = "sqs"`"#), "{detail}");
+}
+
 async fn call(handler: &LoadedHandler, probe: &str, body: &[u8]) -> Result<Outcome, Fault> {
     let message = Message { id: probe.into(), body: body.to_vec().into(), ..Message::default() };
     let invocation = Invocation { message: Arc::new(message), ..common::invocation(probe, "") };
@@ -122,6 +131,10 @@ async fn error(handler: &LoadedHandler, probe: &str) -> String {
 }
 
 async fn load() -> BorrowedHandler {
+    BorrowedHandler::load(spec("probes-go").await).await
+}
+
+async fn spec(name: &str) -> HandlerSpec {
     let server = start_server().await;
     let methods = vec!["GET".into(), "POST".into()];
     let rules = vec![HttpRule { methods, private: true, ..HttpRule::parse(&server).unwrap() }];
@@ -131,13 +144,12 @@ async fn load() -> BorrowedHandler {
         ..Grants::default()
     };
 
-    let spec = HandlerSpec {
+    HandlerSpec {
         limits: Limits { deadline: Duration::from_secs(60), memory: 32 * MIB, ..Limits::default() },
         instances: Some(InstancePolicy::Reused),
         grants,
-        ..common::spec("probes-go", &built("probes-go.wasm"))
-    };
-    BorrowedHandler::load(spec).await
+        ..common::spec(name, &built("probes-go.wasm"))
+    }
 }
 
 /// Returns the server's URL.
