@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{Count, Fault, FaultKind, Outcome};
 use pumphouse_sandbox::{
@@ -333,22 +333,25 @@ async fn instances_start_only_while_a_processor_is_free() {
     tokio::time::pause();
     let version = handler.current().unwrap();
     let bodies = [r#"{"do":"loop"}"#].into_iter().chain([r#"{"do":"sleep","ms":600000}"#; 19]);
-    let mut calls = join_all(bodies.map(|body| version.call_inline(invocation("m-1", body))));
-    assert!(unconstrained(&mut calls).now_or_never().is_none());
+    // Polls only calls that were woken. Any poll makes a call ask for a processor.
+    let mut calls: FuturesUnordered<_> =
+        bodies.map(|body| version.call_inline(invocation("m-1", body))).collect();
+    assert!(unconstrained(calls.next()).now_or_never().is_none());
     let tenant = &sandbox.tenants()[0];
     assert!(tenant.usage.instances < 10 && tenant.waiting >= 10, "{tenant:?}");
 
     // The paused clock doesn't advance while a blocking task runs.
+    let watched = sandbox.clone();
     let all_started = spawn_blocking(move || {
         (0..6_000).any(|_| {
             std::thread::sleep(Duration::from_millis(10));
-            sandbox.tenants()[0].usage.instances == 20
+            watched.tenants()[0].usage.instances == 20
         })
     });
     tokio::select! {
         biased;
         all_started = all_started => assert!(all_started.unwrap()),
-        reports = calls => panic!("{reports:?}"),
+        report = calls.next() => panic!("{report:?}"),
     }
 }
 
