@@ -20,7 +20,8 @@ const jobs = {
 
     assert.equal(await Sentry.wrapHandler(status)(event, context), 200);
     await assert.rejects(Sentry.wrapHandler(async () => BigInt("many"))(event, context), SyntaxError);
-    assert.deepEqual(statuses, [200]);
+    // Sentry sends the body in chunks, as it does in Node. httpbin answers all such requests with 501.
+    assert.deepEqual(statuses, [501]);
   },
 
   async "elastic-apm-node"(event, context) {
