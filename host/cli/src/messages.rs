@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use pumphouse_admin::{JsonMessage, MessageList};
 use pumphouse_config::format_size;
 use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names};
-use pumphouse_contract::lambda::{LambdaTrigger, SqsMetadata};
+use pumphouse_contract::lambda::{LambdaMetadata, LambdaTrigger};
 use pumphouse_contract::{Count, Message, Timestamp};
 use pumphouse_embedded::{Limits, message_size};
 use serde_json::{Deserializer, Value, from_slice};
@@ -20,7 +20,7 @@ pub(crate) struct SavedMessage {
     pub(crate) message: Message,
     pub(crate) source: String,
     pub(crate) count: Count,
-    pub(crate) sqs_metadata: Option<Arc<SqsMetadata>>,
+    pub(crate) lambda_metadata: Option<Arc<LambdaMetadata>>,
     /// `Sns` if the message is from a test event for SNS.
     pub(crate) trigger: LambdaTrigger,
 }
@@ -44,7 +44,7 @@ impl SavedMessage {
         let delivery = message.decode().map_err(anyhow::Error::msg)?;
         let message = Message::clone(&delivery.message);
         let count = delivery.broker_count.count();
-        Ok(Self { message, count, sqs_metadata: delivery.sqs_metadata, ..Self::default() })
+        Ok(Self { message, count, lambda_metadata: delivery.lambda_metadata, ..Self::default() })
     }
 
     #[cfg(not(feature = "sqs"))]
@@ -68,7 +68,7 @@ impl SavedMessage {
             *published_at = original_time.or(*published_at);
             self.source = headers.text(names::ORIGINAL_TOPIC).unwrap_or(&self.source).to_owned();
             self.count = Count(count_in_copy(headers).0.saturating_sub(1));
-            self.sqs_metadata = None; // it describes the dead letter
+            self.lambda_metadata = None; // it describes the dead letter
             headers
                 .retain(|name| !names::RESERVED.contains(&name) && !names::HISTORY.contains(&name));
         }

@@ -34,9 +34,14 @@ pub enum LambdaTrigger {
     Sns,
 }
 
-/// A source on SQS.
+impl LambdaTrigger {
+    /// Each trigger, with its name in the configuration.
+    pub const BY_NAME: [(&str, Self); 2] = [("sqs", Self::Sqs), ("sns", Self::Sns)];
+}
+
+/// What an event says about a source on SQS.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SqsQueue {
+pub struct LambdaSource {
     /// Unknown with `provision = "assume"`, unless the configuration names the queue by it.
     pub arn: Option<String>,
     /// The SNS topic in the configuration: its ARN if that is known, and otherwise its name.
@@ -48,7 +53,7 @@ pub struct SqsQueue {
 /// What SQS reports about one delivery. It isn't in the headers, so senders can't forge it, and
 /// dead letters don't have it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SqsMetadata {
+pub struct LambdaMetadata {
     /// Names and values, such as `SenderId`.
     pub system_attributes: Vec<(String, String)>,
     /// `MD5OfMessageAttributes`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::lambda::SqsMetadata;
+use crate::lambda::LambdaMetadata;
 use crate::{BrokerCount, Lease, Timestamp};
 
 /// The header with a message's type. A dead letter repeats it as `originalMessageType`.
@@ -217,7 +217,7 @@ pub struct Delivery {
     /// When the message was first delivered, if the broker reports it (S-3).
     pub first_received_at: Option<Timestamp>,
     /// For the event of AWS Lambda. `None` on other brokers.
-    pub sqs_metadata: Option<Arc<SqsMetadata>>,
+    pub lambda_metadata: Option<Arc<LambdaMetadata>>,
     /// How long the broker doesn't deliver the message to anyone else.
     pub lease: Lease,
     /// Identifies the delivery when it's settled.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::count_in_copy;
-use pumphouse_contract::lambda::SqsMetadata;
+use pumphouse_contract::lambda::LambdaMetadata;
 use pumphouse_contract::{
     BrokerCount, Count, Delivery, DeliveryInfo, JitterSample, Message, Mono, TraceContext,
     estimate_age, full_backoff, short_backoff,
@@ -68,8 +68,8 @@ impl<'a> Incoming<'a> {
         self.delivery()?.undecodable.as_deref()
     }
 
-    pub(crate) fn sqs_metadata(&self) -> Option<Arc<SqsMetadata>> {
-        self.delivery()?.sqs_metadata.clone()
+    pub(crate) fn lambda_metadata(&self) -> Option<Arc<LambdaMetadata>> {
+        self.delivery()?.lambda_metadata.clone()
     }
 
     /// The number of earlier deliveries from this source. Zero if the broker doesn't count.

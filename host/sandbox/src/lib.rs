@@ -26,8 +26,8 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
-//!     sqs_queue: None,
-//!     sqs_metadata: None,
+//!     lambda_source: None,
+//!     lambda_metadata: None,
 //!     effects: Default::default(),
 //! };
 //! let report = handler.version().call(invocation).await;

@@ -48,8 +48,8 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

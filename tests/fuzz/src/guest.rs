@@ -41,8 +41,8 @@ pub fn guest(data: &[u8]) {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     };
     let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });

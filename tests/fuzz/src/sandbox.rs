@@ -89,8 +89,8 @@ fn invocation() -> Invocation {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

@@ -282,8 +282,8 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         source: "in".into(),
         subscription: "in".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

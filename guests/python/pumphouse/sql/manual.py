@@ -68,10 +68,10 @@ class Transaction:
         query("ROLLBACK")
 
     def add_savepoint(self, name: str):
-        query(f"SAVEPOINT {name}")
+        query("SAVEPOINT " + name)
 
     def release(self, name: str):
-        query(f"RELEASE {name}")
+        query("RELEASE " + name)
 
     def roll_back_to(self, name: str):
-        query(f"ROLLBACK TO {name}")
+        query("ROLLBACK TO " + name)

@@ -119,7 +119,7 @@ impl QueueSource {
             message: taken.message.unwrap_or_default(),
             undecodable: taken.undecodable,
             moved_from: None,
-            sqs_metadata: None,
+            lambda_metadata: None,
             position: None,
             broker_count: Count::before(count.into())
                 .map_or(BrokerCount::Unreported, BrokerCount::Exact),

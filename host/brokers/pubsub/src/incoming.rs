@@ -26,7 +26,7 @@ pub(crate) fn to_delivery(received: ReceivedMessage, lease: Lease) -> Delivery {
         receipt: Receipt::from(received.ack_id),
         undecodable: None,
         moved_from: None,
-        sqs_metadata: None,
+        lambda_metadata: None,
         position: None,
         message: Arc::new(decode(message)),
     }

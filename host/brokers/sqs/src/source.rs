@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
 use pumphouse_broker_common::{ceil_seconds, extend_by_release, saturating_i32};
-use pumphouse_contract::lambda::SqsQueue;
+use pumphouse_contract::lambda::LambdaSource;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source,
@@ -43,7 +43,7 @@ pub(crate) struct SqsSource {
     queue: String,
     /// The SNS topic in the configuration.
     topic: Option<String>,
-    description: Arc<SqsQueue>,
+    description: Arc<LambdaSource>,
     envelope: Envelope,
     capabilities: Capabilities,
 }
@@ -57,7 +57,7 @@ impl SqsSource {
     ) -> Self {
         let configured_arn = Arn::parse(&spec.queue).map(|_| spec.queue.as_str());
         let arn = properties.arn.as_deref().or(configured_arn);
-        let description = SqsQueue {
+        let description = LambdaSource {
             arn: arn.map(str::to_owned),
             topic: spec.topic.as_deref().map(|topic| topic_arn(arn.unwrap_or_default(), topic)),
             is_enveloped: spec.envelope == Envelope::Enveloped,
@@ -132,7 +132,7 @@ impl Source for SqsSource {
         self.topic.as_deref()
     }
 
-    fn sqs_queue(&self) -> Option<Arc<SqsQueue>> {
+    fn lambda_source(&self) -> Option<Arc<LambdaSource>> {
         Some(self.description.clone())
     }
 

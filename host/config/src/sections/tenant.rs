@@ -107,7 +107,7 @@ impl HandlerConfig {
         defaults: Limits,
         sections: &[BrokerSection<'_>],
     ) -> Self {
-        let triggers = one_of([("sqs", LambdaTrigger::Sqs), ("sns", LambdaTrigger::Sns)]);
+        let triggers = one_of(LambdaTrigger::BY_NAME);
         Self {
             name: format!("{tenant}/{name}"),
             tenant: tenant.to_owned(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{ParentSpan, Queryable};
 use crate::canary::{CanaryRecorder, is_chosen};
 use crate::future::BoxFuture;
-use crate::lambda::{SqsMetadata, SqsQueue};
+use crate::lambda::{LambdaMetadata, LambdaSource};
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
 /// The arguments of a handler's call.
@@ -22,9 +22,9 @@ pub struct Invocation {
     /// The delivery count that the handler sees.
     pub count: Count,
     /// The source, if it is on SQS.
-    pub sqs_queue: Option<Arc<SqsQueue>>,
+    pub lambda_source: Option<Arc<LambdaSource>>,
     /// `None` on other brokers, and for a redriven message.
-    pub sqs_metadata: Option<Arc<SqsMetadata>>,
+    pub lambda_metadata: Option<Arc<LambdaMetadata>>,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
 }

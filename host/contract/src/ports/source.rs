@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::capabilities::Capabilities;
 use crate::future::BoxFuture;
-use crate::lambda::SqsQueue;
+use crate::lambda::LambdaSource;
 use crate::{Delivery, Message, Receipt, TextError};
 
 /// The arguments of [`Source::receive`].
@@ -114,7 +114,7 @@ pub trait Source: Send + Sync {
     }
 
     /// Describes the queue for the event of AWS Lambda. Only SQS implements this.
-    fn sqs_queue(&self) -> Option<Arc<SqsQueue>> {
+    fn lambda_source(&self) -> Option<Arc<LambdaSource>> {
         None
     }
 

@@ -214,8 +214,8 @@ impl Caller {
             source: source_name.clone(),
             subscription: name.clone(),
             count: record.incoming.count,
-            sqs_queue: source.sqs_queue(),
-            sqs_metadata: record.incoming.sqs_metadata(),
+            lambda_source: source.lambda_source(),
+            lambda_metadata: record.incoming.lambda_metadata(),
             effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),
         }
     }

@@ -215,8 +215,8 @@ mod tests {
             subscription: "orders".into(),
             message: Arc::new(Message::default()),
             count: Count(0),
-            sqs_queue: None,
-            sqs_metadata: None,
+            lambda_source: None,
+            lambda_metadata: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));

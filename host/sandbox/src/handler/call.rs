@@ -103,8 +103,8 @@ fn no_message() -> Invocation {
         source: "".into(),
         subscription: "".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

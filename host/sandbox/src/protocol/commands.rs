@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::lambda::{LambdaTrigger, SqsMetadata, SqsQueue};
+use pumphouse_contract::lambda::{LambdaMetadata, LambdaSource, LambdaTrigger};
 use pumphouse_contract::ports::{
     AwsKeys, Effects, Invocation, QueryResult, SqlError, TransactionStatus,
 };
@@ -155,8 +155,8 @@ pub struct InvocationData {
     pub source: String,
     pub subscription: String,
     pub count: Count,
-    pub sqs_queue: Option<SqsQueue>,
-    pub sqs_metadata: Option<SqsMetadata>,
+    pub lambda_source: Option<LambdaSource>,
+    pub lambda_metadata: Option<LambdaMetadata>,
     pub has_outbox: bool,
     /// `None` without a database.
     pub transaction: Option<TransactionStatus>,
@@ -166,8 +166,15 @@ pub struct InvocationData {
 
 impl From<&Invocation> for InvocationData {
     fn from(invocation: &Invocation) -> Self {
-        let Invocation { message, source, subscription, count, sqs_queue, sqs_metadata, effects } =
-            invocation;
+        let Invocation {
+            message,
+            source,
+            subscription,
+            count,
+            lambda_source,
+            lambda_metadata,
+            effects,
+        } = invocation;
         let Message { id, headers, content_type, ordering_key, published_at, body } =
             Message::clone(message);
         Self {
@@ -180,8 +187,8 @@ impl From<&Invocation> for InvocationData {
             source: source.to_string(),
             subscription: subscription.to_string(),
             count: *count,
-            sqs_queue: sqs_queue.as_deref().cloned(),
-            sqs_metadata: sqs_metadata.as_deref().cloned(),
+            lambda_source: lambda_source.as_deref().cloned(),
+            lambda_metadata: lambda_metadata.as_deref().cloned(),
             has_outbox: effects.outbox.is_some(),
             transaction: effects.transaction.as_ref().map(|transaction| transaction.status()),
             span: effects.span.as_ref().map(|span| span.context()),
@@ -205,8 +212,8 @@ impl InvocationData {
             source: self.source.into(),
             subscription: self.subscription.into(),
             count: self.count,
-            sqs_queue: self.sqs_queue.map(Arc::new),
-            sqs_metadata: self.sqs_metadata.map(Arc::new),
+            lambda_source: self.lambda_source.map(Arc::new),
+            lambda_metadata: self.lambda_metadata.map(Arc::new),
             effects,
         }
     }

@@ -245,8 +245,8 @@ mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            sqs_queue: None,
-            sqs_metadata: None,
+            lambda_source: None,
+            lambda_metadata: None,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let pairs = metadata(&invocation);

@@ -35,8 +35,8 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(2),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

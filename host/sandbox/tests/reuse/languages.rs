@@ -74,8 +74,8 @@ fn invocation(spec: MessageSpec) -> Invocation {
         source: spec.source.into(),
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

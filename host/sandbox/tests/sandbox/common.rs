@@ -154,8 +154,8 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     }
 }

@@ -164,8 +164,8 @@ async fn call(handler: &CountingHandler, delivery: &Delivery) {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        sqs_queue: None,
-        sqs_metadata: None,
+        lambda_source: None,
+        lambda_metadata: None,
         effects: Effects::default(),
     });
 }

@@ -61,7 +61,7 @@ impl Stored {
             message: self.message.clone(),
             undecodable: None,
             moved_from: None,
-            sqs_metadata: None,
+            lambda_metadata: None,
             position: None,
             broker_count: BrokerCount::Exact(count),
             first_received_at: Some(*self.first_received_at.get_or_insert(clock.wall())),

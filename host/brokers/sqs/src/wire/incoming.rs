@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as SystemAttribute};
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACKED};
-use pumphouse_contract::lambda::{SqsMetadata, sns_headers};
+use pumphouse_contract::lambda::{LambdaMetadata, sns_headers};
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT};
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, TextError, Timestamp};
 
@@ -57,7 +57,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     // A dead letter that was moved back to this queue has no SNS envelope: we removed it before
     // making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
-    let mut metadata = SqsMetadata::default();
+    let mut metadata = LambdaMetadata::default();
     let decoded = decode_body(&mut message, &mut attributes, &mut metadata, envelope);
     // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
     // them.
@@ -85,13 +85,13 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
         ),
         lease,
         receipt: receipt::encode(lease.received, sqs.receipt_handle().unwrap_or_default()),
-        sqs_metadata: Some(Arc::new(with_system_attributes(metadata, sqs))),
+        lambda_metadata: Some(Arc::new(with_system_attributes(metadata, sqs))),
     }
 }
 
-fn with_system_attributes(metadata: SqsMetadata, sqs: SqsMessage) -> SqsMetadata {
+fn with_system_attributes(metadata: LambdaMetadata, sqs: SqsMessage) -> LambdaMetadata {
     let attributes = sqs.attributes.into_iter().flatten();
-    SqsMetadata {
+    LambdaMetadata {
         system_attributes: attributes.map(|(name, value)| (name.as_str().into(), value)).collect(),
         attributes_md5: sqs.md5_of_message_attributes,
         ..metadata
@@ -105,7 +105,7 @@ pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<M
     let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
 
     let mut attributes = from_headers(&message.headers);
-    decode_body(&mut message, &mut attributes, &mut SqsMetadata::default(), envelope)?;
+    decode_body(&mut message, &mut attributes, &mut LambdaMetadata::default(), envelope)?;
     message.content_type = take_text(&mut attributes, CONTENT_TYPE).or(message.content_type);
     message.headers = to_headers(attributes);
     Ok(message)
@@ -116,7 +116,7 @@ pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<M
 fn decode_body(
     message: &mut Message,
     attributes: &mut Vec<Attribute>,
-    metadata: &mut SqsMetadata,
+    metadata: &mut LambdaMetadata,
     envelope: Envelope,
 ) -> Result<(), TextError> {
     if envelope == Envelope::Enveloped {

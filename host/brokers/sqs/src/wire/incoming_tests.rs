@@ -206,7 +206,7 @@ fn all_system_attributes_are_decoded() {
     assert_eq!(message.headers.get("bytes"), Some(&HeaderValue::Binary(Bytes::from_static(b"\0"))));
     let traceparent = "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01";
     assert_eq!(message.headers.text("traceparent"), Some(traceparent));
-    let metadata = delivery.sqs_metadata.as_deref().expect("metadata");
+    let metadata = delivery.lambda_metadata.as_deref().expect("metadata");
     assert_eq!(metadata.added_headers, [AWS_TRACE_HEADER, TRACEPARENT]);
     assert_eq!(receipt::decode(&delivery.receipt), Some((lease().received, "handle")));
 }

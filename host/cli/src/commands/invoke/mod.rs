@@ -122,7 +122,7 @@ fn input(arguments: &Invoke) -> Result<Vec<SavedMessage>> {
 }
 
 pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
-    let SavedMessage { mut message, source, count, sqs_metadata, .. } =
+    let SavedMessage { mut message, source, count, lambda_metadata, .. } =
         if keep_rejection { saved } else { saved.into_original() };
     if message.id.is_empty() {
         message.id = "invoke-1".to_owned();
@@ -137,8 +137,8 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
-        sqs_queue: None,
-        sqs_metadata,
+        lambda_source: None,
+        lambda_metadata,
         effects: Effects::default(),
     }
 }

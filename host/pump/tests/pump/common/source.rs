@@ -196,7 +196,7 @@ impl FakeSource {
             }),
             undecodable: None,
             moved_from: None,
-            sqs_metadata: None,
+            lambda_metadata: None,
             position: None,
             broker_count: if is_unreadable {
                 BrokerCount::Unreadable("many".into())

@@ -49,7 +49,7 @@ pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute>
         .filter(|(name, _)| custom_types.is_none() || *name != TYPES_HEADER)
         .map(|(name, value)| (name, Attribute::new(value, custom_type(name))))
         .collect();
-    for name in call.sqs_metadata.iter().flat_map(|metadata| &metadata.added_headers) {
+    for name in call.lambda_metadata.iter().flat_map(|metadata| &metadata.added_headers) {
         attributes.remove(name.as_str());
     }
 
@@ -98,8 +98,8 @@ pub(super) mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            sqs_queue: None,
-            sqs_metadata: None,
+            lambda_source: None,
+            lambda_metadata: None,
             effects: Effects::default(),
         }
     }

@@ -19,7 +19,7 @@ const STAND_IN_SUBSCRIPTION: &str = "00000000-0000-0000-0000-000000000000";
 pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let message = &call.message;
     let body = body_text(message)?;
-    let raw_queue = call.sqs_queue.as_ref().filter(|queue| !queue.is_enveloped);
+    let raw_queue = call.lambda_source.as_ref().filter(|queue| !queue.is_enveloped);
     let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
 
     // With a topic, the source has checked the form of delivery. A publisher may forward envelopes.
@@ -40,7 +40,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
 
     let attributes: BTreeMap<_, _> =
         attributes.into_iter().map(|(name, it)| (name, to_json(&it))).collect();
-    let signature = call.sqs_metadata.as_ref().and_then(|it| it.sns_signature.as_ref());
+    let signature = call.lambda_metadata.as_ref().and_then(|it| it.sns_signature.as_ref());
     Ok(json!({
         "EventSource": "aws:sns",
         "EventVersion": "1.0",
@@ -71,7 +71,7 @@ fn is_envelope(body: &str) -> bool {
 
 /// The topic in the configuration, or a stand-in with the source's name.
 fn topic_arn(call: &Invocation, region: &str) -> String {
-    match call.sqs_queue.as_ref().and_then(|queue| queue.topic.as_deref()) {
+    match call.lambda_source.as_ref().and_then(|queue| queue.topic.as_deref()) {
         Some(arn) if arn.starts_with("arn:") => arn.to_owned(),
         name => {
             let source = call.source.rsplit(['/', ':']).next().unwrap_or_default();

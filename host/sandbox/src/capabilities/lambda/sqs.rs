@@ -18,7 +18,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let attributes: BTreeMap<_, _> =
         message_attributes(call).into_iter().map(|(name, it)| (name, to_json(&it))).collect();
 
-    let (arn, region) = match call.sqs_queue.as_ref().and_then(|queue| queue.arn.as_ref()) {
+    let (arn, region) = match call.lambda_source.as_ref().and_then(|queue| queue.arn.as_ref()) {
         Some(arn) => (arn.clone(), arn.split(':').nth(3).unwrap_or(region)),
         // The source may be on any broker. Functions usually read only the name at the end.
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
@@ -35,7 +35,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
         "eventSourceARN": arn,
         "awsRegion": region,
     });
-    if let Some(md5) = call.sqs_metadata.as_ref().and_then(|it| it.attributes_md5.as_deref())
+    if let Some(md5) = call.lambda_metadata.as_ref().and_then(|it| it.attributes_md5.as_deref())
         && let Some(fields) = record.as_object_mut()
     {
         fields.insert("md5OfMessageAttributes".to_owned(), md5.into());
@@ -54,7 +54,7 @@ fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
     ]);
     attributes.extend(message.ordering_key.clone().map(|key| ("MessageGroupId", key)));
 
-    if let Some(metadata) = &call.sqs_metadata {
+    if let Some(metadata) = &call.lambda_metadata {
         let reported = metadata.system_attributes.iter();
         attributes.extend(reported.map(|(name, value)| (name.as_str(), value.clone())));
     } else if let Some(trace) = message.headers.text(AWS_TRACE_HEADER) {
@@ -81,7 +81,7 @@ fn to_json(attribute: &Attribute) -> Value {
 mod tests {
     use bytes::Bytes;
     use pumphouse_contract::HeaderValue;
-    use pumphouse_contract::lambda::SqsMetadata;
+    use pumphouse_contract::lambda::LambdaMetadata;
 
     use super::super::record::tests::call_with;
     use super::*;
@@ -127,15 +127,15 @@ mod tests {
 
     #[test]
     fn a_trace_header_stays_where_its_sender_put_it() {
-        let metadata = SqsMetadata {
+        let metadata = LambdaMetadata {
             system_attributes: vec![(AWS_TRACE_HEADER.into(), "system".into())],
             added_headers: vec!["traceparent".into()],
-            ..SqsMetadata::default()
+            ..LambdaMetadata::default()
         };
         let call = call_with(&[(AWS_TRACE_HEADER, "own".into()), ("traceparent", "added".into())]);
 
         let record =
-            record(&Invocation { sqs_metadata: Some(metadata.into()), ..call }, "").unwrap();
+            record(&Invocation { lambda_metadata: Some(metadata.into()), ..call }, "").unwrap();
         assert_eq!(record["attributes"][AWS_TRACE_HEADER], "system");
         assert_eq!(record["messageAttributes"][AWS_TRACE_HEADER]["stringValue"], "own");
         assert_eq!(record["messageAttributes"].get("traceparent"), None);
