@@ -28,6 +28,7 @@
 //!     count: Count(0),
 //!     lambda_source: None,
 //!     lambda_metadata: None,
+//!     may_start_late: true,
 //!     effects: Default::default(),
 //! };
 //! let report = handler.version().call(invocation).await;

@@ -50,6 +50,7 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

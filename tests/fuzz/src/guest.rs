@@ -43,6 +43,7 @@ pub fn guest(data: &[u8]) {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     };
     let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });

@@ -91,6 +91,7 @@ fn invocation() -> Invocation {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

@@ -284,6 +284,7 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

@@ -25,6 +25,8 @@ pub struct Invocation {
     pub lambda_source: Option<Arc<LambdaSource>>,
     /// `None` on other brokers, and for a redriven message.
     pub lambda_metadata: Option<Arc<LambdaMetadata>>,
+    /// Whether the call may wait a moment for an instance to become idle, instead of starting one.
+    pub may_start_late: bool,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
 }
@@ -119,7 +121,8 @@ pub trait Version: Send + Sync {
 pub trait Call: Send {
     /// Calls the handler. The sandbox enforces the deadline and all other limits: the call ends at
     /// most 100 ms after its deadline, or two seconds if its worker must be killed. Dropping the
-    /// future aborts the call. The deadline starts after a short wait if the processors are busy.
+    /// future aborts the call. With [`Invocation::may_start_late`], the deadline may start after a
+    /// short wait.
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport>;
 }
 

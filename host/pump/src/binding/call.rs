@@ -216,6 +216,10 @@ impl Caller {
             count: record.incoming.count,
             lambda_source: source.lambda_source(),
             lambda_metadata: record.incoming.lambda_metadata(),
+            // A fixed lease has time only for the call itself. Calls with a rate limit would
+            // collect while they wait, and then start in a burst.
+            may_start_late: source.capabilities().extends_lease
+                && self.subscription.rate_limiters.is_empty(),
             effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),
         }
     }

@@ -213,6 +213,25 @@ async fn c_17_a_call_that_cannot_be_recorded_does_not_block_its_tenant() {
     assert!(suspect.dead_letter.copies.lock().unwrap().is_empty());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_call_starts_late_only_with_an_extendable_lease_and_no_rate_limit() {
+    for (extends_lease, has_rate, expected) in
+        [(true, false, true), (false, false, false), (true, true, false)]
+    {
+        let capabilities = Capabilities { extends_lease, ..CAPABILITIES };
+        let mut setup = setup(capabilities, CONCURRENT, always(Outcome::Ack));
+        if has_rate {
+            setup.subscription.rate_limiters = vec![Arc::new(RateLimiter::new(Rate::PerSecond(9)))];
+        }
+        setup.source.publish("m", None);
+
+        let pump = setup.start();
+        eventually("it is handled", || setup.source.left() == 0).await;
+        assert_eq!(*setup.handler.may_start_late.lock().unwrap(), Some(expected));
+        stop(&pump).await;
+    }
+}
+
 /// Messages above the rate stay at the broker.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_tenants_subscriptions_share_its_rate() {

@@ -217,6 +217,7 @@ mod tests {
             count: Count(0),
             lambda_source: None,
             lambda_metadata: None,
+            may_start_late: true,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));

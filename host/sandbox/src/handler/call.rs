@@ -105,6 +105,7 @@ fn no_message() -> Invocation {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }
@@ -164,7 +165,11 @@ impl Call {
         };
         // Not in `reserve`, where a shutdown would release the message and cost it a delivery.
         if let Some(computing) = purpose.computing_calls(services) {
-            slot = instances.prefer_reuse(slot, computing).await;
+            if invocation.may_start_late {
+                slot = instances.prefer_reuse(slot, computing).await;
+            } else {
+                computing.announce();
+            }
         }
 
         let log = Arc::new(CallLog::new(log.clone(), invocation));

@@ -173,6 +173,7 @@ impl From<&Invocation> for InvocationData {
             count,
             lambda_source,
             lambda_metadata,
+            may_start_late: _,
             effects,
         } = invocation;
         let Message { id, headers, content_type, ordering_key, published_at, body } =
@@ -214,6 +215,7 @@ impl InvocationData {
             count: self.count,
             lambda_source: self.lambda_source.map(Arc::new),
             lambda_metadata: self.lambda_metadata.map(Arc::new),
+            may_start_late: false, // the host has already chosen the instance
             effects,
         }
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// After this time, a call starts its own instance anyway. The margin of its lease covers the wait.
+/// After this time, a call starts its own instance anyway.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// Counts the calls of one version that have a processor or wait for one.

@@ -247,6 +247,7 @@ mod tests {
             count: Count(2),
             lambda_source: None,
             lambda_metadata: None,
+            may_start_late: true,
             effects: pumphouse_contract::ports::Effects::default(),
         };
         let pairs = metadata(&invocation);

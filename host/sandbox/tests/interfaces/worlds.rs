@@ -37,6 +37,7 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         count: Count(2),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

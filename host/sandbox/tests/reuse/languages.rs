@@ -76,6 +76,7 @@ fn invocation(spec: MessageSpec) -> Invocation {
         count: Count(spec.delivery_count),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

@@ -156,6 +156,7 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     }
 }

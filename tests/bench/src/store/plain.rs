@@ -166,6 +166,7 @@ async fn call(handler: &CountingHandler, delivery: &Delivery) {
         count: Count(0),
         lambda_source: None,
         lambda_metadata: None,
+        may_start_late: true,
         effects: Effects::default(),
     });
 }

@@ -139,6 +139,7 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         subscription: "invoke".into(),
         lambda_source: None,
         lambda_metadata,
+        may_start_late: false,
         effects: Effects::default(),
     }
 }

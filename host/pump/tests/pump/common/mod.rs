@@ -45,6 +45,8 @@ pub struct FakeHandler {
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
     /// The hold that comes with each deferral.
     pub hold: Option<Duration>,
+    /// `may_start_late` of the last call.
+    pub may_start_late: Arc<Mutex<Option<bool>>>,
 }
 
 impl FakeHandler {
@@ -58,6 +60,7 @@ impl FakeHandler {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
             hold: None,
+            may_start_late: Arc::default(),
         }
     }
 
@@ -90,6 +93,7 @@ impl Version for FakeHandler {
         let call = move |invocation: Invocation| async move {
             let id = invocation.message.id.clone();
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
+            *handler.may_start_late.lock().unwrap() = Some(invocation.may_start_late);
             let ended = (handler.behaviour)(id, invocation.count.0).await;
             let hold = if matches!(ended, Ok(Outcome::Defer(_))) { handler.hold } else { None };
             CallReport { hold, ..ended.map_or_else(CallReport::fault, CallReport::outcome) }

@@ -100,6 +100,7 @@ pub(super) mod tests {
             count: Count(2),
             lambda_source: None,
             lambda_metadata: None,
+            may_start_late: true,
             effects: Effects::default(),
         }
     }
