@@ -34,7 +34,7 @@ RUST_FLAGS = [
     "-Clink-self-contained=no",
     # A library instead of a component. componentize-py supplies the functions of Python and C.
     "-Clink-args=--skip-wit-component -shared --experimental-pic --unresolved-symbols=import-dynamic",
-    # Otherwise it exports thousands of its own functions. Each needs room in an instance, and the host refuses that.
+    # Otherwise it exports thousands of internal functions. The host refuses an instance with that many.
     "-Clink-args=--no-export-dynamic -Bsymbolic",
 ]
 

@@ -1,23 +1,13 @@
 """Cursors. The host returns all rows of a statement together, so a named cursor is an ordinary one."""
 
 from collections.abc import Mapping
-from typing import NamedTuple
 
+from pumphouse.sql.cursor import Column
 from pumphouse.sql.syntax import quote_identifier
 
 from .adaptation import bind
 from .casters import string_types
 from .errors import InterfaceError, ProgrammingError, convert_errors, refuse
-
-
-class Column(NamedTuple):
-    name: str
-    type_code: int
-    display_size: None = None
-    internal_size: None = None
-    precision: None = None
-    scale: None = None
-    null_ok: None = None
 
 
 class cursor:
