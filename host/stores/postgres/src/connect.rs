@@ -9,20 +9,13 @@ use std::time::Duration;
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
 use pumphouse_contract::TextError;
 use pumphouse_contract::ports::ReadUrl;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout_at};
-use tokio_postgres::config::TargetSessionAttrs;
-use tokio_postgres::{Client, Config, Row, Statement};
-use tokio_postgres_rustls::MakeRustlsConnect;
-use tokio_util::task::AbortOnDropHandle;
+use tokio_postgres::{Row, Statement};
 
 use crate::advice::describe;
+use crate::login::{Session, log_in};
 use crate::parameter::Parameter;
 use crate::schema;
-use crate::url::{MAX_CONNECTION_AGE, Server, read_settings};
-
-/// Each server of a URL is tried this much later than the one before it.
-const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
+use crate::url::{MAX_CONNECTION_AGE, read_settings};
 
 /// A lock or a mark must survive a crash of the server. Every value but `off` waits for the disk.
 const WAIT_FOR_DISK: &str = "
@@ -71,10 +64,8 @@ pub(crate) struct Connector {
 }
 
 pub(crate) struct Connection {
-    pub(crate) client: Client,
+    pub(crate) session: Session,
     statements: HashMap<&'static str, Statement>,
-    /// Closes the socket on drop, even if the server is silent.
-    _io: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
 }
 
 impl Connection {
@@ -84,7 +75,7 @@ impl Connection {
         sql: &'static str,
         parameters: &[Parameter<'_>],
     ) -> Result<Vec<Row>, tokio_postgres::Error> {
-        let client = &self.client;
+        let client = &self.session.client;
         let (values, types): (Vec<_>, Vec<_>) = parameters.iter().map(|it| it.with_type()).unzip();
 
         let statement = match self.statements.entry(sql) {
@@ -117,12 +108,8 @@ impl Connector {
     }
 
     async fn connect(&self, timeout: Duration) -> Result<Connection, TextError> {
-        let (url, tls) = read_settings(self.read_url.clone()).await?;
-        let mut connection = match <[Server; 1]>::try_from(url.servers()) {
-            Ok([server]) => log_in(server.config, tls, timeout).await?,
-            Err(servers) => find_primary(servers, &tls, timeout).await?,
-        };
-        let client = &mut connection.client;
+        let mut session = log_in(self.read_url.clone(), timeout).await.map_err(|it| it.text)?;
+        let client = &mut session.client;
 
         // The server gives up first, so that abandoned statements don't pile up behind a lock.
         let limit = (timeout * 4 / 5).as_millis();
@@ -137,7 +124,7 @@ impl Connector {
 
         self.set_schema_version(schema::create_if_new(client).await.map_err(|it| describe(&it))?);
         self.check_schema().map_err(TextError::new)?;
-        Ok(connection)
+        Ok(Connection { session, statements: HashMap::new() })
     }
 }
 
@@ -157,7 +144,8 @@ impl Manager for PoolManager {
     async fn create(&self) -> Result<Connection, TextError> {
         let connection = self.connector.connect(self.timeout).await?;
         if self.keeps_plans {
-            connection.client.batch_execute(KEEP_PLANS).await.map_err(|error| describe(&error))?;
+            let client = &connection.session.client;
+            client.batch_execute(KEEP_PLANS).await.map_err(|error| describe(&error))?;
         }
         Ok(connection)
     }
@@ -167,59 +155,9 @@ impl Manager for PoolManager {
         connection: &mut Connection,
         used: &Metrics,
     ) -> RecycleResult<TextError> {
-        let is_usable = !connection.client.is_closed()
+        let is_usable = !connection.session.client.is_closed()
             && used.age() < MAX_CONNECTION_AGE
             && self.connector.check_schema().is_ok();
         if is_usable { Ok(()) } else { Err(RecycleError::message("replaced")) }
     }
-}
-
-/// Connects to the first server that allows writes. The attempts overlap, because a frozen server
-/// would use up the whole time limit.
-async fn find_primary(
-    servers: Vec<Server>,
-    tls: &MakeRustlsConnect,
-    timeout: Duration,
-) -> Result<Connection, TextError> {
-    // Time out before the request does, so that the error lists each server's failure.
-    let deadline = Instant::now() + timeout * 4 / 5;
-    let mut attempts = JoinSet::new();
-    for (index, Server { name, mut config }) in (0..).zip(servers) {
-        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
-        let attempt = log_in(config, tls.clone(), timeout);
-        attempts.spawn(async move {
-            sleep(NEXT_SERVER_DELAY * index).await;
-            let result = timeout_at(deadline, attempt).await;
-            let result = result.unwrap_or_else(|_| Err(TextError::new("no answer")));
-            result.map_err(|error| format!("{name}: {error}"))
-        });
-    }
-
-    let mut errors = Vec::new();
-    while let Some(result) = attempts.join_next().await {
-        match result.map_err(TextError::new)? {
-            Ok(connection) => return Ok(connection),
-            Err(error) => errors.push(error),
-        }
-    }
-    errors.sort_unstable();
-    Err(TextError::new(errors.join("; ")))
-}
-
-async fn log_in(
-    mut config: Config,
-    tls: MakeRustlsConnect,
-    timeout: Duration,
-) -> Result<Connection, TextError> {
-    if config.get_application_name().is_none() {
-        config.application_name("pumphouse");
-    }
-    // Leaves time for the next address, if the server's name has several.
-    if config.get_connect_timeout().is_none() {
-        config.connect_timeout(timeout / 2);
-    }
-
-    let (client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
-    let _io = AbortOnDropHandle::new(tokio::spawn(io));
-    Ok(Connection { client, statements: HashMap::new(), _io })
 }

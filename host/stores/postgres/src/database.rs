@@ -58,7 +58,7 @@ impl Database {
         let connection = self.connection(&self.pool).await?;
 
         let parameters = Vec::from_iter(parameters.iter().map(|it| it.with_type()));
-        let rows = self.wait(connection.client.query_typed(sql, &parameters)).await;
+        let rows = self.wait(connection.session.client.query_typed(sql, &parameters)).await;
         rows.inspect_err(|_| self.close_connections(connection))
     }
 

@@ -1,5 +1,6 @@
 //! The store that several hosts share, in PostgreSQL. The databases of handlers are in
-//! `pumphouse-sql`, which uses only [`url`] and [`advice`] from here.
+//! `pumphouse-sql`, and queues in `pumphouse-pgmq`. They use only [`url`], [`login`] and [`advice`]
+//! from here.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_postgres::OpenError> {
@@ -16,10 +17,10 @@
 //! Each `ON CONFLICT` names its columns, so that it fails if their index is missing. A restore
 //! creates the indexes last, and would fail if a host had inserted a duplicate row.
 //!
-//! From the bottom up: `url`, `schema` and `connect` open connections. `database` runs a statement on
-//! a pool of them, and `batch` lets many messages share one. Above that, each part of the store has a
-//! module: `keys` has the locks and marks, and `cluster` the hosts, pauses and holds. The tables are
-//! in `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
+//! From the bottom up: `url`, `login`, `schema` and `connect` open connections. `database` runs a
+//! statement on a pool of them, and `batch` lets many messages share one. Above that, each part of the
+//! store has a module: `keys` has the locks and marks, and `cluster` the hosts, pauses and holds. The
+//! tables are in `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
 
 pub mod advice;
 mod batch;
@@ -32,6 +33,7 @@ mod first_ids;
 mod jobs;
 mod key_hash;
 mod keys;
+pub mod login;
 mod logs;
 mod parameter;
 mod purge;
