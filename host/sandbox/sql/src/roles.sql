@@ -45,6 +45,11 @@ WITH roles AS (
     -- Even without a privilege, a session there can hold the store's advisory locks.
     SELECT 10, session_user, 'connects to the database of a host''s store, which no handler may share'
     WHERE current_database() = $2::text OR EXISTS (SELECT FROM pg_namespace WHERE nspname = 'pumphouse')
+    UNION ALL
+    -- The schema has the queues of all tenants. A check of its tables would miss those created later.
+    SELECT 11, rolname, 'can reach the queues in the schema pgmq' FROM roles, pg_namespace, pg_database
+    WHERE nspname = 'pgmq' AND datname = current_database()
+        AND (roles.oid IN (nspowner, datdba) OR has_schema_privilege(roles.oid, pg_namespace.oid, 'USAGE, CREATE'))
 )
 SELECT CASE WHEN rolname = session_user THEN danger ELSE format('is a member of %I, which %s', rolname, danger) END,
     rank = 1

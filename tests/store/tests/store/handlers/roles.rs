@@ -74,6 +74,33 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
 }
 
 #[tokio::test]
+async fn a_role_that_could_reach_the_queues_of_other_tenants_is_refused() {
+    let (role, other) = (Role::new().await, Role::new().await);
+    let check = async || open(&*databases(None), "acme/ledger", &role.url, 1).check(false).await;
+    role.admin("CREATE SCHEMA pgmq; ALTER ROLE @role NOINHERIT").await;
+    role.admin(&format!("GRANT USAGE ON SCHEMA pgmq TO {}", other.name)).await;
+
+    let grant = |what, to| (format!("GRANT {what} TO {to}"), format!("REVOKE {what} FROM {to}"));
+    let owner =
+        |of| (format!("ALTER {of} OWNER TO @role"), format!("ALTER {of} OWNER TO postgres"));
+    for (give, take) in [
+        grant("USAGE ON SCHEMA pgmq", "@role"),
+        grant("USAGE ON SCHEMA pgmq", "PUBLIC"),
+        grant("CREATE ON SCHEMA pgmq", "@role"),
+        grant("pg_read_all_data", "@role"),
+        grant(&other.name, "@role"),
+        owner("SCHEMA pgmq"),
+        owner("DATABASE @database"),
+    ] {
+        check().await.unwrap();
+        role.admin(&give).await;
+        let error = check().await.expect_err(&give).to_string();
+        assert!(error.contains("can reach the queues in the schema pgmq"), "{give}: {error}");
+        role.admin(&take).await;
+    }
+}
+
+#[tokio::test]
 async fn the_server_of_the_store_is_refused_at_any_address_unless_it_is_allowed() {
     let (store, role) = (Role::new().await, Role::new().await);
     let check = async |store_url: &str, url: &str, allow_store_server| {
