@@ -95,6 +95,10 @@ pub struct SubscriptionView<'a> {
     pub lease: Option<Duration>,
     /// The number of deliveries after which the host or the broker stops.
     pub delivery_limit: Option<u32>,
+    /// The number of its handlers.
+    pub handlers: usize,
+    /// Whether it recognizes duplicates by their message id.
+    pub deduplicates_by_id: bool,
 }
 
 /// The brokers that a configuration can use.

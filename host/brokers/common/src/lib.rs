@@ -67,6 +67,8 @@
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
+//! - [`timer`] keeps deferred messages in the host, for brokers that can't delay them.
+//! - [`keys`] reads the keys that several brokers have, such as `tls`.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 //!
 //! Imports point one way: from `broker` to `connection`, to `config`, to `settings` and `error`.
@@ -78,8 +80,10 @@ mod config;
 mod connection;
 pub mod environment;
 mod error;
+pub mod keys;
 pub mod packed;
 mod settings;
+pub mod timer;
 
 use std::fmt;
 use std::time::Duration;

@@ -1,16 +1,16 @@
 //! Reads `[rocketmq]` and the keys of sources and destinations, and connects.
 
-use std::net::Ipv6Addr;
 use std::sync::Arc;
 
+use pumphouse_broker_common::keys::{addresses, require_both_or_neither};
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section,
     Settings, SinkConfig, SourceConfig, SubscriptionView,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{TextError, text_error};
-use pumphouse_reader::parser::{as_strings, is_name, one_of, string};
-use pumphouse_reader::{Code, Parser, Problem, Report, Secret, Setting, Table};
+use pumphouse_reader::parser::{is_name, one_of, string};
+use pumphouse_reader::{Code, Problem, Report, Secret, Setting, Table};
 
 use crate::config::{namespace, to_source, to_topic};
 use crate::settings::{DEAD_LETTER_GROUP, DLQ_PREFIX, RETRY_PREFIX, full_name, split_group_topic};
@@ -21,7 +21,6 @@ use crate::{
 
 const MAX_TOPIC_LEN: usize = 127;
 const MAX_GROUP_LEN: usize = 120;
-const MAX_HOST_LEN: usize = 253;
 const RESERVED_TOPICS: [&str; 7] = [
     "TBW102",
     "SCHEDULE_TOPIC_XXXX",
@@ -56,11 +55,11 @@ impl Broker for RocketmqBroker {
     }
 
     fn read_section(&self, table: &Table<'_>) -> Section {
-        let name_servers = table.required("name_servers", name_servers()).unwrap_or_default();
+        let name_servers = table.required("name_servers", addresses(9876)).unwrap_or_default();
         let namespace = string("namespace", |name| parse_name(name, "namespace", MAX_TOPIC_LEN));
         let settings = RocketmqSettings {
             namespace: table.optional("namespace", namespace),
-            tls: read_tls(&table.table("tls")),
+            tls: Tls::read(&table.table("tls")),
             ..RocketmqSettings::new(name_servers)
         };
 
@@ -193,23 +192,6 @@ fn read_access_keys(table: &Table<'_>) -> Option<AccessKeys> {
     Some(AccessKeys { key: key?, secret: secret? })
 }
 
-fn read_tls(table: &Table<'_>) -> Option<Tls> {
-    require_both_or_neither(table, "cert_file", "key_file");
-    let path = |key| table.optional_file(key).map(|path| path.display().to_string());
-    let tls =
-        Tls { ca_file: path("ca_file"), cert_file: path("cert_file"), key_file: path("key_file") };
-    table.exists().then_some(tls)
-}
-
-fn require_both_or_neither(table: &Table<'_>, first: &str, second: &str) {
-    for (key, other) in [(first, second), (second, first)] {
-        if table.has(other) && !table.has(key) {
-            let message = format!("`{key}` is missing: `{other}` needs it");
-            table.error(key, Problem::new(Code::Missing, message));
-        }
-    }
-}
-
 fn read_kind(table: &Table<'_>) -> Kind {
     let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
     table.optional("kind", kinds).unwrap_or_default()
@@ -268,25 +250,4 @@ fn parse_tags(text: &str) -> Result<String, TextError> {
         return Err(text_error!("invalid tags {text:?}; separate them with `||`"));
     }
     Ok(tags.join(" || "))
-}
-
-fn name_servers() -> Parser<Vec<String>> {
-    Parser::new("list of `\"HOST:PORT\"`", |value| {
-        let addresses = as_strings(value)?;
-        match addresses.iter().find(|address| !is_host_and_port(address)) {
-            None => Ok(addresses),
-            Some(address) => Err(Problem::wrong_value(format!(
-                "invalid address {address:?}; use a host with a port, such as `\"127.0.0.1:9876\"`"
-            ))),
-        }
-    })
-}
-
-fn is_host_and_port(address: &str) -> bool {
-    let Some((host, port)) = address.rsplit_once(':') else { return false };
-    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
-        None => is_name(host, "-._", MAX_HOST_LEN),
-    };
-    is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
 }

@@ -48,6 +48,7 @@ mod sink;
 mod source;
 mod wire;
 
+pub use pumphouse_broker_common::keys::Tls;
 pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 
 pub use crate::access_keys::AccessKeys;
@@ -56,6 +57,6 @@ pub use crate::capabilities::capabilities;
 pub use crate::client::{Rocketmq, RocketmqError};
 pub use crate::config::RocketmqSection;
 pub use crate::settings::{
-    Access, DEAD_LETTER_GROUP, Kind, RocketmqSettings, SinkSpec, SourceSpec, Start, Tls,
+    Access, DEAD_LETTER_GROUP, Kind, RocketmqSettings, SinkSpec, SourceSpec, Start,
 };
 pub use crate::wire::incoming::broker_count;

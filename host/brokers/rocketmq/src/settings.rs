@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use pumphouse_broker_common::keys::Tls;
 use pumphouse_broker_common::{Provision, Timeouts};
 
 /// The consumer group that reads dead letters.
@@ -60,17 +61,6 @@ impl fmt::Debug for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Access").field("key", &self.key).finish_non_exhaustive()
     }
-}
-
-/// Paths of PEM files for TLS.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Tls {
-    /// The trusted certificates. `None` for the system's.
-    pub ca_file: Option<String>,
-    /// The client's certificate, if the servers require one.
-    pub cert_file: Option<String>,
-    /// The private key of the client's certificate.
-    pub key_file: Option<String>,
 }
 
 impl RocketmqSettings {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use pumphouse_broker_common::SubscriptionView;
 use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
+use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Problem, Report, join};
 
@@ -24,11 +25,14 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
     let mut views = Vec::new();
     for subscription in &mut config.subscriptions {
         let lease = subscription.lease(&config.handlers).renewable_length();
+        let key = subscription.deduplicate.as_ref().map(|deduplicate| &deduplicate.key);
         views.push(SubscriptionView {
             path: join("subscriptions", &subscription.name),
             concurrency: subscription.concurrency,
             lease: subscription.has_known_handlers(&config.handlers).then_some(lease),
             delivery_limit: subscription.delivery_limit(),
+            handlers: subscription.bindings.len(),
+            deduplicates_by_id: key == Some(&DeduplicationKey::Id),
             sinks: sinks(&subscription.dead_letter, &subscription.invalid_message).collect(),
             publishes_to: publish_grants(&subscription.bindings).collect(),
             source: &mut subscription.source,
