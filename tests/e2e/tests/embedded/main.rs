@@ -35,6 +35,8 @@ mod openapi;
 #[cfg(feature = "cloud")]
 mod packages;
 mod pages;
+#[cfg(feature = "cloud")]
+mod postgres_queues;
 mod reload;
 mod sandbox;
 mod secrets;
@@ -86,6 +88,8 @@ fn main() -> std::process::ExitCode {
             effects::TESTS,
             #[cfg(feature = "cloud")]
             effects_sql::TESTS,
+            #[cfg(feature = "cloud")]
+            postgres_queues::TESTS,
             handler_lists::TESTS,
             jobs::TESTS,
             kill::TESTS,

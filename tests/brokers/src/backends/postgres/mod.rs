@@ -1,3 +1,4 @@
+pub(super) mod pgbouncer;
 mod programs;
 
 use std::ffi::OsString;
@@ -27,12 +28,12 @@ const NOBODY: u32 = 65_534;
 const ACCESS: &str =
     "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
 
+const APT: (&str, &str) = ("apt.sh", include_str!("../../../postgres/apt.sh"));
+const RUN: (&str, &str) = ("run.sh", include_str!("../../../postgres/run.sh"));
+
 const RECIPE: Recipe = Recipe {
     server: NAME,
-    files: &[
-        ("download.sh", include_str!("../../../postgres/download.sh")),
-        ("run.sh", include_str!("../../../postgres/run.sh")),
-    ],
+    files: &[APT, RUN, ("download.sh", include_str!("../../../postgres/download.sh"))],
     steps: &[Step { program: "sh", package: "a shell", arguments: &["download.sh"] }],
 };
 
@@ -193,16 +194,7 @@ impl Postgres {
     pub async fn restart(&mut self) -> Result<(), Error> {
         self.crash();
         let mut process = Process::spawn_as(&self.launch, server_user())?;
-
-        let deadline = Instant::now() + START_TIMEOUT;
-        while Self::connect(&self.url("postgres")).await.is_err() {
-            if process.has_ended() || Instant::now() > deadline {
-                let detail = format!("its output ends with: {}", log_tail(&self.launch.log));
-                return Err(Error::Start { server: NAME, detail });
-            }
-            sleep(START_POLL).await;
-        }
-
+        wait_until_ready(&mut process, &self.launch, &self.port).await?;
         self.process = Some(process);
         Ok(())
     }
@@ -238,6 +230,23 @@ impl Drop for Postgres {
     fn drop(&mut self) {
         self.crash();
     }
+}
+
+async fn wait_until_ready(
+    process: &mut Process,
+    launch: &ServerCommand,
+    port: &Port,
+) -> Result<(), Error> {
+    let url = format!("postgres://postgres@127.0.0.1:{}/postgres", port.number);
+    let deadline = Instant::now() + START_TIMEOUT;
+    while Postgres::connect(&url).await.is_err() {
+        if process.has_ended() || Instant::now() > deadline {
+            let detail = format!("its output ends with: {}", log_tail(&launch.log));
+            return Err(Error::Start { server: launch.server, detail });
+        }
+        sleep(START_POLL).await;
+    }
+    Ok(())
 }
 
 fn server_user() -> Option<u32> {

@@ -1,0 +1,98 @@
+//! Reads `[pgmq]` and the keys of sources and destinations, and connects.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_broker_common::{
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section,
+    Settings, SinkConfig, SourceConfig, Timeouts,
+};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::{TextError, with_causes};
+use pumphouse_reader::parser::{boolean, string};
+use pumphouse_reader::{Secret, Table};
+
+use crate::queue::check_name;
+use crate::{Order, Pgmq};
+
+/// Queues in PostgreSQL as a [`Broker`].
+#[derive(Debug, Clone, Copy, Default)]
+pub struct PgmqBroker;
+
+impl Broker for PgmqBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
+            name: "PostgreSQL",
+            ordering_advice: "set `source.pgmq.ordered = true`",
+            reports_depth: true,
+            max_silence: Duration::ZERO,
+            ..BrokerInfo::new("pgmq")
+        }
+    }
+
+    fn read_section(&self, table: &Table<'_>) -> Section {
+        let Some(url) = table.required("url", Secret::parser(table.directory())) else {
+            return Section::default();
+        };
+
+        // Only the reference to the URL shows whether two connections reach the same database.
+        let server = match &url {
+            Secret::Env(name) => name.clone(),
+            Secret::File(path) => path.display().to_string(),
+        };
+        Section { servers: vec![server], settings: Settings::new(url), ..Section::default() }
+    }
+
+    fn read_source(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<SourceConfig> {
+        let queue = read_queue(table, connection);
+        let order = match table.optional("ordered", boolean()) {
+            Some(true) => Order::ByKey,
+            Some(false) => Order::None,
+            None => Order::Unspecified,
+        };
+        Some(to_source(queue?, order))
+    }
+
+    fn read_sink(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+        _source: Option<&SourceConfig>,
+    ) -> Option<SinkConfig> {
+        let endpoint = read_queue(table, connection)?;
+        // In order, a job could remove only the first dead letter of each key.
+        let reader = to_source(endpoint.clone(), Order::None);
+        Some(SinkConfig { endpoint, reader, has_custom_reader: false })
+    }
+
+    fn connect<'a>(
+        &'a self,
+        config: &'a ConnectionConfig,
+        context: &'a ConnectContext,
+    ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
+        Box::pin(async {
+            let url = config.settings::<Secret>()?.clone();
+            let read_url = move || url.resolve().map_err(|it| TextError::new(with_causes(&it)));
+            let pgmq = Pgmq::new(Arc::new(read_url), context.clock.clone(), Timeouts::default());
+
+            let checked = pgmq.check_url().await;
+            checked.map_err(|error| OpenError::fatal(format!("pgmq.url: {error}")))?;
+            Ok(Arc::new(pgmq) as Arc<dyn Connection>)
+        })
+    }
+}
+
+fn read_queue(table: &Table<'_>, connection: &Arc<ConnectionConfig>) -> Option<Endpoint> {
+    let parser = string("queue name", |name| check_name(name).map(|()| name.to_owned()));
+    Some(Endpoint::new(connection, &table.required("queue", parser)?))
+}
+
+fn to_source(queue: Endpoint, order: Order) -> SourceConfig {
+    let mut source = SourceConfig::new(queue, order.capabilities());
+    source.endpoint.settings = Settings::new(order);
+    source
+}

@@ -1,0 +1,108 @@
+//! Publishes messages to a queue.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult};
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError};
+use tokio_postgres::types::Type;
+
+use crate::pool::{CallError, column};
+use crate::queue::{MAX_STATEMENTS, Queue};
+use crate::source::SYSTEM;
+use crate::wire::{MAX_BODY_BYTES, NewRow, encode};
+
+pub(crate) struct PgmqSink(Batcher<Queue>);
+
+impl PgmqSink {
+    pub(crate) fn new(queue: Queue) -> Self {
+        // The statement must time out first, because that also closes the silent connections.
+        let timeout = queue.timeouts.publish * 11 / 10;
+        Self(Batcher::new(queue, timeout))
+    }
+
+    async fn send(&self, message: Outgoing) -> SendResult<()> {
+        let row = encode(&message).map_err(|text| CallError::new(ErrorKind::Refused, text))?;
+        self.0.publish(row).await
+    }
+
+    async fn read_depth(&self) -> Result<Depth, CallError> {
+        let queue = self.0.sender();
+        let rows = queue.query(include_str!("sql/depth.sql"), &[], queue.timeouts.admin).await?;
+        let Some(row) = rows.first() else { return Ok(Depth::default()) };
+
+        let age: Option<f64> = column(row, "age")?;
+        Ok(Depth {
+            messages: column::<i64>(row, "messages")?.try_into().ok(),
+            oldest_age: age.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
+        })
+    }
+}
+
+impl Sink for PgmqSink {
+    fn name(&self) -> &str {
+        &self.0.sender().name
+    }
+
+    fn system(&self) -> &'static str {
+        SYSTEM
+    }
+
+    fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(async {
+            let is_copy = message.rejection.is_some();
+            self.send(message).await.map_err(|it| it.into_publish_error(self.name(), is_copy))
+        })
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
+        encode(message).map(drop)
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(async {
+            self.read_depth().await.map_err(|error| match error.kind {
+                // The host warns about a refusal, but not about an outage.
+                ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
+                _ => error.into_publish_error(self.name(), false),
+            })
+        })
+    }
+
+    fn max_message_bytes(&self) -> Option<usize> {
+        Some(MAX_BODY_BYTES)
+    }
+}
+
+impl BatchSender for Queue {
+    type Message = NewRow;
+    type Status = ();
+
+    const LIMITS: BatchLimits =
+        BatchLimits { max_messages: 100, max_bytes: 1 << 20, max_requests: MAX_STATEMENTS };
+
+    fn size(row: &NewRow) -> usize {
+        row.body.len() + row.headers.len()
+    }
+
+    async fn send(&self, rows: &[NewRow]) -> Result<Vec<SendResult<()>>, CallError> {
+        let bodies = Vec::from_iter(rows.iter().map(|row| &row.body));
+        let headers = Vec::from_iter(rows.iter().map(|row| &row.headers));
+        let delays = Vec::from_iter(rows.iter().map(|row| row.delay.as_secs_f64()));
+        let parameters = [
+            (&bodies as _, Type::TEXT_ARRAY),
+            (&headers as _, Type::TEXT_ARRAY),
+            (&delays as _, Type::FLOAT8_ARRAY),
+        ];
+
+        let sql = include_str!("sql/send.sql");
+        let inserted = self.query(sql, &parameters, self.timeouts.publish).await?;
+        // A trigger can skip rows, and the ids would then confirm the wrong messages. The batcher
+        // now sends each one alone, so the others arrive twice.
+        if inserted.len() != rows.len() {
+            return Err(CallError::new(ErrorKind::Refused, "a trigger skipped the row"));
+        }
+        Ok(inserted.iter().map(|row| column(row, "id")).collect())
+    }
+}

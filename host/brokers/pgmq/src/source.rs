@@ -1,0 +1,295 @@
+//! Receives and settles the messages of a queue.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, SystemTime};
+
+use pumphouse_broker_common::{ErrorKind, extend_by_release};
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source,
+};
+use pumphouse_contract::{BrokerCount, Clock, Delivery, Lease, Message, Receipt, Timestamp};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::pool::{CallError, column};
+use crate::queue::Queue;
+use crate::wire::{MAX_BODY_BYTES, MAX_DELAY, MAX_HEADER_BYTES, decode};
+
+pub(crate) const SYSTEM: &str = "pgmq";
+
+const MAX_BATCH: usize = 100;
+
+/// The pause between two empty polls doubles from the minimum to the maximum.
+const MIN_PAUSE: Duration = Duration::from_millis(10);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
+
+/// The order in which a source delivers messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// Like `None`, but the source warns once if a message has an ordering key.
+    Unspecified,
+    /// A deferred message doesn't hold back any other.
+    None,
+    /// Only the first message of each key is delivered.
+    ByKey,
+}
+
+impl Order {
+    pub(crate) fn capabilities(self) -> Capabilities {
+        Capabilities {
+            system: SYSTEM,
+            receive_batch: MAX_BATCH,
+            settle_batch: MAX_BATCH,
+            settle_linger: Duration::from_millis(2),
+            receive_linger: Duration::ZERO,
+            max_wait: Duration::from_secs(20),
+            max_delay: MAX_DELAY,
+            delay_counts_from_receive: false,
+            max_lease: MAX_DELAY,
+            extends_lease: true,
+            // A receive also counts if its response is lost.
+            counter: Counter::Approximate,
+            count_advances: true,
+            ordering: if self == Self::ByKey { Ordering::Key } else { Ordering::None },
+            batch_may_share_key: false,
+        }
+    }
+}
+
+/// Each change wakes the receives that are between two polls.
+#[derive(Default, Clone, Copy)]
+struct State {
+    is_interrupted: bool,
+    is_paused: bool,
+}
+
+pub(crate) struct PgmqSource {
+    queue: Queue,
+    order: Order,
+    capabilities: Capabilities,
+    receive_sql: String,
+    clock: Arc<dyn Clock>,
+    state: watch::Sender<State>,
+    warned_about_keys: AtomicBool,
+}
+
+impl PgmqSource {
+    pub(crate) fn new(queue: Queue, order: Order, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            queue,
+            order,
+            capabilities: order.capabilities(),
+            receive_sql: receive_sql(order),
+            clock,
+            state: watch::Sender::default(),
+            warned_about_keys: AtomicBool::new(false),
+        }
+    }
+
+    async fn long_poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
+        let deadline = Instant::now() + request.wait.min(self.capabilities.max_wait);
+        let mut changes = self.state.subscribe();
+        let mut pause = MIN_PAUSE;
+
+        loop {
+            let state = *changes.borrow_and_update();
+            if state.is_paused {
+                return Ok(Vec::new());
+            }
+
+            let started = Instant::now();
+            let deliveries = self.poll(request).await?;
+            let left = deadline.saturating_duration_since(Instant::now());
+            if !deliveries.is_empty() || left.is_zero() || state.is_interrupted {
+                return Ok(deliveries);
+            }
+
+            // If polls are slow, they must not keep the server busy all the time.
+            let _ = timeout(pause.max(started.elapsed()).min(left), changes.changed()).await;
+            if self.state.borrow().is_interrupted {
+                return Ok(Vec::new());
+            }
+            pause = MAX_PAUSE.min(pause * 2);
+        }
+    }
+
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
+        let max = i64::try_from(request.max.min(MAX_BATCH)).unwrap_or_default();
+        let seconds = request.lease.as_secs_f64();
+        let parameters = [(&max as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
+
+        // The server's lease starts later than this one, so the host never relies on a lapsed one.
+        let lease = Lease::from(self.clock.mono(), request.lease);
+        let timeout = self.queue.timeouts.poll_margin;
+        let rows = self.queue.query(&self.receive_sql, &parameters, timeout).await?;
+
+        let mut deliveries = Vec::new();
+        for row in rows {
+            deliveries.extend(self.to_delivery(&row, lease).await?);
+        }
+        Ok(deliveries)
+    }
+
+    async fn to_delivery(&self, row: &Row, lease: Lease) -> Result<Option<Delivery>, CallError> {
+        let (message, undecodable) = match (column(row, "body")?, column(row, "headers")?) {
+            (Some(body), Some(headers)) => decode(body, headers),
+            _ => match self.archive(column(row, "msg_id")?).await {
+                Some(explanation) => (Message::default(), Some(explanation)),
+                None => return Ok(None),
+            },
+        };
+        if message.ordering_key.is_some() {
+            self.warn_about_keys();
+        }
+
+        let (id, deliveries): (String, i32) = (column(row, "id")?, column(row, "read_ct")?);
+        let published_at = to_timestamp(column(row, "enqueued_at")?);
+        Ok(Some(Delivery {
+            receipt: format!("{id}/{deliveries}").into(),
+            message: Arc::new(Message { id, published_at, ..message }),
+            undecodable,
+            moved_from: None,
+            position: None,
+            broker_count: BrokerCount::approximate(deliveries.into()),
+            first_received_at: None,
+            lambda_metadata: None,
+            lease,
+        }))
+    }
+
+    /// Copies a message that is too large for the host to pgmq's archive, so that it can be
+    /// rejected without its body. Returns the text for its dead letter. After an error, the
+    /// message stays in the queue, and returns when its lease ends.
+    async fn archive(&self, msg_id: i64) -> Option<String> {
+        let Queue { name, timeouts, .. } = &self.queue;
+        let parameters = [(&msg_id as _, Type::INT8)];
+        let sql = include_str!("sql/archive.sql");
+
+        if let Err(error) = Box::pin(self.queue.query(sql, &parameters, timeouts.settle)).await {
+            tracing::warn!(queue = name, msg_id, error = error.text, "large message not archived");
+            return None;
+        }
+        Some(format!(
+            "message too large: the limits are {MAX_BODY_BYTES} bytes for the body and \
+             {MAX_HEADER_BYTES} for the headers; it is in the table pgmq.\"a_{name}\", with msg_id \
+             {msg_id}"
+        ))
+    }
+
+    fn warn_about_keys(&self) {
+        if self.order == Order::Unspecified && !self.warned_about_keys.swap(true, Relaxed) {
+            tracing::warn!(
+                queue = self.queue.name,
+                "messages have ordering keys, but aren't kept in order; set `source.pgmq.ordered`"
+            );
+        }
+    }
+
+    /// Runs `remove.sql` or `release.sql`. Returns the receipts that were still valid.
+    async fn settle_with(
+        &self,
+        sql: &str,
+        batch: &[&Settlement],
+    ) -> Result<HashSet<Receipt>, CallError> {
+        if batch.is_empty() {
+            return Ok(HashSet::new());
+        }
+
+        let receipts = Vec::from_iter(batch.iter().map(|it| it.receipt.as_text()));
+        let msg_ids = Vec::from_iter(receipts.iter().map(|receipt| msg_id_in(receipt)));
+        let delays = Vec::from_iter(batch.iter().filter_map(|it| match it.action {
+            Action::Remove => None,
+            Action::Release(delay) => Some(delay.min(MAX_DELAY).as_secs_f64()),
+        }));
+        let parameters = [
+            (&msg_ids as _, Type::INT8_ARRAY),
+            (&receipts as _, Type::TEXT_ARRAY),
+            (&delays as _, Type::FLOAT8_ARRAY),
+        ];
+        let rows = self.queue.query(sql, &parameters, self.queue.timeouts.settle).await?;
+
+        // The next message of a key shouldn't wait for the next poll.
+        if self.order == Order::ByKey {
+            self.state.send_modify(|_| {});
+        }
+        rows.iter().map(|row| column::<String>(row, "receipt").map(Receipt::from)).collect()
+    }
+}
+
+impl Source for PgmqSource {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(async move {
+            self.long_poll(request).await.map_err(|it| it.into_receive_error(&self.queue.name))
+        })
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(async move {
+            let is_removal = |settlement: &Settlement| settlement.action == Action::Remove;
+            let (removals, releases): (Vec<_>, Vec<_>) =
+                batch.iter().partition(|it| is_removal(it));
+            let (removed, released) = tokio::join!(
+                self.settle_with(include_str!("sql/remove.sql"), &removals),
+                self.settle_with(include_str!("sql/release.sql"), &releases),
+            );
+
+            let to_result = |settlement: Settlement| {
+                let settled = if is_removal(&settlement) { &removed } else { &released };
+                let (kind, text) = match settled {
+                    Ok(receipts) if receipts.contains(&settlement.receipt) => return Ok(()),
+                    Ok(_) => (ErrorKind::Gone, "the message was removed or delivered again"),
+                    Err(error) => (error.kind, error.text.as_str()),
+                };
+                Err(SettleError { settlement, failure: kind.settle_failure(), text: text.into() })
+            };
+            batch.into_iter().map(to_result).collect()
+        })
+    }
+
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(extend_by_release(self, receipt, lease))
+    }
+
+    fn interrupt(&self) {
+        self.state.send_modify(|state| state.is_interrupted = true);
+    }
+
+    fn set_paused(&self, is_paused: bool) {
+        self.state.send_modify(|state| state.is_paused = is_paused);
+    }
+}
+
+fn receive_sql(order: Order) -> String {
+    let heads = |rows| include_str!("sql/heads.sql").replace("{rows}", rows);
+    let due = match order {
+        // Only looks at the whole queue if its first rows have nothing. That is much slower.
+        Order::ByKey => format!("coalesce(nullif({}, '{{}}'), {})", heads("1000"), heads("ALL")),
+        Order::Unspecified | Order::None => include_str!("sql/due.sql").to_owned(),
+    };
+    include_str!("sql/receive.sql")
+        .replace("{due}", &due)
+        .replace("{max_body_bytes}", &MAX_BODY_BYTES.to_string())
+        .replace("{max_header_bytes}", &MAX_HEADER_BYTES.to_string())
+}
+
+/// A receipt is `MSG_ID-TIME/READ_CT`.
+fn msg_id_in(receipt: &str) -> Option<i64> {
+    receipt.rsplit_once('-')?.0.parse().ok()
+}
+
+fn to_timestamp(time: SystemTime) -> Option<Timestamp> {
+    time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_millis().try_into().ok().map(Timestamp)
+}

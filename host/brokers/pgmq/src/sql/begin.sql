@@ -1,0 +1,13 @@
+-- At a stricter level, hosts that compete for a row would fail. READ WRITE fails on a standby.
+BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;
+-- Otherwise a role that may create functions or operators could have us run them.
+SET LOCAL search_path = pg_catalog, pg_temp;
+SET LOCAL statement_timeout = {limit};
+-- A host that freezes before its COMMIT must not keep rows locked.
+SET LOCAL idle_in_transaction_session_timeout = {limit};
+-- A queue fills faster than its statistics change, so the planner can't know what is cheap.
+SET LOCAL enable_seqscan = off;
+SET LOCAL enable_bitmapscan = off;
+SET LOCAL jit = off;
+-- Messages and counts must survive a crash of the server. Every value but `off` waits for the disk.
+SELECT set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)

@@ -1,0 +1,121 @@
+//! Headers are the fields of a JSON object. Those that `jsonb` would change or refuse are packed
+//! into one field.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use pumphouse_broker_common::attributes::{
+    CONTENT_TYPE, ENCODING, PACKED, hash_key, metadata_to_send, take_content_type,
+};
+use pumphouse_broker_common::packed::Packed;
+use pumphouse_contract::copy::{clean, names, shorten};
+use pumphouse_contract::{HeaderValue, Message, Outgoing};
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+/// pgmq's name for the ordering key.
+const GROUP: &str = "x-pgmq-group";
+/// The names with a meaning in a row. A header with one of them is packed. The statements write and
+/// read `pumphouse-body`.
+const OWN_NAMES: [&str; 4] = [GROUP, ENCODING, PACKED, "pumphouse-body"];
+
+const MAX_METADATA_BYTES: usize = 64 << 10;
+const MAX_NUMBER_LEN: usize = 100;
+
+/// Returns a JSON object, which is as long as `jsonb` prints it.
+pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
+    let mut fields = BTreeMap::new();
+    let mut packed = Packed::default();
+
+    for (name, value) in metadata_to_send(message).iter().flat_map(|metadata| metadata.pairs()) {
+        fields.insert(name, quote(&shorten(&clean(&value), MAX_METADATA_BYTES)));
+    }
+    fields.extend(encoding.map(|encoding| (ENCODING, quote(encoding))));
+
+    match message.ordering_key.as_deref() {
+        Some(key) if key.contains('\0') => {
+            fields.insert(GROUP, quote(&hash_key(key)));
+            packed.ordering_key = Some(key.to_owned());
+        }
+        key => fields.extend(key.map(|key| (GROUP, quote(key)))),
+    }
+
+    let content_type = message.content_type.as_deref().map(HeaderValue::from);
+    let content_type = content_type.iter().map(|value| (CONTENT_TYPE, value));
+    for (name, value) in content_type.chain(message.headers.iter()) {
+        let is_free = !OWN_NAMES.contains(&name) && !fields.contains_key(name);
+        match to_json(value) {
+            Some(json) if is_free && !name.contains('\0') => drop(fields.insert(name, json)),
+            _ => packed.headers.push((name.to_owned(), value.clone())),
+        }
+    }
+    if !packed.is_empty() {
+        fields.insert(PACKED, quote(&packed.to_json()));
+    }
+
+    let fields = fields.iter().map(|(name, json)| format!("{}: {json}", quote(name)));
+    format!("{{{}}}", Vec::from_iter(fields).join(", "))
+}
+
+/// Returns a message without a body, and the encoding of the body. Headers are sorted by name, and
+/// packed ones follow them.
+pub(super) fn decode(json: &str) -> (Message, Option<String>) {
+    // Raw values, because a parser would round numbers and refuse deep nesting.
+    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+
+    let packed = fields.get(PACKED).and_then(|it| Packed::take(&to_text(it), &mut Bytes::new()));
+    if packed.is_some() {
+        fields.remove(PACKED);
+    }
+    let packed = packed.unwrap_or_default();
+
+    let mut take = |name| fields.remove(name).filter(|it| it.get() != "null").map(to_text);
+    let (encoding, group) = (take(ENCODING), take(GROUP));
+
+    let headers = fields.into_iter().map(|(name, json)| (name, to_header(json)));
+    let mut headers = Vec::from_iter(headers.chain(packed.headers));
+    headers.retain(|(name, _)| !names::COUNTERS.contains(&name.as_str()));
+
+    let message = Message {
+        content_type: take_content_type(&mut headers),
+        headers: headers.into_iter().collect(),
+        ordering_key: packed.ordering_key.or(group).filter(|key| !key.is_empty()),
+        ..Message::default()
+    };
+    (message, encoding)
+}
+
+/// `None` if `jsonb` wouldn't keep the value as it is.
+fn to_json(value: &HeaderValue) -> Option<String> {
+    match value {
+        HeaderValue::Text(text) if !text.contains('\0') => Some(quote(text)),
+        HeaderValue::Number(number) if is_plain_number(number) => Some(number.clone()),
+        _ => None,
+    }
+}
+
+/// `jsonb` removes exponents, and the sign of a zero.
+fn is_plain_number(text: &str) -> bool {
+    let is_negative_zero = text.starts_with('-') && text.trim_matches(['-', '0', '.']).is_empty();
+    text.len() <= MAX_NUMBER_LEN
+        && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'-'))
+        && serde_json::from_str::<&RawValue>(text).is_ok()
+        && !is_negative_zero
+}
+
+fn to_header(json: &RawValue) -> HeaderValue {
+    if json.get().starts_with(|c: char| c == '-' || c.is_ascii_digit()) {
+        HeaderValue::Number(json.get().to_owned())
+    } else {
+        HeaderValue::Text(to_text(json))
+    }
+}
+
+/// The content of a string, or the JSON of any other value.
+fn to_text(json: &RawValue) -> String {
+    serde_json::from_str(json.get()).unwrap_or_else(|_| json.get().to_owned())
+}
+
+fn quote(text: &str) -> String {
+    Value::from(text).to_string()
+}

@@ -1,0 +1,153 @@
+//! Each fault gives a clear error, loses nothing, and ends without a restart of the host.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use pumphouse_broker_common::{Provision, Timeouts};
+use pumphouse_contract::Delivery;
+use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure, Source};
+use pumphouse_pgmq::{Order, Pgmq};
+use pumphouse_pump::SystemClock;
+use pumphouse_test_brokers::{Postgres, TcpProxy, unique};
+use pumphouse_test_support::{ack, count, eventually_some, outgoing, request, settle};
+
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, connect_with, receive, server};
+
+async fn try_receive(source: &dyn Source) -> Result<Vec<Delivery>, ReceiveError> {
+    source.receive(request(10, Duration::ZERO, HOUR)).await
+}
+
+#[tokio::test]
+async fn a_wrong_password_and_a_missing_privilege_or_queue_end_when_they_are_repaired() {
+    let fixture = Fixture::new(Order::None).await;
+    let role = unique("role");
+    fixture.execute(&format!("CREATE ROLE \"{role}\" LOGIN PASSWORD 'right'")).await;
+
+    let password = Arc::new(Mutex::new("wrong"));
+    let (url, current) =
+        (fixture.url.replace("postgres@", &format!("{role}:*@")), password.clone());
+    let read_url = Arc::new(move || Ok(url.replace('*', &current.lock())));
+    let pgmq = Pgmq::new(read_url, Arc::new(SystemClock::new()), Timeouts::default());
+    let source = pgmq.source("late", Order::None, Provision::Assume).await.unwrap();
+    let sink = pgmq.sink("late", Provision::Assume).await.unwrap();
+    let assert_fails = async |label: &str, cause: &str| {
+        let error = try_receive(&*source).await.unwrap_err();
+        assert!(error.label() == label && error.to_string().contains(cause), "{error}");
+        let error = sink.publish(outgoing("1")).await.unwrap_err();
+        let is_about_message = matches!(error, PublishError::Refused(..));
+        assert!(!is_about_message && error.to_string().contains(cause), "{error}");
+    };
+
+    assert_fails("denied", "password authentication failed").await;
+    *password.lock() = "right";
+    assert_fails("denied", "permission denied for schema pgmq").await;
+    fixture.execute(&format!("GRANT USAGE ON SCHEMA pgmq TO \"{role}\"")).await;
+    assert_fails("missing", "pgmq.q_late").await;
+    fixture.execute("SELECT pgmq.create('late')").await;
+    assert_fails("denied", "permission denied for table q_late").await;
+    fixture.execute(&format!("GRANT ALL ON pgmq.q_late TO \"{role}\"")).await;
+
+    sink.publish(outgoing("2")).await.unwrap();
+    assert_eq!(bodies(&receive(&*source).await), ["2"]);
+}
+
+#[tokio::test]
+async fn messages_counts_and_receipts_survive_a_freeze_and_a_crash() {
+    let mut server = Postgres::start().await.unwrap();
+    let Fixture { url, source, sink, .. } =
+        Fixture::at(&server.create_database().await.unwrap(), Order::None).await;
+    sink.publish(outgoing("1")).await.unwrap();
+    let delivery = receive(&*source).await.remove(0);
+
+    let impatient = Timeouts { poll_margin: Duration::from_millis(300), ..Timeouts::default() };
+    let other = connect_with(&url, impatient).source(QUEUE, Order::None, Provision::Validate).await;
+    server.freeze();
+    let error = try_receive(&*other.unwrap()).await.unwrap_err();
+    assert!(error.to_string().ends_with("is unavailable: no answer within 300ms"), "{error}");
+
+    server.crash();
+    let release = Action::Release(Duration::ZERO);
+    let error = settle(&*source, &delivery, release).await.unwrap_err();
+    assert_eq!(error.failure, SettleFailure::Retry);
+    assert!(matches!(sink.publish(outgoing("2")).await, Err(PublishError::Unavailable(..))));
+
+    server.restart().await.unwrap();
+    settle(&*source, &delivery, release).await.unwrap();
+    assert_eq!(Vec::from_iter(receive(&*source).await.iter().map(|it| count(it).0)), [1]);
+}
+
+/// Two servers stand for a primary and its standby. Their tables differ, so a test can tell them
+/// apart.
+#[tokio::test]
+async fn a_failover_leads_to_the_server_that_allows_writes() {
+    let new = Fixture::new(Order::None).await;
+    let (old_server, new_address) = (Postgres::start().await.unwrap(), server().await.address());
+    let database = new.select("quote_ident(current_database())").await;
+    let admin = Postgres::connect(&old_server.create_database().await.unwrap()).await.unwrap();
+    admin.batch_execute(&format!("CREATE DATABASE {database}")).await.unwrap();
+    let old = Fixture::at(&new.url.replace(&new_address, &old_server.address()), Order::None).await;
+    old.sink.publish(outgoing("1")).await.unwrap();
+    new.sink.publish(outgoing("2")).await.unwrap();
+
+    let read_only = format!("ALTER DATABASE {database} SET default_transaction_read_only =");
+    new.execute(&format!("{read_only} on")).await;
+    let url = new.url.replace('@', &format!("@{},", old_server.address()));
+    let timeouts = Timeouts { poll_margin: Duration::from_secs(2), ..Timeouts::default() };
+    let source = connect_with(&url, timeouts).source(QUEUE, Order::None, Provision::Assume).await;
+    let source = source.unwrap();
+    let next = async || try_receive(&*source).await.ok().filter(|it| !it.is_empty());
+    assert_eq!(bodies(&eventually_some("the old primary", next).await), ["1"]);
+
+    old_server.freeze();
+    new.execute(&format!("{read_only} off")).await;
+    assert_eq!(bodies(&eventually_some("the new primary", next).await), ["2"]);
+}
+
+#[tokio::test]
+async fn a_removal_whose_answer_is_lost_is_reported_as_unknown() {
+    let fixture = Fixture::new(Order::None).await;
+    let address = server().await.address();
+    let proxy = TcpProxy::start(&address).await.unwrap();
+    let pgmq = connect(&fixture.url.replace(&address, &proxy.address()));
+    let source = pgmq.source(QUEUE, Order::None, Provision::Assume).await.unwrap();
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+    let delivery = receive(&*source).await.remove(0);
+
+    proxy.lose_answers(b"DELETE", 1);
+    for expected in [SettleFailure::Retry, SettleFailure::Gone] {
+        let error = settle(&*source, &delivery, Action::Remove).await.unwrap_err();
+        assert_eq!(error.failure, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_locked_queue_does_not_stop_the_others() {
+    let fixture = Fixture::new(Order::None).await;
+    let patient = Timeouts { poll_margin: Duration::from_mins(5), ..Timeouts::default() };
+    let pgmq = connect_with(&fixture.url, patient);
+    let locked = pgmq.source(QUEUE, Order::None, Provision::Assume).await.unwrap();
+    let other = pgmq.sink("other", Provision::Create).await.unwrap();
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+    fixture.execute("BEGIN; LOCK pgmq.q_orders").await;
+
+    let (received, ()) = tokio::join!(join_all((0..50).map(|_| receive(&*locked))), async {
+        other.publish(outgoing("2")).await.unwrap();
+        fixture.execute("COMMIT").await;
+    });
+    ack(&*locked, &received.concat()[0]).await;
+}
+
+#[tokio::test]
+async fn tls_needs_a_trusted_certificate() {
+    let fixture = Fixture::new(Order::None).await;
+    let open = async |parameter: &str| {
+        let url = format!("{}?{parameter}", fixture.url);
+        connect(&url).sink(QUEUE, Provision::Validate).await.map(drop)
+    };
+
+    open(&format!("sslrootcert={}", server().await.ca_file().display())).await.unwrap();
+    let error = open("sslmode=require").await.unwrap_err().to_string();
+    assert!(error.contains("add `sslrootcert=PATH`"), "{error}");
+}

@@ -1,0 +1,98 @@
+//! Installing pgmq, creating and checking queues, and privileges.
+
+use futures_util::future::join_all;
+use pumphouse_broker_common::{Provision, ProvisionError};
+use pumphouse_pgmq::Order;
+use pumphouse_test_brokers::{Postgres, unique};
+use pumphouse_test_support::{ack, outgoing};
+
+use crate::common::{Fixture, QUEUE, bodies, connect, receive, server};
+
+/// Creates a role without privileges. Returns its quoted name and its URL.
+async fn new_role(url: &str) -> (String, String) {
+    let name = unique("role");
+    let create = format!("CREATE ROLE \"{name}\" LOGIN PASSWORD 'secret'");
+    Postgres::connect(url).await.unwrap().batch_execute(&create).await.unwrap();
+    (format!("\"{name}\""), url.replace("postgres@", &format!("{name}:secret@")))
+}
+
+#[tokio::test]
+async fn hosts_that_start_together_install_pgmq_once_and_without_a_superuser() {
+    let server = server().await;
+    let admin_url = server.create_database().await.unwrap();
+    let (role, url) = new_role(&admin_url).await;
+    let create = async |queue| connect(&url).sink(queue, Provision::Create).await.map(drop);
+
+    let missing = connect(&url).sink(QUEUE, Provision::Validate).await.map(drop);
+    assert_eq!(missing, Err(ProvisionError::missing("queue", QUEUE)));
+    let denied = create(QUEUE).await.unwrap_err().to_string();
+    assert!(denied.contains("creating the queue is denied: permission denied for"), "{denied}");
+
+    let (admin, database) = (Postgres::connect(&admin_url).await.unwrap(), url.rsplit('/').next());
+    let grant = format!("GRANT CREATE ON DATABASE \"{}\" TO {role}", database.unwrap());
+    admin.batch_execute(&grant).await.unwrap();
+    let longest = "a.b-c_".repeat(7) + "12345";
+    for result in join_all([QUEUE, QUEUE, QUEUE, &longest].map(create)).await {
+        result.unwrap();
+    }
+
+    let fixture = Fixture::at(&admin_url, Order::None).await;
+    assert_eq!(fixture.select("SELECT count(*) FROM pgmq.list_queues()").await, "2");
+    let comment = fixture.select("obj_description('pgmq'::regnamespace, 'pg_namespace')").await;
+    assert!(comment.contains("The PostgreSQL License"), "{comment}");
+}
+
+#[tokio::test]
+async fn the_statements_in_the_errors_repair_the_queue() {
+    let fixture = Fixture::new(Order::None).await;
+    fixture.execute("ALTER TABLE pgmq.q_orders SET UNLOGGED").await;
+    let pgmq = connect(&new_role(&fixture.url).await.1);
+    let repair = async |error: Option<ProvisionError>, expected: usize| {
+        let error = error.unwrap().to_string();
+        let statements = Vec::from_iter(error.split('`').skip(1).step_by(2));
+        assert_eq!(statements.len(), expected, "{error}");
+        fixture.execute(&statements.join(";")).await;
+    };
+
+    // `create` leaves an existing queue alone, so the role needn't own it.
+    repair(pgmq.sink(QUEUE, Provision::Create).await.err(), 3).await;
+    let sink = pgmq.sink(QUEUE, Provision::Create).await.unwrap();
+    sink.publish(outgoing("1")).await.unwrap();
+
+    repair(pgmq.source(QUEUE, Order::ByKey, Provision::Validate).await.err(), 1).await;
+    let source = pgmq.source(QUEUE, Order::ByKey, Provision::Validate).await.unwrap();
+    ack(&*source, &receive(&*source).await[0]).await;
+
+    fixture.execute("ALTER TABLE pgmq.q_orders DROP headers").await;
+    let error = pgmq.sink(QUEUE, Provision::Validate).await.err().unwrap();
+    assert!(error.to_string().ends_with("upgrade pgmq to 1.5 or later"), "{error}");
+}
+
+#[tokio::test]
+async fn the_functions_of_other_roles_never_run() {
+    let server = server().await;
+    let url = server.create_database().await.unwrap();
+    let trap = "CREATE FUNCTION public.unnest(text[]) RETURNS SETOF text LANGUAGE plpgsql
+                AS $$ BEGIN RAISE 'the trap has run'; END $$";
+    Postgres::connect(&url).await.unwrap().batch_execute(trap).await.unwrap();
+
+    let fixture = Fixture::at(&url, Order::None).await;
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+    assert_eq!(bodies(&fixture.receive().await), ["1"]);
+}
+
+#[tokio::test]
+async fn a_commit_is_durable_even_if_the_database_says_otherwise() {
+    let fixture = Fixture::new(Order::None).await;
+    let database = fixture.select("quote_ident(current_database())").await;
+    fixture
+        .execute(&format!(
+            "ALTER DATABASE {database} SET synchronous_commit = off;
+             ALTER TABLE pgmq.q_orders ADD setting text DEFAULT current_setting('synchronous_commit')"
+        ))
+        .await;
+
+    let sink = connect(&fixture.url).sink(QUEUE, Provision::Assume).await.unwrap();
+    sink.publish(outgoing("1")).await.unwrap();
+    assert_eq!(fixture.select("SELECT setting FROM pgmq.q_orders").await, "on");
+}

@@ -1,0 +1,157 @@
+//! Receipts, waits, and queues that are long or full of dead rows.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use pumphouse_broker_common::Provision;
+use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
+use pumphouse_pgmq::Order;
+use pumphouse_test_brokers::Postgres;
+use pumphouse_test_support::{ack, count, eventually_some, outgoing, request, settle};
+use tokio::time::{sleep, timeout};
+
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
+
+#[tokio::test]
+async fn a_frozen_host_changes_nothing_after_another_has_taken_its_message() {
+    let fixture = Fixture::new(Order::None).await;
+    let source = &*fixture.source;
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+    let no_time = Duration::ZERO;
+    let stale = source.receive(request(1, no_time, no_time)).await.unwrap().remove(0);
+    let current = fixture.receive_one().await;
+    assert_eq!((count(&stale).0, count(&current).0), (0, 1));
+
+    let row = "SELECT queued FROM pgmq.q_orders AS queued";
+    let before = fixture.select(row).await;
+    for result in [
+        settle(source, &stale, Action::Remove).await,
+        settle(source, &stale, Action::Release(no_time)).await,
+        source.extend(stale.receipt.clone(), 2 * HOUR).await,
+        source.extend("foreign".to_owned().into(), HOUR).await,
+    ] {
+        assert_eq!(result.unwrap_err().failure, SettleFailure::Gone);
+    }
+    assert_eq!(fixture.select(row).await, before);
+    ack(source, &current).await;
+}
+
+#[tokio::test]
+async fn each_settlement_of_a_batch_has_its_own_effect_and_result() {
+    let fixture = Fixture::new(Order::None).await;
+    fixture.insert(3, "now(), to_jsonb(n), NULL").await;
+    let stale = fixture.source.receive(request(3, Duration::ZERO, Duration::ZERO)).await.unwrap();
+    let current = fixture.receive().await;
+
+    let batch = [
+        (&current[2], Action::Release(HOUR)),
+        (&stale[0], Action::Remove),
+        (&current[1], Action::Remove),
+        (&current[0], Action::Release(Duration::ZERO)),
+    ];
+    let batch = batch.map(|(it, action)| Settlement { receipt: it.receipt.clone(), action });
+    let results = fixture.source.settle(batch.into()).await;
+
+    assert_eq!(Vec::from_iter(results.iter().map(Result::is_ok)), [true, false, true, true]);
+    assert_eq!(bodies(&fixture.receive().await), ["1"]);
+    assert_eq!(fixture.sink.depth().await.unwrap().messages, Some(2));
+}
+
+/// A restore and a failover can repeat `msg_id` too.
+#[tokio::test]
+async fn a_queue_that_was_created_again_has_new_ids_and_receipts() {
+    let fixture = Fixture::new(Order::None).await;
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+    let old = fixture.receive_one().await;
+
+    fixture.execute("SELECT pgmq.drop_queue('orders'); SELECT pgmq.create('orders')").await;
+    fixture.sink.publish(outgoing("2")).await.unwrap();
+    let new = fixture.receive_one().await;
+
+    assert!(old.message.id.starts_with("1-") && new.message.id.starts_with("1-"));
+    assert_ne!(old.message.id, new.message.id);
+    assert!(settle(&*fixture.source, &old, Action::Remove).await.is_err());
+    ack(&*fixture.source, &new).await;
+}
+
+#[tokio::test]
+async fn competing_hosts_never_get_the_same_message() {
+    for order in [Order::None, Order::ByKey] {
+        let fixture = Fixture::new(order).await;
+        let strict = "SET default_transaction_isolation = serializable";
+        let database = fixture.select("quote_ident(current_database())").await;
+        fixture.execute(&format!("ALTER DATABASE {database} {strict}")).await;
+        fixture.insert(2_000, "now(), '1', jsonb_build_object('x-pgmq-group', n)").await;
+
+        let host = async || {
+            let source = connect(&fixture.url).source(QUEUE, order, Provision::Assume).await;
+            let (source, mut ids) = (source.unwrap(), Vec::new());
+            while let batch @ [_, ..] = &*receive(&*source).await {
+                ids.extend(batch.iter().map(|it| it.message.id.clone()));
+            }
+            ids
+        };
+        let ids = join_all([host(), host(), host(), host()]).await.concat();
+        assert_eq!((ids.len(), HashSet::<String>::from_iter(ids).len()), (2_000, 2_000));
+    }
+}
+
+#[tokio::test]
+async fn a_pause_and_a_shutdown_end_the_wait() {
+    let fixture = Fixture::new(Order::None).await;
+    let source = &*fixture.source;
+    let stops: [fn(&dyn Source); 2] = [|it| it.set_paused(true), |it| it.interrupt()];
+
+    for stop in stops {
+        source.set_paused(false);
+        // Shorter than the longest wait, which is 20 seconds.
+        let waiting = timeout(Duration::from_secs(15), source.receive(request(1, HOUR, HOUR)));
+        let (received, ()) = tokio::join!(waiting, async {
+            sleep(Duration::from_millis(100)).await;
+            stop(source);
+        });
+        assert!(received.unwrap().unwrap().is_empty());
+    }
+}
+
+/// Counts rows instead of measuring time, so that a busy machine doesn't matter.
+#[tokio::test]
+async fn a_due_message_is_found_without_reading_100_000_delayed_ones() {
+    let fixture = Fixture::new(Order::None).await;
+    fixture.insert(100_000, "now() + '1h', '0', NULL").await;
+    fixture.sink.publish(outgoing("1")).await.unwrap();
+
+    let source = connect(&fixture.url).source(QUEUE, Order::None, Provision::Assume).await.unwrap();
+    let received = receive(&*source).await;
+    assert_eq!(bodies(&received), ["1"]);
+    ack(&*source, &received[0]).await;
+
+    // A session reports its statistics when it ends.
+    drop(source);
+    let query = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables
+                 WHERE relname = 'q_orders' AND n_tup_del = 1";
+    let statistics = async || fixture.admin.query_opt(query, &[]).await.unwrap();
+    let rows_read: i64 = eventually_some("the statistics", statistics).await.get(0);
+    assert!(rows_read < 10, "{rows_read}");
+}
+
+#[tokio::test]
+async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
+    let fixture = Fixture::new(Order::None).await;
+    let old = Postgres::connect(&fixture.url).await.unwrap();
+    old.batch_execute("BEGIN; SELECT pg_current_xact_id()").await.unwrap();
+
+    // Leaves the dead rows of a receive and an acknowledgement for each message.
+    fixture.insert(100_000, "now(), '0', NULL").await;
+    fixture.execute("UPDATE pgmq.q_orders SET vt = now(), read_ct = 1").await;
+    fixture.execute("DELETE FROM pgmq.q_orders").await;
+
+    for order in [Order::None, Order::ByKey] {
+        let source = connect(&fixture.url).source(QUEUE, order, Provision::Assume).await.unwrap();
+        fixture.sink.publish(outgoing("1")).await.unwrap();
+        let received = receive(&*source).await;
+        assert_eq!(bodies(&received), ["1"]);
+        ack(&*source, &received[0]).await;
+    }
+}

@@ -1,0 +1,120 @@
+//! A proxy that forwards bytes, for protocols that it doesn't speak.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, split};
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use crate::Error;
+use crate::proxy::{Connection, Network, Serve};
+
+const BUFFER_SIZE: usize = 64 << 10;
+/// Lets the server get the rest of a request whose answer is lost.
+const CLOSE_DELAY: Duration = Duration::from_millis(100);
+
+/// A running proxy. Dropping it closes all connections.
+#[derive(Debug)]
+pub struct TcpProxy {
+    network: Network,
+    address: SocketAddr,
+    markers: Markers,
+}
+
+/// Each loses one answer.
+type Markers = Arc<Mutex<Vec<&'static [u8]>>>;
+
+impl TcpProxy {
+    /// Listens on a free port of loopback and forwards to `server`, which is `HOST:PORT`.
+    ///
+    /// # Errors
+    /// No port is free.
+    pub async fn start(server: &str) -> Result<Self, Error> {
+        let (mut network, markers) = (Network::default(), Markers::default());
+        let forwarder = Forwarder { server: server.to_owned(), markers: markers.clone() };
+        Ok(Self { address: network.listen(|_| forwarder).await?, network, markers })
+    }
+
+    /// `127.0.0.1:PORT`
+    #[must_use]
+    pub fn address(&self) -> String {
+        self.address.to_string()
+    }
+
+    /// Simulates faults of the connections.
+    #[must_use]
+    pub fn network(&self) -> &Network {
+        &self.network
+    }
+
+    /// Forwards the next requests that contain `marker`, but closes their connections instead of
+    /// answering.
+    pub fn lose_answers(&self, marker: &'static [u8], times: usize) {
+        self.markers.lock().extend(std::iter::repeat_n(marker, times));
+    }
+
+    /// Ends [`lose_answers`](Self::lose_answers).
+    pub fn clear_rules(&self) {
+        self.markers.lock().clear();
+    }
+}
+
+struct Forwarder {
+    server: String,
+    markers: Markers,
+}
+
+impl Serve for Forwarder {
+    async fn serve(self: Arc<Self>, connection: Connection) {
+        // An error closes the connection, so the client reports it.
+        let _ = self.forward(connection).await;
+    }
+}
+
+impl Forwarder {
+    async fn forward(&self, client: Connection) -> io::Result<()> {
+        let mut server = TcpStream::connect(&self.server).await?;
+        server.set_nodelay(true)?;
+        let (mut from_server, mut to_server) = server.split();
+        let (mut from_client, mut to_client) = split(client);
+        let loses_answer = AtomicBool::new(false);
+
+        let requests = async {
+            let mut buffer = Vec::with_capacity(BUFFER_SIZE);
+            while from_client.read_buf(&mut buffer).await? > 0 {
+                loses_answer.fetch_or(self.take_marker(&buffer), Ordering::SeqCst);
+                to_server.write_all(&buffer).await?;
+                buffer.clear();
+            }
+            Ok(())
+        };
+        let answers = async {
+            let mut buffer = Vec::with_capacity(BUFFER_SIZE);
+            while from_server.read_buf(&mut buffer).await? > 0 {
+                if loses_answer.load(Ordering::SeqCst) {
+                    sleep(CLOSE_DELAY).await;
+                    break;
+                }
+                to_client.write_all(&buffer).await?;
+                buffer.clear();
+            }
+            Ok(())
+        };
+
+        tokio::select! {
+            result = requests => result,
+            result = answers => result,
+        }
+    }
+
+    fn take_marker(&self, request: &[u8]) -> bool {
+        let mut markers = self.markers.lock();
+        let is_in_request = |marker: &&[u8]| request.windows(marker.len()).any(|it| it == *marker);
+        markers.iter().position(is_in_request).map(|index| markers.swap_remove(index)).is_some()
+    }
+}
