@@ -1,0 +1,101 @@
+//! Frames: a size, a *performative* that says what to do, and for a transfer a part of a message.
+
+use bytes::{Buf, Bytes, BytesMut};
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::copy::shorten;
+
+use super::encode::fill_in;
+use super::{Error, Field, Value};
+
+// The descriptors of the performatives.
+pub(super) const OPEN: u64 = 0x10;
+pub(super) const BEGIN: u64 = 0x11;
+pub(super) const ATTACH: u64 = 0x12;
+pub(super) const FLOW: u64 = 0x13;
+pub(super) const TRANSFER: u64 = 0x14;
+pub(super) const DISPOSITION: u64 = 0x15;
+pub(super) const DETACH: u64 = 0x16;
+pub(super) const END: u64 = 0x17;
+pub(super) const CLOSE: u64 = 0x18;
+pub(super) const SASL_INIT: u64 = 0x41;
+
+// The descriptors of a delivery's outcomes.
+pub(super) const ACCEPTED: u64 = 0x24;
+pub(super) const RELEASED: u64 = 0x26;
+pub(super) const MODIFIED: u64 = 0x27;
+
+/// The largest frame that we accept.
+pub(super) const MAX_FRAME_BYTES: u32 = 128 << 10;
+/// How many transfers RabbitMQ may send. Link credit is the real limit, and each flow renews this.
+pub(super) const WINDOW: u32 = 1 << 30;
+
+const HEADER_BYTES: usize = 8;
+/// An internal error of RabbitMQ comes with a stack trace.
+const MAX_ERROR_BYTES: usize = 300;
+
+pub(super) fn write(output: &mut Vec<u8>, performative: u64, fields: &[Field<'_>], payload: &[u8]) {
+    let start = output.len();
+    // The size, the header's length in words, whether the frame is SASL's, and the channel.
+    output.extend([0, 0, 0, 0, 2, u8::from(performative == SASL_INIT), 0, 0]);
+    Field::List(fields).write_as(performative, output);
+    output.extend_from_slice(payload);
+
+    let size = output.len() - start;
+    fill_in(output, start, size);
+}
+
+pub(super) fn write_heartbeat(output: &mut Vec<u8>) {
+    output.extend([0, 0, 0, 8, 2, 0, 0, 0]);
+}
+
+/// Removes the first frame from `input`, if it's complete. Returns it without its header, so a
+/// heartbeat is empty.
+pub(super) fn take(input: &mut BytesMut) -> Result<Option<Bytes>, Error> {
+    let Some(mut header) = input.get(..HEADER_BYTES) else { return Ok(None) };
+    let (size, header_bytes) = (header.get_u32() as usize, usize::from(header.get_u8()) * 4);
+    if size > MAX_FRAME_BYTES as usize || !(HEADER_BYTES..=size).contains(&header_bytes) {
+        return Err(invalid());
+    }
+    Ok((input.len() >= size).then(|| input.split_to(size).split_off(header_bytes).freeze()))
+}
+
+pub(super) fn invalid() -> Error {
+    Error::unavailable("the server sent an invalid frame")
+}
+
+/// Converts the error with which RabbitMQ ends a link, a session or a connection.
+pub(super) fn to_error(error: Value<'_>) -> Error {
+    let [condition, description] = error.fields().map(Value::text);
+    let kind = match condition {
+        Some("amqp:unauthorized-access") => ErrorKind::Denied,
+        Some("amqp:not-found" | "amqp:resource-deleted") => ErrorKind::Missing,
+        _ => ErrorKind::Unavailable,
+    };
+    let text = description.or(condition).unwrap_or("the server closed the connection");
+    Error::new(kind, shorten(&text.replace('\n', " "), MAX_ERROR_BYTES))
+}
+
+/// The frames to send, and the session's counters of transfer frames.
+#[derive(Default)]
+pub(super) struct Output {
+    pub(super) bytes: Vec<u8>,
+    pub(super) next_incoming_id: u32,
+    pub(super) next_outgoing_id: u32,
+    /// The first outgoing id that RabbitMQ doesn't accept yet.
+    pub(super) window_end: u32,
+}
+
+impl Output {
+    pub(super) fn write(&mut self, performative: u64, fields: &[Field<'_>]) {
+        write(&mut self.bytes, performative, fields, &[]);
+    }
+
+    pub(super) fn may_transfer(&self) -> bool {
+        is_before(self.next_outgoing_id, self.window_end)
+    }
+}
+
+/// Compares two of AMQP's counters, which wrap around.
+pub(super) fn is_before(first: u32, second: u32) -> bool {
+    second.wrapping_sub(first).cast_signed() > 0
+}

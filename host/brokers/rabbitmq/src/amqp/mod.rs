@@ -1,0 +1,50 @@
+//! The part of AMQP 1.0 that we need for RabbitMQ. ADR 86 says why we use no library.
+//!
+//! A [`Session`] is one connection with one AMQP session. It has a link for sending, a link for
+//! receiving, or both. Any error ends all of them, and RabbitMQ then requeues what is unsettled.
+//!
+//! Start at `session.rs`. `sender.rs` and `receiver.rs` have the state of the links, `handshake.rs`
+//! opens the connection, and the other files convert bytes.
+
+mod decode;
+mod encode;
+mod frame;
+mod handshake;
+mod receiver;
+mod sender;
+mod session;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use pumphouse_broker_common::CallError;
+
+pub(crate) use self::decode::{Data, Value};
+pub(crate) use self::encode::Field;
+pub(crate) use self::handshake::{Login, Stream, Transport};
+pub(crate) use self::receiver::{Outcome, Transfer};
+pub(crate) use self::session::{Links, Session, Tasks};
+
+/// A failed call. Only management requests have a status, as in HTTP.
+pub(crate) type Error = CallError<u16>;
+
+/// The descriptors of a message's sections.
+pub(crate) mod section {
+    pub(crate) const HEADER: u64 = 0x70;
+    pub(crate) const DELIVERY_ANNOTATIONS: u64 = 0x71;
+    pub(crate) const ANNOTATIONS: u64 = 0x72;
+    pub(crate) const PROPERTIES: u64 = 0x73;
+    pub(crate) const APPLICATION_PROPERTIES: u64 = 0x74;
+    pub(crate) const DATA: u64 = 0x75;
+    pub(crate) const VALUE: u64 = 0x77;
+    pub(crate) const FOOTER: u64 = 0x78;
+}
+
+/// Escapes a name for use in an address.
+pub(crate) fn escape(name: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(name, RESERVED).to_string()
+}
+
+pub(crate) fn queue_address(queue: &str) -> String {
+    format!("/queues/{}", escape(queue))
+}

@@ -1,0 +1,141 @@
+//! The link that receives messages.
+//!
+//! RabbitMQ sends one message for each unit of *credit*. We grant as much as the open receives ask
+//! for (C-18). Credit that a receive leaves unused stays for the next one, because a quorum queue
+//! writes each change to its disks. A *drain* takes it back: RabbitMQ sends what it has, and then
+//! confirms that nothing more is under way.
+
+use std::collections::VecDeque;
+use std::mem;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::Field;
+use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Uint};
+use super::frame::{ACCEPTED, DISPOSITION, FLOW, MODIFIED, Output, WINDOW};
+
+pub(super) const HANDLE: u32 = 1;
+/// RabbitMQ passes more credit to a queue in steps, and delays its answer meanwhile.
+const MAX_CREDIT: usize = 256;
+
+/// A received message.
+#[derive(Debug)]
+pub(crate) struct Transfer {
+    /// Identifies the delivery within its session.
+    pub(crate) id: u32,
+    pub(crate) payload: Bytes,
+}
+
+/// How to settle a delivery.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    /// Remove the message.
+    Accepted,
+    /// Requeue it without raising its count.
+    Unused,
+    /// Requeue it and raise its count. A quorum queue also adds this annotation to it.
+    Failed(Option<(&'static str, String)>),
+}
+
+#[derive(Default)]
+pub(super) struct Receiver {
+    /// The messages that no receive has taken yet.
+    pub(super) inbox: VecDeque<Transfer>,
+    /// The id and the first parts of a message that spans several frames.
+    partial: Option<(u32, Vec<u8>)>,
+    delivery_count: u32,
+    credit: usize,
+    /// How many messages the waiting receives can take.
+    pub(super) demand: usize,
+    /// How many more the next drain may bring. `None` if nobody waits for one.
+    drain_demand: Option<usize>,
+    drains_sent: u64,
+    pub(super) drains_done: u64,
+    /// Since when we wait for the answer to a flow. Only one is under way, so that answers can't
+    /// be confused.
+    pub(super) waiting_since: Option<Instant>,
+    dispositions_sent: u64,
+    pub(super) dispositions_done: u64,
+}
+
+impl Receiver {
+    /// Returns the value that `drains_done` has after this drain.
+    pub(super) fn request_drain(&mut self, demand: usize) -> u64 {
+        *self.drain_demand.get_or_insert(0) += demand;
+        self.drains_sent + 1
+    }
+
+    /// Sends a flow if the receives need more credit or a drain.
+    pub(super) fn send_flow(&mut self, output: &mut Output) {
+        let demand = self.demand + self.drain_demand.unwrap_or(0);
+        let credit = demand.saturating_sub(self.inbox.len()).min(MAX_CREDIT);
+        let is_drain = self.drain_demand.is_some();
+        if self.waiting_since.is_some() || (credit <= self.credit && !is_drain) {
+            return;
+        }
+
+        let (next_in, next_out) = (Uint(output.next_incoming_id), Uint(output.next_outgoing_id));
+        let session = [next_in, Uint(WINDOW), next_out, Uint(WINDOW)];
+        let link = [Uint(HANDLE), Uint(self.delivery_count), Uint(credit as u32), Null];
+        // RabbitMQ always answers a drain. Other flows must ask for an echo.
+        let flags = [Bool(is_drain), Bool(!is_drain)];
+        output.write(FLOW, &[&session[..], &link, &flags].concat());
+
+        self.credit = credit;
+        self.drain_demand = None;
+        self.drains_sent += u64::from(is_drain);
+        self.waiting_since = Some(Instant::now());
+    }
+
+    /// RabbitMQ has answered our flow with its own counters.
+    pub(super) fn on_flow(&mut self, delivery_count: u32, credit: u32) {
+        self.delivery_count = delivery_count;
+        self.credit = credit as usize;
+        self.drains_done = self.drains_sent;
+        self.waiting_since = None;
+    }
+
+    /// Only a message's first frame must have its id.
+    pub(super) fn on_transfer(&mut self, id: u32, has_more: bool, part: &[u8]) {
+        // The answer to a flow comes after the messages, which may be slow on a thin line.
+        self.waiting_since = self.waiting_since.map(|_| Instant::now());
+
+        let (id, payload) = self.partial.get_or_insert((id, Vec::new()));
+        payload.extend_from_slice(part);
+        if !has_more {
+            self.inbox.push_back(Transfer { id: *id, payload: mem::take(payload).into() });
+            self.partial = None;
+            self.delivery_count = self.delivery_count.wrapping_add(1);
+            self.credit = self.credit.saturating_sub(1);
+        }
+    }
+
+    /// Returns the value that `dispositions_done` has when RabbitMQ has confirmed all outcomes.
+    pub(super) fn settle(&mut self, outcomes: &[(u32, Outcome)], output: &mut Output) -> u64 {
+        // Neighbours with the same outcome share a frame, and one write of a quorum queue.
+        for run in outcomes.chunk_by(|a, b| a.0.wrapping_add(1) == b.0 && a.1 == b.1) {
+            let Some(((first, outcome), (last, _))) = run.first().zip(run.last()) else { continue };
+            let mut write = |descriptor, fields: &[Field<'_>]| {
+                // We leave it to RabbitMQ to settle the delivery, which makes it answer.
+                let (is_receiver, is_settled) = (Bool(true), Bool(false));
+                let state = Described(descriptor, &List(fields));
+                output.write(
+                    DISPOSITION,
+                    &[is_receiver, Uint(*first), Uint(*last), is_settled, state],
+                );
+            };
+
+            match outcome {
+                Outcome::Accepted => write(ACCEPTED, &[]),
+                Outcome::Unused => write(MODIFIED, &[Bool(false)]),
+                Outcome::Failed(None) => write(MODIFIED, &[Bool(true)]),
+                Outcome::Failed(Some((key, value))) => {
+                    write(MODIFIED, &[Bool(true), Bool(false), Map(&[(Symbol(key), Text(value))])]);
+                }
+            }
+            self.dispositions_sent += 1;
+        }
+        self.dispositions_sent
+    }
+}

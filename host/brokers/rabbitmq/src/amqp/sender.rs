@@ -1,0 +1,97 @@
+//! The link that sends messages.
+
+use std::collections::{HashMap, VecDeque};
+
+use bytes::Bytes;
+use pumphouse_broker_common::ErrorKind;
+use tokio::sync::oneshot;
+
+use super::Field::{Binary, Bool, Uint};
+use super::frame::{self, ACCEPTED, Output, RELEASED, TRANSFER, is_before};
+use super::{Error, Value};
+
+/// RabbitMQ uses our handles in its own frames too.
+pub(super) const HANDLE: u32 = 0;
+/// Room for a frame's header and its performative.
+const TRANSFER_OVERHEAD: usize = 64;
+
+/// Gets RabbitMQ's answer to a message.
+pub(super) type Confirmation = oneshot::Sender<Result<(), Error>>;
+
+struct Unsent {
+    /// What is left to send.
+    payload: Bytes,
+    is_started: bool,
+    /// `None` if RabbitMQ shall not answer.
+    confirmation: Option<Confirmation>,
+}
+
+#[derive(Default)]
+pub(super) struct Sender {
+    pub(super) max_frame_bytes: usize,
+    /// RabbitMQ ends the session if it gets a larger message.
+    pub(super) max_message_bytes: Option<usize>,
+    /// The number of messages sent, which is also the id of the next one.
+    delivery_count: u32,
+    /// The count at which our credit ends.
+    pub(super) delivery_limit: u32,
+    unsent: VecDeque<Unsent>,
+    unconfirmed: HashMap<u32, Confirmation>,
+}
+
+impl Sender {
+    pub(super) fn push(&mut self, payload: Bytes, confirmation: Option<Confirmation>) {
+        self.unsent.push_back(Unsent { payload, is_started: false, confirmation });
+    }
+
+    /// Sends as much as the link's credit and the session's window allow.
+    pub(super) fn send(&mut self, output: &mut Output) {
+        // Without this, the messages of callers that gave up would pile up during an alarm.
+        self.unsent.retain(|unsent| !unsent.is_abandoned());
+
+        loop {
+            let id = self.delivery_count;
+            let may_send = output.may_transfer() && is_before(id, self.delivery_limit);
+            let Some(next) = self.unsent.front_mut().filter(|_| may_send) else { return };
+
+            let length = next.payload.len().min(self.max_frame_bytes - TRANSFER_OVERHEAD);
+            let part = next.payload.split_to(length);
+            let (is_settled, has_more) = (next.confirmation.is_none(), !next.payload.is_empty());
+            let tag = id.to_be_bytes();
+            let fields =
+                [Uint(HANDLE), Uint(id), Binary(&tag), Uint(0), Bool(is_settled), Bool(has_more)];
+            frame::write(&mut output.bytes, TRANSFER, &fields, &part);
+            output.next_outgoing_id = output.next_outgoing_id.wrapping_add(1);
+            next.is_started = true;
+
+            if let Some(sent) = self.unsent.pop_front_if(|_| !has_more) {
+                self.unconfirmed.extend(sent.confirmation.map(|confirmation| (id, confirmation)));
+                self.delivery_count = id.wrapping_add(1);
+            }
+        }
+    }
+
+    /// Passes RabbitMQ's answer to the senders of the messages from `first` to `last`.
+    pub(super) fn confirm(&mut self, first: u32, last: u32, outcome: Value<'_>) {
+        let result = match outcome.descriptor {
+            Some(ACCEPTED) => Ok(()),
+            Some(RELEASED) => Err(Error::new(
+                ErrorKind::Missing,
+                "no queue got the message; check the exchange's bindings",
+            )),
+            _ => Err(Error::new(ErrorKind::Throttled, "a queue is at its limit, or is down")),
+        };
+
+        let is_meant = |id: &u32| id.wrapping_sub(first) <= last.wrapping_sub(first);
+        for (_, confirmation) in self.unconfirmed.extract_if(|id, _| is_meant(id)) {
+            let _ = confirmation.send(result.clone());
+        }
+    }
+}
+
+impl Unsent {
+    /// A message that is partly sent must be completed.
+    fn is_abandoned(&self) -> bool {
+        !self.is_started && self.confirmation.as_ref().is_some_and(Confirmation::is_closed)
+    }
+}

@@ -1,0 +1,449 @@
+//! A session and its task.
+//!
+//! Callers change the shared [`State`], which appends frames to its output. The task writes them,
+//! applies the frames that it reads, and wakes the callers. All methods are cancel-safe.
+
+use std::convert::Infallible;
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
+use pumphouse_broker_common::ErrorKind;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+
+use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Ubyte, Uint};
+use super::frame::{
+    self, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, FLOW, Output, TRANSFER, WINDOW,
+};
+use super::handshake::{io_error, performative, read_frame, read_more};
+use super::receiver::{self, Receiver};
+use super::sender::{self, Sender};
+use super::{Error, Outcome, Transfer, Transport, Value};
+
+/// How long a closing connection waits for RabbitMQ's answer.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+// The descriptors of a link's two ends.
+const SOURCE: u64 = 0x28;
+const TARGET: u64 = 0x29;
+
+/// The links of a session, with their addresses.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Links<'a> {
+    Sender(&'a str),
+    Receiver(&'a str),
+    /// One link for requests, and one for responses. Neither confirms its messages.
+    Pair(&'a str),
+}
+
+/// The tasks of several sessions.
+#[derive(Default)]
+pub(crate) struct Tasks {
+    tracker: TaskTracker,
+    closing: CancellationToken,
+}
+
+impl Tasks {
+    /// Closes all sessions. RabbitMQ logs a warning for each connection that just disappears.
+    pub(crate) async fn close(&self) {
+        self.closing.cancel();
+        self.tracker.close();
+        self.tracker.wait().await;
+    }
+}
+
+/// Dropping a session closes its connection.
+pub(crate) struct Session {
+    shared: Arc<Shared>,
+    _close_on_drop: DropGuard,
+}
+
+struct Shared {
+    state: Mutex<State>,
+    has_output: Notify,
+    /// Signals that frames have arrived, or that the session has ended.
+    changed: Notify,
+    ended: CancellationToken,
+}
+
+#[derive(Default)]
+struct State {
+    output: Output,
+    attached_links: usize,
+    sender: Sender,
+    receiver: Receiver,
+    /// Why the session has ended.
+    error: Option<Error>,
+}
+
+impl Session {
+    /// Begins a session, and waits until RabbitMQ has accepted its links.
+    pub(crate) async fn begin(
+        transport: Transport,
+        links: Links<'_>,
+        tasks: &Tasks,
+    ) -> Result<Self, Error> {
+        let mut state = State::default();
+        state.sender.max_frame_bytes = transport.max_frame_bytes;
+        state.output.write(BEGIN, &[Null, Uint(0), Uint(WINDOW), Uint(WINDOW)]);
+        let count = write_attaches(&mut state.output, links);
+
+        let shared = Arc::new(Shared {
+            state: Mutex::new(state),
+            has_output: Notify::new(),
+            changed: Notify::new(),
+            ended: tasks.closing.child_token(),
+        });
+        tasks.tracker.spawn(shared.clone().run(transport));
+
+        let session = Self { _close_on_drop: shared.ended.clone().drop_guard(), shared };
+        session.wait(|state| (state.attached_links == count).then_some(())).await?;
+        Ok(session)
+    }
+
+    /// Is cancelled when the session ends. Cancelling it closes the session.
+    pub(crate) fn ended(&self) -> &CancellationToken {
+        &self.shared.ended
+    }
+
+    pub(crate) fn max_message_bytes(&self) -> Option<usize> {
+        self.shared.state.lock().sender.max_message_bytes
+    }
+
+    /// Whether RabbitMQ accepts no messages on this connection.
+    pub(crate) fn is_blocked(&self) -> bool {
+        !self.shared.state.lock().output.may_transfer()
+    }
+
+    /// Sends a message, and waits until all its queues have stored it.
+    pub(crate) async fn publish(&self, payload: Bytes) -> Result<(), Error> {
+        if let Some(max) = self.max_message_bytes().filter(|max| payload.len() > *max) {
+            let text = format!("it has {} bytes, but the limit is {max}", payload.len());
+            return Err(Error::new(ErrorKind::Refused, text));
+        }
+
+        let (confirmation, answer) = oneshot::channel();
+        self.shared.update(|state| state.sender.push(payload, Some(confirmation)))?;
+        match answer.await {
+            Ok(result) => result,
+            // Only the end of the session drops a confirmation.
+            Err(_) => self.wait(|_| None).await,
+        }
+    }
+
+    /// Sends a request on a pair of links, and waits for the response.
+    pub(crate) async fn request(&self, payload: Bytes) -> Result<Transfer, Error> {
+        // RabbitMQ must have the credit for the response before it gets the request.
+        self.wait(|state| state.receiver.waiting_since.is_none().then_some(())).await?;
+        let mut demand = Demand::new(&self.shared, 1)?;
+        self.shared.update(|state| state.sender.push(payload, None))?;
+        self.wait(|state| demand.take(state)?.pop()).await
+    }
+
+    /// Waits for up to `max` messages. If `deadline` comes first, returns what the queue has now.
+    pub(crate) async fn receive(
+        &self,
+        max: usize,
+        deadline: impl Future<Output = ()>,
+    ) -> Result<Vec<Transfer>, Error> {
+        let mut demand = Demand::new(&self.shared, max)?;
+        tokio::select! {
+            biased;
+            transfers = self.wait(|state| demand.take(state)) => return transfers,
+            () = deadline => {}
+        }
+
+        let drain = self.shared.update(|state| {
+            demand.withdraw(state);
+            state.receiver.request_drain(max)
+        })?;
+        let is_done = |state: &State| state.receiver.drains_done >= drain;
+        self.wait(|state| demand.take(state).or_else(|| is_done(state).then(Vec::new))).await
+    }
+
+    /// Takes back the unused credit. Returns the messages that no receive is waiting for.
+    pub(crate) async fn take_surplus(&self) -> Result<Vec<Transfer>, Error> {
+        let drain = self.shared.update(|state| state.receiver.request_drain(0))?;
+        self.wait(|State { receiver, .. }| {
+            let needed = receiver.demand.min(receiver.inbox.len());
+            (receiver.drains_done >= drain).then(|| receiver.inbox.split_off(needed).into())
+        })
+        .await
+    }
+
+    /// The number of messages that no receive has taken yet.
+    pub(crate) fn buffered(&self) -> usize {
+        self.shared.state.lock().receiver.inbox.len()
+    }
+
+    /// Settles deliveries, and waits until RabbitMQ has passed that on to the queue.
+    pub(crate) async fn settle(&self, mut outcomes: Vec<(u32, Outcome)>) -> Result<(), Error> {
+        outcomes.sort_by_key(|(id, _)| *id);
+        let last =
+            self.shared.update(|state| state.receiver.settle(&outcomes, &mut state.output))?;
+        self.wait(|state| (state.receiver.dispositions_done >= last).then_some(())).await
+    }
+
+    /// Calls `check` after each change, until it returns something or the session ends.
+    async fn wait<T>(&self, mut check: impl FnMut(&mut State) -> Option<T>) -> Result<T, Error> {
+        loop {
+            let changed = self.shared.changed.notified(); // before the check, so none is missed
+            if let Some(result) = self.shared.update(&mut check)? {
+                return Ok(result);
+            }
+            changed.await;
+        }
+    }
+}
+
+/// Counts a waiting receive towards the link's credit, until it gets messages or is dropped.
+struct Demand<'a> {
+    shared: &'a Shared,
+    max: usize,
+    is_counted: bool,
+}
+
+impl<'a> Demand<'a> {
+    fn new(shared: &'a Shared, max: usize) -> Result<Self, Error> {
+        shared.update(|state| state.receiver.demand += max)?;
+        Ok(Self { shared, max, is_counted: true })
+    }
+
+    /// Ends the demand in the same step. Otherwise, the messages would be requested again.
+    fn take(&mut self, state: &mut State) -> Option<Vec<Transfer>> {
+        let count = state.receiver.inbox.len().min(self.max);
+        (count > 0).then(|| {
+            self.withdraw(state);
+            state.receiver.inbox.drain(..count).collect()
+        })
+    }
+
+    fn withdraw(&mut self, state: &mut State) {
+        if mem::take(&mut self.is_counted) {
+            state.receiver.demand -= self.max;
+        }
+    }
+}
+
+impl Drop for Demand<'_> {
+    fn drop(&mut self) {
+        if self.is_counted {
+            // This fails only if the session has ended.
+            let shared = self.shared;
+            let _ = shared.update(|state| self.withdraw(state));
+        }
+    }
+}
+
+/// Returns the number of links.
+fn write_attaches(output: &mut Output, links: Links<'_>) -> usize {
+    let (Links::Sender(address) | Links::Receiver(address) | Links::Pair(address)) = links;
+    let (handles, is_pair): (&[u32], _) = match links {
+        Links::Sender(_) => (&[sender::HANDLE], false),
+        Links::Receiver(_) => (&[receiver::HANDLE], false),
+        Links::Pair(_) => (&[sender::HANDLE, receiver::HANDLE], true),
+    };
+    let (theirs, ours) = (List(&[Text(address)]), List(&[]));
+    let properties = if is_pair { Map(&[(Symbol("paired"), Bool(true))]) } else { Null };
+
+    for &handle in handles {
+        let is_receiver = handle == receiver::HANDLE;
+        let (source, target) = if is_receiver { (&theirs, &ours) } else { (&ours, &theirs) };
+        let fields = [
+            Text("pumphouse"),
+            Uint(handle),
+            Bool(is_receiver),
+            Ubyte(is_pair.into()), // whether messages need no confirmation
+            Null,
+            Described(SOURCE, source),
+            Described(TARGET, target),
+            Null,
+            Null,
+            Uint(0), // the first delivery count
+            Null,
+            Null,
+            Null,
+            properties,
+        ];
+        output.write(ATTACH, &fields);
+    }
+    handles.len()
+}
+
+impl Shared {
+    /// Changes the state, and sends whatever that has made possible or necessary.
+    fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> Result<T, Error> {
+        let state = &mut *self.state.lock();
+        if let Some(error) = &state.error {
+            return Err(error.clone());
+        }
+
+        let result = change(state);
+        state.receiver.send_flow(&mut state.output);
+        state.sender.send(&mut state.output);
+        if !state.output.bytes.is_empty() {
+            self.has_output.notify_one();
+        }
+        Ok(result)
+    }
+
+    async fn run(self: Arc<Self>, transport: Transport) {
+        let Transport { stream, mut input, heartbeat, max_silence, .. } = transport;
+        let (mut reader, mut writer) = tokio::io::split(stream);
+        let mut unwritten = Bytes::new();
+
+        let error = tokio::select! {
+            Err(error) = self.read(&mut reader, &mut input, max_silence) => error,
+            Err(error) = self.write(&mut writer, &mut unwritten, heartbeat) => error,
+            () = self.ended.cancelled() => Error::unavailable("the host closed the connection"),
+        };
+
+        // The new state has no waiting senders and no messages.
+        let ended = State { error: Some(error), ..State::default() };
+        let mut output = mem::replace(&mut *self.state.lock(), ended).output;
+        self.ended.cancel();
+        self.changed.notify_waiters();
+
+        output.write(CLOSE, &[]);
+        let close = async {
+            // A frame may be half written. Other bytes would end up in its message.
+            write_all(&mut writer, &mut unwritten).await?;
+            write_all(&mut writer, &mut output.bytes.into()).await?;
+            while performative(&read_frame(&mut reader, &mut input).await?)?.descriptor
+                != Some(CLOSE)
+            {}
+            Ok::<_, Error>(())
+        };
+        let _ = timeout(CLOSE_TIMEOUT, close).await;
+    }
+
+    async fn read(
+        &self,
+        reader: &mut (impl AsyncRead + Unpin),
+        input: &mut BytesMut,
+        max_silence: Duration,
+    ) -> Result<Infallible, Error> {
+        loop {
+            let read = timeout(max_silence, read_more(reader, input)).await;
+            read.map_err(|_| Error::timed_out(max_silence))??;
+
+            self.update(|state| {
+                while let Some(frame) = frame::take(input)? {
+                    state.apply(&frame)?;
+                }
+                // A node that is cut off from its cluster still sends heartbeats.
+                if state.receiver.waiting_since.is_some_and(|since| since.elapsed() > max_silence) {
+                    return Err(Error::unavailable("the queue doesn't answer"));
+                }
+                Ok(())
+            })??;
+            self.changed.notify_waiters();
+        }
+    }
+
+    async fn write(
+        &self,
+        writer: &mut (impl AsyncWrite + Unpin),
+        unwritten: &mut Bytes,
+        heartbeat: Duration,
+    ) -> Result<Infallible, Error> {
+        loop {
+            *unwritten = mem::take(&mut self.state.lock().output.bytes).into();
+            write_all(writer, unwritten).await?;
+
+            if timeout(heartbeat, self.has_output.notified()).await.is_err() {
+                frame::write_heartbeat(&mut self.state.lock().output.bytes);
+            }
+        }
+    }
+}
+
+/// If this is cancelled, `bytes` keeps what wasn't written.
+async fn write_all(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) -> Result<(), Error> {
+    writer.write_all_buf(bytes).await.map_err(io_error)?;
+    writer.flush().await.map_err(io_error)
+}
+
+impl State {
+    /// Applies one of RabbitMQ's frames. An error ends the session.
+    fn apply(&mut self, mut frame: &[u8]) -> Result<(), Error> {
+        if frame.is_empty() {
+            return Ok(());
+        }
+        let performative = Value::take(&mut frame).ok_or_else(frame::invalid)?;
+
+        match performative.descriptor {
+            Some(BEGIN) => {
+                let [_, next_outgoing_id, window] = performative.fields().map(number);
+                (self.output.next_incoming_id, self.output.window_end) = (next_outgoing_id, window);
+            }
+            Some(ATTACH) => self.on_attach(performative),
+            Some(FLOW) => self.on_flow(performative),
+            Some(TRANSFER) => {
+                let [_, id, _, _, _, has_more] = performative.fields();
+                self.output.next_incoming_id = self.output.next_incoming_id.wrapping_add(1);
+                self.receiver.on_transfer(number(id), has_more.is_true(), frame);
+            }
+            Some(DISPOSITION) => return self.on_disposition(performative),
+            Some(DETACH) => {
+                let [_, _, error] = performative.fields();
+                return Err(frame::to_error(error));
+            }
+            Some(END | CLOSE) => {
+                let [error] = performative.fields();
+                return Err(frame::to_error(error));
+            }
+            _ => return Err(frame::invalid()),
+        }
+        Ok(())
+    }
+
+    fn on_attach(&mut self, attach: Value<'_>) {
+        let [_, handle, _, _, _, source, target, _, _, _, max_message_bytes] = attach.fields();
+        let is_sender = number(handle) == sender::HANDLE;
+        // RabbitMQ refuses a link by omitting its own end. A detach with the error follows.
+        let their_end = if is_sender { target } else { source };
+        self.attached_links += usize::from(!their_end.is_null());
+        if is_sender {
+            self.sender.max_message_bytes = max_message_bytes.integer().filter(|max| *max > 0);
+        }
+    }
+
+    fn on_flow(&mut self, flow: Value<'_>) {
+        let [next_incoming_id, window, _, _, handle, delivery_count, credit] = flow.fields();
+        self.output.window_end = number(next_incoming_id).wrapping_add(number(window));
+
+        let (delivery_count, credit) = (number(delivery_count), number(credit));
+        match handle.integer() {
+            Some(sender::HANDLE) => {
+                self.sender.delivery_limit = delivery_count.wrapping_add(credit)
+            }
+            Some(receiver::HANDLE) => self.receiver.on_flow(delivery_count, credit),
+            _ => {}
+        }
+    }
+
+    fn on_disposition(&mut self, disposition: Value<'_>) -> Result<(), Error> {
+        let [is_receiver, first, last, is_settled, outcome] = disposition.fields();
+        if is_receiver.is_true() {
+            self.sender.confirm(number(first), last.integer().unwrap_or(number(first)), outcome);
+        } else if is_settled.is_true() {
+            self.receiver.dispositions_done += 1;
+        } else {
+            // From version 4.3 on. The host must stop working on that message.
+            let text = "the server took back a message after its consumer timeout; raise that timeout above the handler's deadline plus the longest delay";
+            return Err(Error::unavailable(text));
+        }
+        Ok(())
+    }
+}
+
+fn number(value: Value<'_>) -> u32 {
+    value.integer().unwrap_or(0)
+}

@@ -1,0 +1,241 @@
+//! Reads `[rabbitmq]` and the keys of sources and destinations, and connects.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_broker_common::keys::{Tls, addresses, require_both_or_neither, require_with};
+use pumphouse_broker_common::{
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
+    NativePolicy, OpenError, Provision, Resource, Section, Settings, SinkConfig, SourceConfig,
+    SubscriptionView,
+};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::{TextError, text_error};
+use pumphouse_reader::parser::{as_strings, boolean, integer, one_of, string};
+use pumphouse_reader::{Code, Parser, Problem, Report, Secret, Setting, Table};
+
+use crate::client::Client;
+use crate::connection::Rabbitmq;
+use crate::rules;
+use crate::settings::{ClientSettings, Kind, Native, Route, SinkSpec, SourceSpec};
+use crate::source::capabilities;
+
+const MAX_NAME_BYTES: usize = 255;
+const MAX_LIMIT: i64 = 1_000_000;
+
+/// RabbitMQ as a [`Broker`], with the settings that the configuration has no keys for.
+#[derive(Debug, Clone)]
+pub struct RabbitmqBroker {
+    /// The host replaces a connection on which the server has been silent for this long.
+    pub max_silence: Duration,
+}
+
+impl Default for RabbitmqBroker {
+    fn default() -> Self {
+        Self { max_silence: Duration::from_secs(20) }
+    }
+}
+
+impl Broker for RabbitmqBroker {
+    fn info(&self) -> BrokerInfo {
+        BrokerInfo {
+            name: "RabbitMQ",
+            native_keys: Some(NativeKeys {
+                limit: "delivery_limit",
+                dead_letter: "queue",
+                others: &[],
+            }),
+            ordering_advice: "use another broker",
+            counting_advice: "a classic queue doesn't count deliveries; set `source.rabbitmq.republish = true`, or use a quorum queue",
+            reports_depth: true,
+            ..BrokerInfo::new("rabbitmq")
+        }
+    }
+
+    fn read_section(&self, table: &Table<'_>) -> Section {
+        require_both_or_neither(table, "username", "password");
+        let addresses = table.required("addresses", addresses(5672)).unwrap_or_default();
+        let virtual_host = table.optional("virtual_host", name("virtual host"));
+        let username = table.optional("username", Setting::parser(table.directory()));
+        let password = table.optional("password", Secret::parser(table.directory()));
+        let settings = ClientSettings {
+            addresses,
+            virtual_host: virtual_host.unwrap_or_else(|| "/".to_owned()),
+            user: username.zip(password),
+            tls: Tls::read(&table.table("tls")),
+            max_silence: self.max_silence,
+        };
+
+        Section {
+            // Each virtual host has its own queues.
+            identity: vec![Some(settings.virtual_host.clone())],
+            servers: settings.addresses.clone(),
+            settings: Settings::new(settings),
+            is_volatile: false,
+        }
+    }
+
+    fn read_source(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<SourceConfig> {
+        require_both_or_neither(table, "exchange", "routing_keys");
+        let queue = table.required("queue", name("queue name"));
+        let kinds = one_of([("quorum", Kind::Quorum), ("classic", Kind::Classic)]);
+        let kind = table.optional("kind", kinds).unwrap_or_default();
+        let republish = table.optional("republish", boolean()).unwrap_or(false);
+        let exchange = table.optional("exchange", name("exchange name")).unwrap_or_default();
+        let routing_keys = table.optional("routing_keys", routing_keys()).unwrap_or_default();
+        let policy_limit = read_policy_limit(table);
+
+        let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
+        let bindings = routing_keys.into_iter().map(route).collect();
+        let spec = SourceSpec {
+            queue: queue?,
+            kind,
+            bindings,
+            republish,
+            policy_limit,
+            ..SourceSpec::default()
+        };
+        Some(to_source(connection, spec))
+    }
+
+    fn read_sink(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+        _source: Option<&SourceConfig>,
+    ) -> Option<SinkConfig> {
+        let queue = table.required("queue", name("queue name"));
+        let (route, policy_limit) = (read_route(table), read_policy_limit(table));
+        Some(to_sink(connection, queue?, route, policy_limit))
+    }
+
+    fn read_publish_grant(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        let (queue, route) = (table.optional("queue", name("queue name")), read_route(table));
+        if table.exists() && !table.has("queue") && !table.has("exchange") {
+            table.error("queue", Problem::new(Code::Missing, "`queue` or `exchange` is missing"));
+        }
+
+        let spec = match queue {
+            Some(queue) => SinkSpec::Queue(queue, route),
+            None => SinkSpec::Exchange(route?),
+        };
+        Some(to_endpoint(connection, spec))
+    }
+
+    fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
+        let limit = table.optional("delivery_limit", integer(0..=MAX_LIMIT));
+        let dead_letter = table.table("dead_letter").optional("queue", name("queue name"));
+        let (Some(source), Some(limit)) = (source, limit) else { return };
+        let Some(spec) = source.endpoint.settings.get::<SourceSpec>() else { return };
+
+        if spec.kind == Kind::Classic {
+            let message = "a classic queue has no delivery limit; use `max_deliveries`";
+            table.table_error(Problem::new(Code::Unsupported, message));
+        } else if dead_letter.is_none() && source.endpoint.provision == Provision::Create {
+            let message = "`native.dead_letter.queue` is missing: `provision = \"create\"` needs it to create the queue";
+            table.table_error(Problem::new(Code::Missing, message));
+        }
+
+        let connection = &source.endpoint.connection;
+        let sink =
+            dead_letter.clone().map(|queue| Box::new(to_sink(connection, queue, None, None)));
+        let native = Some(Native { limit, dead_letter });
+        source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
+        // RabbitMQ's number doesn't include the first delivery.
+        source.native = Some(NativePolicy { limit: limit as u32 + 1, dead_letter: sink });
+    }
+
+    fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
+        for subscription in subscriptions {
+            rules::review(subscription, report);
+        }
+    }
+
+    fn connect<'a>(
+        &'a self,
+        config: &'a ConnectionConfig,
+        context: &'a ConnectContext,
+    ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
+        Box::pin(async {
+            let settings = config.settings::<ClientSettings>()?.clone();
+            let client = Client::new(settings, context.clock.clone());
+            client.read_credentials().await.map_err(OpenError::fatal)?;
+            Ok(Arc::new(Rabbitmq(Arc::new(client))) as Arc<dyn Connection>)
+        })
+    }
+}
+
+fn read_route(table: &Table<'_>) -> Option<Route> {
+    require_with(table, "routing_key", "exchange");
+    let exchange = table.optional("exchange", name("exchange name"));
+    let routing_key = table.optional("routing_key", name("routing key")).unwrap_or_default();
+    Some(Route { exchange: exchange?, routing_key })
+}
+
+fn read_policy_limit(table: &Table<'_>) -> Option<i64> {
+    table.optional("policy_delivery_limit", integer(-1..=MAX_LIMIT))
+}
+
+fn name(what: &'static str) -> Parser<String> {
+    string(what, move |text| check_name(text, what).map(|()| text.to_owned()))
+}
+
+fn routing_keys() -> Parser<Vec<String>> {
+    Parser::new("list of routing keys", |value| {
+        let keys = as_strings(value)?;
+        keys.iter()
+            .try_for_each(|key| check_name(key, "routing key"))
+            .map_err(Problem::wrong_value)?;
+        Ok(keys)
+    })
+}
+
+fn check_name(name: &str, what: &str) -> Result<(), TextError> {
+    if name.len() > MAX_NAME_BYTES || name.contains(char::is_control) {
+        return Err(text_error!(
+            "invalid {what} {name:?}; use at most {MAX_NAME_BYTES} bytes, without control characters"
+        ));
+    }
+    Ok(())
+}
+
+fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
+    // A redrive goes straight to the queue, so that no other queue of its exchange gets a copy.
+    let queue = to_endpoint(connection, SinkSpec::Queue(spec.queue.clone(), None));
+    let mut source = SourceConfig::new(queue, capabilities(&spec));
+    source.endpoint.settings = Settings::new(spec);
+    source
+}
+
+fn to_sink(
+    connection: &Arc<ConnectionConfig>,
+    queue: String,
+    route: Option<Route>,
+    policy_limit: Option<i64>,
+) -> SinkConfig {
+    let reader = SourceSpec { queue: queue.clone(), policy_limit, ..SourceSpec::default() };
+    SinkConfig {
+        endpoint: to_endpoint(connection, SinkSpec::Queue(queue, route)),
+        reader: to_source(connection, reader),
+        has_custom_reader: policy_limit.is_some(),
+    }
+}
+
+fn to_endpoint(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Endpoint {
+    let name = spec.name();
+    let prefix = if spec.queue().is_some() { "" } else { "exchanges/" };
+    let virtual_host = connection.section.identity.clone();
+    Endpoint {
+        resource: Resource { prefix, name: name.clone(), scope: virtual_host },
+        settings: Settings::new(spec),
+        ..Endpoint::new(connection, &name)
+    }
+}

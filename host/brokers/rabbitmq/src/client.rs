@@ -1,0 +1,172 @@
+//! Connects to the nodes of one cluster.
+//!
+//! Each source and each destination has its own connection. RabbitMQ ends a whole session over one
+//! missing permission, which must not hit another tenant.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::{ErrorKind, Timeouts, with_timeout};
+use pumphouse_contract::{Clock, TextError, with_causes};
+use pumphouse_reader::SecretError;
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+use tokio_rustls::TlsConnector;
+
+use crate::amqp::{Error, Links, Login, Session, Stream, Tasks, Transport};
+use crate::settings::ClientSettings;
+use crate::tls;
+
+/// The time for signing in at one node. RabbitMQ delays the refusal of a password by three seconds.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(6);
+
+pub(crate) struct Client {
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) tasks: Tasks,
+    /// The idle session for management requests. They take turns.
+    pub(crate) management: tokio::sync::Mutex<Option<Session>>,
+    settings: ClientSettings,
+    /// The index of the address to try first.
+    preferred: AtomicUsize,
+}
+
+pub(crate) struct Credentials {
+    login: Login,
+    tls: Option<TlsConnector>,
+}
+
+impl Client {
+    pub(crate) fn new(settings: ClientSettings, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            clock,
+            timeouts: Timeouts::default(),
+            tasks: Tasks::default(),
+            management: tokio::sync::Mutex::default(),
+            settings,
+            preferred: AtomicUsize::new(0),
+        }
+    }
+
+    /// Reads the password and the certificates. Each connection does that, so they can be rotated.
+    pub(crate) async fn read_credentials(&self) -> Result<Credentials, TextError> {
+        let ClientSettings { user, tls, .. } = self.settings.clone();
+        let read = move || {
+            let describe = |error: SecretError| TextError::new(with_causes(&error));
+            let login = match user {
+                Some((username, password)) => Login::Password {
+                    username: username.resolve().map_err(describe)?,
+                    password: password.resolve().map_err(describe)?,
+                },
+                None if tls.as_ref().is_some_and(|tls| tls.cert_file.is_some()) => {
+                    Login::Certificate
+                }
+                None => Login::Anonymous,
+            };
+            Ok(Credentials { login, tls: tls.as_ref().map(tls::connector).transpose()? })
+        };
+        tokio::task::spawn_blocking(read).await.map_err(TextError::new)?
+    }
+
+    /// Opens a connection with these links.
+    pub(crate) async fn connect(&self, links: Links<'_>) -> Result<Session, Error> {
+        let transport = self.open_any().await?;
+        with_timeout(self.timeouts.admin, Session::begin(transport, links, &self.tasks)).await
+    }
+
+    /// Tries each address once.
+    async fn open_any(&self) -> Result<Transport, Error> {
+        let credentials = self.read_credentials().await;
+        let credentials =
+            credentials.map_err(|error| Error::new(ErrorKind::Denied, error.to_string()))?;
+
+        let addresses = &self.settings.addresses;
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut problems = Vec::new();
+        for (index, address) in
+            addresses.iter().enumerate().cycle().skip(first).take(addresses.len())
+        {
+            // A caller may give up on a silent node before we do. Its next call must try another.
+            self.preferred.store(index + 1, Ordering::Relaxed);
+
+            match with_timeout(OPEN_TIMEOUT, self.open(address, &credentials)).await {
+                Err(error) if error.kind.is_retryable() => {
+                    problems.push(format!("{address}: {}", error.text));
+                }
+                answer => {
+                    self.preferred.store(index, Ordering::Relaxed);
+                    return answer;
+                }
+            }
+        }
+        Err(Error::unavailable(problems.join("; ")))
+    }
+
+    async fn open(&self, address: &str, credentials: &Credentials) -> Result<Transport, Error> {
+        let connect = async {
+            let stream = TcpStream::connect(address).await;
+            let stream = stream.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
+            stream.map_err(|error| Error::unavailable(error.to_string()))
+        };
+        let stream = with_timeout(self.timeouts.connect, connect).await?;
+        let stream: Box<dyn Stream> = match &credentials.tls {
+            Some(connector) => tls::encrypt(connector, address, stream).await?,
+            None => Box::new(stream),
+        };
+
+        let ClientSettings { virtual_host, max_silence, .. } = &self.settings;
+        Transport::open(stream, &credentials.login, virtual_host, *max_silence).await
+    }
+}
+
+/// Has a session, or something that owns one. Replaces it on demand after it has ended.
+pub(crate) struct Reconnecting<T> {
+    current: Mutex<Option<Arc<T>>>,
+    /// Locked while connecting.
+    last_failure: tokio::sync::Mutex<Option<(Instant, Error)>>,
+}
+
+impl<T> Default for Reconnecting<T> {
+    fn default() -> Self {
+        Self { current: Mutex::default(), last_failure: tokio::sync::Mutex::default() }
+    }
+}
+
+impl<T: AsRef<Session>> Reconnecting<T> {
+    /// `None` unless it's connected.
+    pub(crate) fn current(&self) -> Option<Arc<T>> {
+        self.current.lock().clone().filter(|it| !T::as_ref(it).ended().is_cancelled())
+    }
+
+    /// Concurrent callers share one attempt to connect, and its error.
+    pub(crate) async fn get_or_connect<F>(
+        &self,
+        connect: impl FnOnce() -> F,
+    ) -> Result<Arc<T>, Error>
+    where
+        F: Future<Output = Result<Arc<T>, Error>>,
+    {
+        let called_at = Instant::now();
+        let mut last_failure = self.last_failure.lock().await;
+        if let Some(current) = self.current() {
+            return Ok(current);
+        }
+        if let Some((_, error)) = last_failure.as_ref().filter(|(at, _)| *at > called_at) {
+            return Err(error.clone());
+        }
+
+        // Boxed, so that the rare large future doesn't enlarge every call's.
+        let result = Box::pin(connect()).await;
+        *last_failure = result.as_ref().err().map(|error| (Instant::now(), error.clone()));
+        *self.current.lock() = result.as_ref().ok().cloned();
+        result
+    }
+}
+
+impl AsRef<Self> for Session {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}

@@ -1,0 +1,89 @@
+//! Opens and checks the sources and destinations of one connection.
+
+use std::sync::Arc;
+
+use pumphouse_broker_common::{
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    SourceInfo,
+};
+use pumphouse_contract::ports::{BoxFuture, Sink};
+
+use crate::client::Client;
+use crate::limit::Limit;
+use crate::provision;
+use crate::settings::{SinkSpec, SourceSpec};
+use crate::sink::RabbitmqSink;
+use crate::source::QueueSource;
+
+pub(crate) struct Rabbitmq(pub(crate) Arc<Client>);
+
+impl Connection for Rabbitmq {
+    fn open_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async {
+            let spec: &SourceSpec = source.endpoint.settings()?;
+            let queue = provision::source(&self.0, spec, source.endpoint.provision).await?;
+
+            let mut info = SourceInfo::default();
+            if let Some(Limit::Moves(deliveries)) = queue.map(|queue| Limit::of(&queue, spec)) {
+                info.native_limit = Some(deliveries);
+                info.native_queue = source.native_dead_letter().map(|sink| sink.endpoint.clone());
+            }
+
+            let spec = SourceSpec { kind: queue.map_or(spec.kind, |it| it.kind), ..spec.clone() };
+            Ok(OpenSource { source: Arc::new(QueueSource::new(self.0.clone(), spec)), info })
+        })
+    }
+
+    fn open_sink<'a>(
+        &'a self,
+        endpoint: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
+        Box::pin(async {
+            let (spec, provision) = (endpoint.settings::<SinkSpec>()?, endpoint.provision);
+            let sink = RabbitmqSink::new(self.0.clone(), spec);
+            if provision != Provision::Assume {
+                provision::sink_queue(&self.0, spec, provision).await?;
+                provision::connect_publisher(&self.0, &sink.publisher, spec, provision).await?;
+            }
+            Ok(Arc::new(sink) as Arc<dyn Sink>)
+        })
+    }
+
+    fn validate_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
+        Box::pin(async {
+            let spec = source.endpoint.settings()?;
+            provision::source(&self.0, spec, Provision::Validate).await.map(drop)
+        })
+    }
+
+    fn validate_sink<'a>(
+        &'a self,
+        sink: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
+        Box::pin(async {
+            provision::sink_queue(&self.0, sink.settings()?, Provision::Validate).await
+        })
+    }
+
+    /// RabbitMQ names the queue that a message was moved from, but a sender can write that too.
+    fn moves_messages<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+        destination: &'a Endpoint,
+    ) -> BoxFuture<'a, bool> {
+        let native = source.native_dead_letter().map(|sink| &sink.endpoint);
+        Box::pin(std::future::ready(native.is_some_and(|native| {
+            native.connection == destination.connection && native.name == destination.name
+        })))
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.0.tasks.close())
+    }
+}

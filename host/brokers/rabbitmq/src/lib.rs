@@ -1,0 +1,39 @@
+//! Reads and writes the quorum queues and classic queues of RabbitMQ 4, over AMQP 1.0.
+//!
+//! A host uses it through [`RabbitmqBroker`]:
+//!
+//! ```
+//! use pumphouse_broker_common::Brokers;
+//! use pumphouse_rabbitmq::RabbitmqBroker;
+//!
+//! let brokers = Brokers::new().with(RabbitmqBroker::default());
+//! assert_eq!(brokers.keys(), ["rabbitmq"]);
+//! ```
+//!
+//! - A lease lasts as long as the connection that delivered the message.
+//! - A deferred message stays unsettled in the host, and is returned when it is due.
+//! - A quorum queue counts deliveries. On a classic queue, the host can *republish* a deferred
+//!   message with its count.
+//!
+//! Each layer uses only the layers after it:
+//!
+//! 1. `broker` and `rules` read the configuration, and `connection` opens sources and sinks.
+//! 2. `source`, `sink` and `provision` do the work. `limit` knows when RabbitMQ drops a message.
+//! 3. `client` connects, `management` asks about queues, and `wire` converts messages.
+//! 4. `amqp` is the protocol, and `settings` has the plain data.
+
+mod amqp;
+mod broker;
+mod client;
+mod connection;
+mod limit;
+mod management;
+mod provision;
+mod rules;
+mod settings;
+mod sink;
+mod source;
+mod tls;
+mod wire;
+
+pub use crate::broker::RabbitmqBroker;

@@ -1,0 +1,109 @@
+//! What the configuration says, as plain data.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::keys::Tls;
+use pumphouse_reader::{Secret, Setting};
+
+use crate::amqp::{escape, queue_address};
+
+/// `[rabbitmq]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ClientSettings {
+    pub(crate) addresses: Vec<String>,
+    pub(crate) virtual_host: String,
+    /// `username` and `password`.
+    pub(crate) user: Option<(Setting, Secret)>,
+    pub(crate) tls: Option<Tls>,
+    pub(crate) max_silence: Duration,
+}
+
+/// The type of a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Kind {
+    #[default]
+    Quorum,
+    Classic,
+}
+
+/// A queue to receive from.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct SourceSpec {
+    pub(crate) queue: String,
+    /// The kind to create, and to assume until the server has told us.
+    pub(crate) kind: Kind,
+    pub(crate) bindings: Vec<Route>,
+    /// Whether a deferral on a classic queue publishes the message again, with its count.
+    pub(crate) republish: bool,
+    /// The delivery limit that a policy sets. AMQP doesn't show policies.
+    pub(crate) policy_limit: Option<i64>,
+    pub(crate) native: Option<Native>,
+    pub(crate) purpose: Purpose,
+}
+
+/// `native`: the queue moves a message that has been returned more than `limit` times.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Native {
+    pub(crate) limit: i64,
+    pub(crate) dead_letter: Option<String>,
+}
+
+/// Who receives from a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Purpose {
+    /// The jobs that list, redrive and discard dead letters.
+    #[default]
+    DeadLetters,
+    Subscription {
+        /// `max_deliveries`, if it's enforced.
+        budget: Option<u32>,
+        handlers: u32,
+        deduplicates_by_id: bool,
+    },
+}
+
+/// An exchange and a routing key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Route {
+    pub(crate) exchange: String,
+    pub(crate) routing_key: String,
+}
+
+/// Where to publish.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum SinkSpec {
+    /// Straight to a queue, or through an exchange that leads to it.
+    Queue(String, Option<Route>),
+    Exchange(Route),
+}
+
+impl SinkSpec {
+    pub(crate) fn queue(&self) -> Option<&str> {
+        let Self::Queue(queue, _) = self else { return None };
+        Some(queue)
+    }
+
+    pub(crate) fn route(&self) -> Option<&Route> {
+        match self {
+            Self::Queue(_, route) => route.as_ref(),
+            Self::Exchange(route) => Some(route),
+        }
+    }
+
+    /// Its name for people.
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Queue(queue, _) => queue.clone(),
+            Self::Exchange(Route { exchange, routing_key }) => format!("{exchange}/{routing_key}"),
+        }
+    }
+
+    pub(crate) fn address(&self) -> String {
+        match self {
+            Self::Queue(queue, None) => queue_address(queue),
+            Self::Queue(_, Some(route)) | Self::Exchange(route) => {
+                format!("/exchanges/{}/{}", escape(&route.exchange), escape(&route.routing_key))
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Receives from a queue.
+//!
+//! A delivery belongs to the [`Consumer`] that received it, and its lease lasts as long as that
+//! consumer's connection. The next receive replaces a consumer whose connection has ended.
+
+mod consumer;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_broker_common::timer::{MAX_BYTES, MAX_MESSAGES};
+use pumphouse_broker_common::{ErrorKind, with_timeout};
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    SettleFailure, Settlement, Source,
+};
+use pumphouse_contract::{Delivery, Receipt};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use self::consumer::{Consumer, Shared};
+use crate::amqp::{Error, queue_address};
+use crate::client::{Client, Reconnecting};
+use crate::settings::{Kind, SourceSpec};
+use crate::sink::{Publisher, SYSTEM};
+
+const MAX_BATCH: usize = 256;
+/// Half of RabbitMQ's default consumer timeout, which includes the time of the call.
+const MAX_DELAY: Duration = Duration::from_mins(15);
+const LOST: &str = "the connection that delivered it has ended";
+
+pub(crate) fn capabilities(spec: &SourceSpec) -> Capabilities {
+    Capabilities {
+        system: SYSTEM,
+        receive_batch: MAX_BATCH,
+        settle_batch: MAX_BATCH,
+        settle_linger: Duration::ZERO,
+        receive_linger: Duration::ZERO,
+        max_wait: Duration::from_secs(20),
+        max_delay: MAX_DELAY,
+        delay_counts_from_receive: false,
+        max_lease: Duration::MAX,
+        extends_lease: true,
+        // A lost connection counts for all its messages, even those that never reached the host.
+        counter: Counter::Approximate,
+        count_advances: spec.kind == Kind::Quorum || spec.republish,
+        ordering: Ordering::None,
+        batch_may_share_key: false,
+    }
+}
+
+pub(crate) struct QueueSource {
+    capabilities: Capabilities,
+    shared: Arc<Shared>,
+    consumer: Reconnecting<Consumer>,
+    _close_on_drop: DropGuard,
+}
+
+impl QueueSource {
+    pub(crate) fn new(client: Arc<Client>, spec: SourceSpec) -> Self {
+        let closing = CancellationToken::new();
+        Self {
+            capabilities: capabilities(&spec),
+            consumer: Reconnecting::default(),
+            _close_on_drop: closing.clone().drop_guard(),
+            shared: Arc::new(Shared {
+                // Straight to the queue. Its exchange would send copies to other queues.
+                publisher: Publisher::new(client.clone(), queue_address(&spec.queue)),
+                client,
+                spec,
+                is_paused: watch::Sender::new(false),
+                closing,
+                warned_missing_id: false.into(),
+            }),
+        }
+    }
+
+    async fn try_receive(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, Error> {
+        let wait = sleep(request.wait);
+        let consumer =
+            self.consumer.get_or_connect(|| Consumer::start(self.shared.clone())).await?;
+        if consumer.is_full() {
+            let text = format!(
+                "the host keeps {MAX_MESSAGES} deferred messages or {} MiB of them; it receives again when some are due",
+                MAX_BYTES >> 20
+            );
+            return Err(Error::new(ErrorKind::Refused, text));
+        }
+
+        let mut is_paused = self.shared.is_paused.subscribe();
+        let deadline = async {
+            tokio::select! {
+                () = wait => {}
+                _ = is_paused.wait_for(|is_paused| *is_paused) => {}
+            }
+        };
+        consumer.receive(request, deadline).await
+    }
+
+    /// The consumer that delivered a message, if its connection is still open.
+    fn consumer_of(&self, receipt: &Receipt) -> Option<Arc<Consumer>> {
+        self.consumer.current().filter(|consumer| consumer.delivery_id(receipt).is_some())
+    }
+}
+
+fn gone(settlement: Settlement) -> SettleError {
+    SettleError { settlement, failure: SettleFailure::Gone, text: LOST.to_owned() }
+}
+
+impl Source for QueueSource {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(async move {
+            let result = self.try_receive(request).await;
+            result.map_err(|error| error.into_receive_error(&self.shared.spec.queue))
+        })
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(async move {
+            let Some(consumer) = self.consumer.current() else {
+                return batch.into_iter().map(gone).map(Err).collect();
+            };
+            let (are_known, removals) = consumer.begin_settling(&batch);
+            let removed = with_timeout(self.shared.client.timeouts.settle, removals).await;
+
+            let result = |(settlement, is_known): (Settlement, bool)| match &removed {
+                _ if !is_known => Err(gone(settlement)),
+                // A retry can't help: either the frame still arrives, or the connection ends.
+                Err(error) if settlement.action == Action::Remove => {
+                    Err(SettleError { text: error.text.clone(), ..gone(settlement) })
+                }
+                _ => Ok(()),
+            };
+            batch.into_iter().zip(are_known).map(result).collect()
+        })
+    }
+
+    /// Needs no request. Heartbeats keep the connection open, and end it if RabbitMQ is silent.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        let result = match self.consumer_of(&receipt) {
+            Some(_) => Ok(()),
+            None => Err(gone(Settlement { receipt, action: Action::Release(lease) })),
+        };
+        Box::pin(std::future::ready(result))
+    }
+
+    fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            if let Some(consumer) = self.consumer_of(receipt) {
+                consumer.session.ended().cancelled().await;
+            }
+        })
+    }
+
+    fn interrupt(&self) {
+        self.set_paused(true);
+    }
+
+    fn set_paused(&self, is_paused: bool) {
+        self.shared.is_paused.send_replace(is_paused);
+    }
+
+    fn buffered(&self) -> usize {
+        self.consumer.current().map_or(0, |consumer| consumer.session.buffered())
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.shared.closing.cancel();
+            if let Some(consumer) = self.consumer.current() {
+                consumer.session.ended().cancelled().await;
+            }
+        })
+    }
+}

@@ -1,0 +1,64 @@
+//! Encrypts connections.
+
+use std::sync::Arc;
+
+use pumphouse_broker_common::keys::Tls;
+use pumphouse_contract::{TextError, text_error};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use crate::amqp::{Error, Stream};
+
+/// Reads the certificates. Blocks.
+pub(crate) fn connector(tls: &Tls) -> Result<TlsConnector, TextError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(match &tls.ca_file {
+        Some(path) => read_certificates(path)?,
+        None => rustls_native_certs::load_native_certs().certs,
+    });
+
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(TextError::new)?
+        .with_root_certificates(roots);
+
+    let config = match tls.cert_file.as_ref().zip(tls.key_file.as_ref()) {
+        None => builder.with_no_client_auth(),
+        Some((cert_file, key_file)) => {
+            let key = PrivateKeyDer::from_pem_file(key_file)
+                .map_err(|error| text_error!("can't read a key from {key_file}: {error}"))?;
+            builder
+                .with_client_auth_cert(read_certificates(cert_file)?, key)
+                .map_err(|error| text_error!("can't use {key_file} with {cert_file}: {error}"))?
+        }
+    };
+    Ok(Arc::new(config).into())
+}
+
+fn read_certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, TextError> {
+    match CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+        Ok(certificates) if certificates.is_empty() => {
+            Err(text_error!("{path} has no certificate"))
+        }
+        Ok(certificates) => Ok(certificates),
+        Err(error) => Err(text_error!("can't read certificates from {path}: {error}")),
+    }
+}
+
+/// `address` is `HOST:PORT`. The server's certificate must be for that host.
+pub(crate) async fn encrypt(
+    connector: &TlsConnector,
+    address: &str,
+    stream: TcpStream,
+) -> Result<Box<dyn Stream>, Error> {
+    let failed = |error: &dyn ToString| Error::unavailable(format!("TLS: {}", error.to_string()));
+
+    let (host, _) = address.rsplit_once(':').unwrap_or_default();
+    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+    let stream = connector.connect(name.map_err(|error| failed(&error))?, stream).await;
+    Ok(Box::new(stream.map_err(|error| failed(&error))?))
+}

@@ -1,0 +1,220 @@
+//! Reads a delivered message.
+
+use bytes::Bytes;
+use percent_encoding::percent_decode_str;
+use pumphouse_contract::copy::names;
+use pumphouse_contract::{HeaderValue, Message, Timestamp};
+use serde_json::Value as Json;
+
+use super::{
+    APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
+    ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, OWN_PREFIX, PRIORITY, REPLY_TO, RETURNS_ANNOTATION,
+    SUBJECT, Sections, TYPE, TYPE_ANNOTATION,
+};
+use crate::amqp::{Data, Value, section};
+
+/// A header of three bytes takes about a hundred in the host.
+const MAX_HEADERS: usize = 10_000;
+/// A larger or deeper table stays in AMQP's encoding. JSON would need too much memory or stack.
+const MAX_JSON_BYTES: usize = 64 << 10;
+const MAX_JSON_DEPTH: usize = 16;
+/// RabbitMQ doesn't check whether a longer header of AMQP 0-9-1 is text, and delivers it as bytes.
+const MAX_CHECKED_TEXT: usize = 4_096;
+
+pub(crate) struct Decoded {
+    /// Its id is empty if it has none.
+    pub(crate) message: Message,
+    /// Why it can't be decoded. Its body is then the whole AMQP message.
+    pub(crate) error: Option<&'static str>,
+    pub(crate) counters: Counters,
+}
+
+/// What a message says about its earlier deliveries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Counters {
+    /// Those before we republished it. A sender can set this, but only for its own message.
+    pub(crate) carried: u32,
+    /// Those that failed since then, as a quorum queue counts them.
+    pub(crate) failed: u32,
+    /// Also those that were returned unused. They count towards the queue's limit.
+    pub(crate) returned: u32,
+    pub(crate) is_redelivered: bool,
+}
+
+pub(crate) fn decode(payload: &Bytes) -> Decoded {
+    let sections = Sections::split(payload);
+    let mut error = (!sections.is_valid()).then_some("it isn't a valid AMQP message");
+
+    let [id, _, _, _, _, _, content_type, _, _, created_at] = sections.properties.fields();
+    let annotation = |name| to_text(sections.annotations.get(name));
+    let mut message = Message {
+        id: to_id(id).or_else(|| annotation(ID_ANNOTATION)).unwrap_or_default(),
+        content_type: to_text(content_type),
+        ordering_key: annotation(KEY_ANNOTATION),
+        published_at: match created_at.data() {
+            Data::Timestamp(millis) => millis.try_into().ok().map(Timestamp),
+            _ => None,
+        },
+        body: payload.clone(),
+        ..Message::default()
+    };
+
+    let pairs = || sections.application_properties.pairs().chain(sections.annotations.pairs());
+    if pairs().nth(MAX_HEADERS).is_some() {
+        error = Some("it has more than 10,000 headers");
+    }
+    if error.is_none() {
+        message.headers = own_headers(&sections).collect();
+        add_properties(&mut message, &sections);
+        add_body(&mut message, &sections, payload);
+    }
+    Decoded { message, error, counters: counters(&sections) }
+}
+
+fn counters(sections: &Sections<'_>) -> Counters {
+    let [_, _, _, is_first, failed] = sections.header.fields();
+    let (is_redelivered, failed) = (!is_first.is_true(), failed.integer().unwrap_or(0));
+    let annotation = |name| sections.annotations.get(name).integer().unwrap_or(0);
+
+    // On a first delivery, this annotation can only be the sender's.
+    let returned = if is_redelivered { annotation(RETURNS_ANNOTATION) } else { 0 };
+    let carried = annotation(COUNT_ANNOTATION);
+    Counters { carried, failed, returned: failed.max(returned), is_redelivered }
+}
+
+fn own_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderValue)> {
+    let is_hidden = |name: &str| {
+        name.starts_with(OWN_PREFIX)
+            || name == TYPE_ANNOTATION
+            || DELIVERY_ANNOTATIONS.contains(&name)
+    };
+    let annotations = sections.annotations.pairs();
+    let annotations = annotations.filter(move |(name, _)| !name.text().is_some_and(is_hidden));
+
+    let pairs = sections.application_properties.pairs().chain(annotations);
+    pairs.map(|(name, value)| (to_text(name).unwrap_or_default(), to_header(value)))
+}
+
+fn add_properties(Message { headers, .. }: &mut Message, sections: &Sections<'_>) {
+    let [_, priority, ttl] = sections.header.fields();
+    let [_, _, _, subject, reply_to, correlation_id, _, encoding, _, _, group_id] =
+        sections.properties.fields();
+
+    let texts = [
+        (SUBJECT, to_text(subject)),
+        (REPLY_TO, to_text(reply_to).map(to_queue_name)),
+        (CORRELATION_ID, to_id(correlation_id)),
+        (CONTENT_ENCODING, to_text(encoding)),
+        (APP_ID, to_text(group_id)),
+        (TYPE, to_text(sections.annotations.get(TYPE_ANNOTATION))),
+        (PRIORITY, to_text(priority)),
+        ("amqp-expiration", to_text(ttl)),
+    ];
+    for (name, text) in texts {
+        if let Some(text) = text {
+            headers.set(name, text);
+        }
+    }
+
+    // A dead letter keeps the origin of its original, even if it came through an exchange.
+    let is_dead_letter = headers.get(names::REJECTION_REASON).is_some();
+    for ((name, annotation), value) in ORIGIN.into_iter().zip(sections.origin()) {
+        let current = to_text(value).filter(|_| !is_dead_letter);
+        if let Some(text) = current.or_else(|| to_text(sections.annotations.get(annotation))) {
+            headers.set(name, text);
+        }
+    }
+}
+
+fn add_body(message: &mut Message, sections: &Sections<'_>, payload: &Bytes) {
+    let is_plain = |part: Value<'_>| {
+        let is_value = part.descriptor == Some(section::VALUE);
+        part.bytes().is_some() || (is_value && part.is_null())
+    };
+    if !sections.body().all(is_plain) {
+        // RabbitMQ gives such a body to clients of AMQP 0-9-1 in the same way.
+        message.headers.set(TYPE, "amqp-1.0");
+        message.body = payload.slice_ref(sections.rest);
+        return;
+    }
+
+    let parts = || sections.body().filter_map(Value::bytes);
+    message.body = match (parts().next(), parts().nth(1)) {
+        (Some(only), None) => payload.slice_ref(only),
+        _ => parts().flatten().copied().collect(),
+    };
+}
+
+/// RabbitMQ turns the `reply_to` of AMQP 0-9-1 into an address.
+fn to_queue_name(address: String) -> String {
+    match address.strip_prefix("/queues/") {
+        Some(name) => percent_decode_str(name).decode_utf8_lossy().into_owned(),
+        None => address,
+    }
+}
+
+/// Different binary ids must not become the same text.
+fn to_id(id: Value<'_>) -> Option<String> {
+    match id.data() {
+        Data::Binary(bytes) => Some(hex::encode(bytes)),
+        _ => to_text(id),
+    }
+    .filter(|id| !id.is_empty())
+}
+
+fn to_text(value: Value<'_>) -> Option<String> {
+    (!value.is_null()).then(|| match to_header(value) {
+        HeaderValue::Text(text) | HeaderValue::Number(text) => text,
+        HeaderValue::Binary(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+    })
+}
+
+fn to_header(value: Value<'_>) -> HeaderValue {
+    let binary = |bytes| HeaderValue::Binary(Bytes::copy_from_slice(bytes));
+    match value.data() {
+        Data::Null => "".into(),
+        Data::Bool(flag) => flag.to_string().into(),
+        Data::Integer(number) => HeaderValue::Number(number.to_string()),
+        Data::Float(number) if number.is_finite() => HeaderValue::Number(format!("{number:?}")),
+        Data::Float(number) => number.to_string().into(),
+        Data::Timestamp(millis) => match millis.try_into() {
+            Ok(millis) => Timestamp(millis).rfc3339().into(),
+            Err(_) => HeaderValue::Number(millis.to_string()),
+        },
+        Data::Uuid(id) => to_urn(id).into(),
+        Data::Text(text) => text.into(),
+        Data::Binary(bytes) => match str::from_utf8(bytes) {
+            Ok(text) if text.len() > MAX_CHECKED_TEXT => text.into(),
+            _ => binary(bytes),
+        },
+        Data::List | Data::Map => {
+            let json = (value.encoded.len() <= MAX_JSON_BYTES).then(|| to_json(value, 0)).flatten();
+            json.map_or_else(|| binary(value.encoded), |json| json.to_string().into())
+        }
+    }
+}
+
+/// `None` if it's nested too deeply.
+fn to_json(value: Value<'_>, depth: usize) -> Option<Json> {
+    let nested = |value| (depth < MAX_JSON_DEPTH).then(|| to_json(value, depth + 1))?;
+    match value.data() {
+        Data::Null => Some(Json::Null),
+        Data::Bool(flag) => Some(flag.into()),
+        Data::Integer(_) | Data::Float(_) => to_text(value)?.parse().ok(),
+        Data::List => value.items().map(nested).collect(),
+        Data::Map => {
+            let name = |key: Value<'_>| key.text().map(str::to_owned);
+            value.pairs().map(|(key, value)| name(key).zip(nested(value))).collect()
+        }
+        _ => to_text(value).map(Json::from),
+    }
+}
+
+/// RabbitMQ turns an id of AMQP 0-9-1 with this form into a UUID.
+fn to_urn(id: u128) -> String {
+    let mut text = format!("{id:032x}");
+    for position in [20, 16, 12, 8] {
+        text.insert(position, '-');
+    }
+    format!("urn:uuid:{text}")
+}

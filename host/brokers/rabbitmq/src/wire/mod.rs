@@ -1,0 +1,113 @@
+//! Converts between AMQP's messages and the host's.
+//!
+//! A message's headers are its application properties and its annotations. RabbitMQ shows the
+//! headers of AMQP 0-9-1 as the former, or as the latter if their names start with `x-`. Properties
+//! such as the correlation id become headers that start with `amqp-`.
+
+mod incoming;
+mod outgoing;
+#[cfg(test)]
+mod tests;
+
+use std::iter::from_fn;
+
+pub(crate) use self::incoming::{Decoded, decode};
+pub(crate) use self::outgoing::{encode, encode_again};
+use crate::amqp::{Value, section};
+
+/// Starts the names of our own annotations. Handlers don't see them.
+const OWN_PREFIX: &str = "x-pumphouse-";
+/// The id that we made for a message that had none.
+pub(crate) const ID_ANNOTATION: &str = "x-pumphouse-id";
+/// The deliveries before the message was republished.
+const COUNT_ANNOTATION: &str = "x-pumphouse-count";
+const KEY_ANNOTATION: &str = "x-pumphouse-ordering-key";
+
+// The annotations that RabbitMQ adds.
+const EXCHANGE_ANNOTATION: &str = "x-exchange";
+const ROUTING_KEY_ANNOTATION: &str = "x-routing-key";
+const TYPE_ANNOTATION: &str = "x-basic-type";
+const RETURNS_ANNOTATION: &str = "x-delivery-count";
+/// Those that describe one delivery, and not the message.
+const DELIVERY_ANNOTATIONS: [&str; 4] =
+    [EXCHANGE_ANNOTATION, ROUTING_KEY_ANNOTATION, RETURNS_ANNOTATION, "x-acquired-count"];
+
+// The headers that a publish turns into properties again.
+const SUBJECT: &str = "amqp-subject";
+const REPLY_TO: &str = "amqp-reply-to";
+const CORRELATION_ID: &str = "amqp-correlation-id";
+const CONTENT_ENCODING: &str = "amqp-content-encoding";
+const APP_ID: &str = "amqp-app-id";
+const TYPE: &str = "amqp-type";
+const PRIORITY: &str = "amqp-priority";
+
+/// The headers that say who published a message, and where. A republished message keeps them in
+/// these annotations.
+const ORIGIN: [(&str, &str); 3] = [
+    ("amqp-exchange", "x-pumphouse-exchange"),
+    ("amqp-routing-key", "x-pumphouse-routing-key"),
+    ("amqp-user-id", "x-pumphouse-user-id"),
+];
+
+/// RabbitMQ gives messages no id.
+pub(crate) fn new_id() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+/// The parts of a message. Missing ones are null.
+#[derive(Default)]
+pub(crate) struct Sections<'a> {
+    header: Value<'a>,
+    annotations: Value<'a>,
+    pub(crate) properties: Value<'a>,
+    application_properties: Value<'a>,
+    /// The sections of the body, and the footer.
+    rest: &'a [u8],
+}
+
+impl<'a> Sections<'a> {
+    pub(crate) fn split(payload: &'a [u8]) -> Self {
+        let mut sections = Self { rest: payload, ..Self::default() };
+        loop {
+            let mut rest = sections.rest;
+            let value = Value::take(&mut rest).unwrap_or_default();
+            match value.descriptor {
+                Some(section::HEADER) => sections.header = value,
+                Some(section::DELIVERY_ANNOTATIONS) => {}
+                Some(section::ANNOTATIONS) => sections.annotations = value,
+                Some(section::PROPERTIES) => sections.properties = value,
+                Some(section::APPLICATION_PROPERTIES) => sections.application_properties = value,
+                _ => return sections,
+            }
+            sections.rest = rest;
+        }
+    }
+
+    /// Whether nothing but a body and a footer follows the other sections.
+    fn is_valid(&self) -> bool {
+        let mut rest = self.rest;
+        while !rest.is_empty() {
+            let descriptor = Value::take(&mut rest).and_then(|value| value.descriptor);
+            if !matches!(descriptor, Some(section::DATA..=section::FOOTER)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    pub(crate) fn body(&self) -> impl Iterator<Item = Value<'a>> + use<'a> {
+        let mut rest = self.rest;
+        from_fn(move || Value::take(&mut rest)).filter(|it| it.descriptor != Some(section::FOOTER))
+    }
+
+    /// The values for [`ORIGIN`]. A message that was sent straight to its queue has no exchange
+    /// and no routing key.
+    fn origin(&self) -> [Value<'a>; 3] {
+        let [_, user_id] = self.properties.fields();
+        let exchange = self.annotations.get(EXCHANGE_ANNOTATION);
+        if exchange.bytes().is_none_or(<[u8]>::is_empty) {
+            return [Value::default(), Value::default(), user_id];
+        }
+        [exchange, self.annotations.get(ROUTING_KEY_ANNOTATION), user_id]
+    }
+}

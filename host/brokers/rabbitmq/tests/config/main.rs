@@ -1,0 +1,113 @@
+//! Tests of this broker's keys in the configuration. They need no server.
+#![allow(
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
+
+#[path = "../../../../config/tests/config/common.rs"]
+mod common;
+
+use pumphouse_config::{Brokers, Code};
+use pumphouse_contract::Rule;
+
+use crate::common::{at_key, errors, single_error, warnings};
+
+const SOURCE: &str = "source.rabbitmq.queue = 'orders'";
+
+fn brokers() -> Brokers {
+    Brokers::new().with(pumphouse_rabbitmq::RabbitmqBroker::default())
+}
+
+/// A configuration with these keys in `[rabbitmq]`, in the handler and in the subscription.
+fn config(section: &str, handler: &str, subscription: &str) -> String {
+    format!(
+        "[rabbitmq]\naddresses = ['mq:5672']\n{section}\n\
+         [tenants.acme.handlers.other]\ncomponent = 'other.wasm'\n\
+         [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n{handler}\n\
+         [subscriptions.orders]\n{SOURCE}\ndead_letter.rabbitmq.queue = 'dead'\n{subscription}"
+    )
+}
+
+fn with_keys(keys: &str) -> String {
+    config("", "", &format!("handler = 'acme/work'\n{keys}"))
+}
+
+#[test]
+fn a_limit_that_may_drop_messages_is_a_warning_and_a_known_one_is_an_error() {
+    let finding = at_key("max_deliveries", Code::Rule(Rule::F2));
+    assert_eq!(warnings(&with_keys("max_deliveries = 17")), []);
+    assert_eq!(warnings(&with_keys("max_deliveries = 18")), finding);
+    let created = config("provision = 'create'", "", "handler = 'acme/work'\nmax_deliveries = 18");
+    assert_eq!(warnings(&created), []);
+
+    let limited = "source.rabbitmq.policy_delivery_limit = 10\nmax_deliveries = 7";
+    assert_eq!(errors(&with_keys(limited)), []);
+    let two = config(
+        "",
+        "",
+        &format!(
+            "handlers = [{{ handler = 'acme/work' }}, {{ handler = 'acme/other' }}]\n{limited}"
+        ),
+    );
+    assert_eq!(errors(&two), finding);
+    assert!(single_error(&two).message.contains("at most 6"));
+}
+
+#[test]
+fn f_3_a_classic_queue_has_a_budget_only_with_republish() {
+    let classic = "source.rabbitmq.kind = 'classic'\nmax_deliveries = 50";
+    assert_eq!(warnings(&with_keys(classic)), at_key("max_deliveries", Code::Rule(Rule::F3)));
+    assert_eq!(warnings(&with_keys(&format!("{classic}\nsource.rabbitmq.republish = true"))), []);
+}
+
+#[test]
+fn f_5_a_routing_key_must_not_lead_back_to_the_source() {
+    let bound = "handler = 'acme/work'\nsource.rabbitmq.exchange = 'shop'\nsource.rabbitmq.routing_keys = ['order.#']";
+    let section = "[rabbitmq.connections.other]\naddresses = ['mq:5672']\nvirtual_host = 'other'";
+    for (keys, is_loop) in [
+        ("exchange = 'shop', routing_key = 'order.paid'", true),
+        ("queue = 'orders'", true),
+        ("exchange = 'shop', routing_key = 'invoice.sent'", false),
+        ("exchange = 'other', routing_key = 'order.paid'", false),
+        ("connection = 'other', exchange = 'shop', routing_key = 'order.paid'", false),
+        ("connection = 'other', queue = 'orders'", false),
+    ] {
+        let text = config(section, &format!("grants.publish.next.rabbitmq = {{ {keys} }}"), bound);
+        let key = "tenants.acme.handlers.work.grants.publish.next".to_owned();
+        let expected = Vec::from_iter(is_loop.then_some((key, Code::Rule(Rule::F5))));
+        assert_eq!(errors(&text), expected, "{keys}");
+    }
+}
+
+#[test]
+fn keys_that_cannot_work_are_errors() {
+    for (keys, key, code) in [
+        ("source.rabbitmq.exchange = 'shop'", "source.rabbitmq.routing_keys", Code::Missing),
+        ("dead_letter.rabbitmq.routing_key = 'k'", "dead_letter.rabbitmq.exchange", Code::Missing),
+        (
+            "dead_letter.rabbitmq.exchange = \"a\\n\"",
+            "dead_letter.rabbitmq.exchange",
+            Code::WrongValue,
+        ),
+        (
+            "source.rabbitmq.kind = 'classic'\nnative.delivery_limit = 5",
+            "native",
+            Code::Unsupported,
+        ),
+        ("retry.max_backoff = '16m'", "retry.max_backoff", Code::S2),
+        ("ordering = 'key'", "ordering", Code::S1),
+    ] {
+        assert_eq!(errors(&with_keys(keys)), at_key(key, code), "{keys}");
+    }
+
+    let grant = config("", "grants.publish.next.rabbitmq = {}", "handler = 'acme/work'");
+    assert_eq!(single_error(&grant).message, "`queue` or `exchange` is missing");
+}
+
+#[test]
+fn a_password_in_an_address_is_not_shown() {
+    let text = with_keys("").replace("mq:5672", "amqp://guest:hunter2@mq:5672");
+    assert!(!common::diagnostics(&text).to_string().contains("hunter2"));
+}

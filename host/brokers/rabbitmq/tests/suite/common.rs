@@ -1,0 +1,165 @@
+//! The shared server, and a subscription that is opened as a host would open it.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_broker_common::{Broker, Brokers, ConnectContext, Connection, OpenError, OpenSource};
+use pumphouse_config::Subscription;
+use pumphouse_contract::Delivery;
+use pumphouse_contract::ports::{ReceiveError, Sink, Source};
+use pumphouse_pump::SystemClock;
+use pumphouse_rabbitmq::RabbitmqBroker;
+use pumphouse_test_brokers::{RabbitMq, TcpProxy, unique};
+use pumphouse_test_support::{eventually_some, outgoing, request};
+use serde_json::{Value, json};
+use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+pub(crate) const LEASE: Duration = Duration::from_secs(60);
+pub(crate) const CLASSIC: &str =
+    "source.rabbitmq.kind = 'classic'\nsource.rabbitmq.republish = true";
+
+async fn lock() -> &'static RwLock<RabbitMq> {
+    static SERVER: OnceCell<RwLock<RabbitMq>> = OnceCell::const_new();
+    SERVER.get_or_init(|| async { RwLock::new(RabbitMq::start().await.unwrap()) }).await
+}
+
+pub(crate) async fn server() -> RwLockReadGuard<'static, RabbitMq> {
+    lock().await.read().await
+}
+
+/// For a test that disturbs the whole server.
+pub(crate) async fn server_alone() -> RwLockWriteGuard<'static, RabbitMq> {
+    lock().await.write().await
+}
+
+/// The configuration of a test. In its keys, `QUEUE` stands for the name of its queue.
+#[derive(Clone)]
+pub(crate) struct Setup {
+    pub(crate) queue: String,
+    pub(crate) addresses: Vec<String>,
+    pub(crate) provision: &'static str,
+    pub(crate) section: String,
+    pub(crate) keys: String,
+    pub(crate) broker: RabbitmqBroker,
+}
+
+impl Setup {
+    /// `keys` are those of the subscription. Its dead letters go to `QUEUE-dead`.
+    pub(crate) fn new(server: &RabbitMq, keys: &str) -> Self {
+        Self {
+            queue: unique("orders"),
+            addresses: vec![server.address()],
+            provision: "create",
+            section: String::new(),
+            keys: keys.to_owned(),
+            broker: RabbitmqBroker::default(),
+        }
+    }
+
+    /// Creates the queue with these arguments, as another program would.
+    pub(crate) async fn existing(server: &RabbitMq, arguments: Value, keys: &str) -> Self {
+        let setup = Self::new(server, keys);
+        server.create_queue(&setup.queue, &arguments).await.unwrap();
+        setup
+    }
+
+    pub(crate) async fn with_default_limit(server: &RabbitMq, keys: &str) -> Self {
+        Self::existing(server, json!({}), keys).await
+    }
+
+    pub(crate) async fn add_proxy(&mut self) -> TcpProxy {
+        let proxy = TcpProxy::start(&self.addresses[0]).await.unwrap();
+        self.addresses = vec![proxy.address()];
+        proxy
+    }
+
+    pub(crate) async fn connect(&self) -> Host {
+        let Self { queue, addresses, provision, section, keys, broker } = self;
+        let text = format!(
+            "[rabbitmq]\naddresses = {addresses:?}\nprovision = '{provision}'\n{section}\n\
+             [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n\
+             grants.publish.events.rabbitmq = {{ exchange = 'QUEUE-events', routing_key = 'a.b' }}\n\
+             [subscriptions.orders]\nhandler = 'acme/work'\n\
+             source.rabbitmq.queue = 'QUEUE'\ndead_letter.rabbitmq.queue = 'QUEUE-dead'\n{keys}"
+        );
+        let brokers = Brokers::new().with(broker.clone());
+        let loaded =
+            pumphouse_config::parse(&text.replace("QUEUE", queue), Path::new("a.toml"), &brokers);
+        let subscription =
+            loaded.unwrap_or_else(|errors| panic!("{errors}")).config.subscriptions.remove(0);
+
+        let context =
+            ConnectContext { clock: Arc::new(SystemClock::new()), state_directory: "".into() };
+        let connection = broker.connect(&subscription.source.endpoint.connection, &context).await;
+        Host { connection: connection.unwrap(), subscription }
+    }
+}
+
+pub(crate) struct Host {
+    pub(crate) connection: Arc<dyn Connection>,
+    pub(crate) subscription: Subscription,
+}
+
+impl Host {
+    pub(crate) async fn try_source(&self) -> Result<OpenSource, OpenError> {
+        self.connection.open_source(&self.subscription.source).await
+    }
+
+    pub(crate) async fn source(&self) -> Arc<dyn Source> {
+        self.try_source().await.unwrap().source
+    }
+
+    pub(crate) async fn source_error(&self) -> OpenError {
+        self.try_source().await.err().expect("an error")
+    }
+
+    /// Publishes to the source.
+    pub(crate) async fn sink(&self) -> Arc<dyn Sink> {
+        self.connection
+            .open_sink(self.subscription.source.publisher.as_ref().unwrap())
+            .await
+            .unwrap()
+    }
+
+    pub(crate) async fn send(&self, bodies: &[&str]) {
+        let sink = self.sink().await;
+        for body in bodies {
+            sink.publish(outgoing(body)).await.unwrap();
+        }
+    }
+
+    pub(crate) async fn dead_letter_sink(&self) -> Result<Arc<dyn Sink>, OpenError> {
+        self.connection.open_sink(&self.subscription.dead_letter.as_ref().unwrap().endpoint).await
+    }
+
+    pub(crate) async fn dead_letter_reader(&self) -> Result<OpenSource, OpenError> {
+        self.connection.open_reader(&self.subscription.dead_letter.as_ref().unwrap().reader).await
+    }
+
+    pub(crate) async fn event_sink(&self) -> Result<Arc<dyn Sink>, OpenError> {
+        self.connection.open_sink(&self.subscription.bindings[0].publishes_to["events"]).await
+    }
+}
+
+/// Returns what the queue has now.
+pub(crate) async fn poll(source: &dyn Source, max: usize) -> Result<Vec<Delivery>, ReceiveError> {
+    source.receive(request(max, Duration::ZERO, LEASE)).await
+}
+
+/// Waits for the next message, also through an outage.
+pub(crate) async fn next(source: &dyn Source) -> Delivery {
+    let request = request(1, Duration::from_secs(1), LEASE);
+    eventually_some("a message", async || source.receive(request).await.ok()?.pop()).await
+}
+
+pub(crate) async fn wait_for_depth(server: &RabbitMq, queue: &str, messages: u64) {
+    let has_depth = async || (server.depth(queue).await.ok()? == messages).then_some(());
+    eventually_some(&format!("{messages} messages in {queue}"), has_depth).await;
+}
+
+#[track_caller]
+pub(crate) fn assert_says(error: &impl ToString, text: &str) {
+    let error = error.to_string();
+    assert!(error.contains(text), "{error:?} doesn't say {text:?}");
+}

@@ -1,0 +1,104 @@
+//! A quorum queue's delivery limit must never drop a message.
+
+use std::time::Duration;
+
+use pumphouse_contract::Count;
+use pumphouse_test_support::{count, release, within_a_minute};
+use serde_json::json;
+
+use crate::common::{CLASSIC, Setup, assert_says, next, poll, server, wait_for_depth};
+
+#[tokio::test]
+async fn a_subscription_that_would_run_into_the_limit_is_refused() {
+    let server = server().await;
+    let default = Setup::with_default_limit(&server, "").await;
+    let higher = Setup::existing(&server, json!({ "x-delivery-limit": 50 }), "").await;
+    let moving =
+        Setup::existing(&server, json!({ "x-dead-letter-exchange": "amq.fanout" }), "").await;
+
+    for (queue, keys, refusal) in [
+        (&default, "", Some("after 21 deliveries; set `max_deliveries` to at most 17")),
+        (&default, "max_deliveries = 18", Some("at most 17")),
+        (&default, "max_deliveries = 17", None),
+        (&default, "source.rabbitmq.policy_delivery_limit = -1", None),
+        (&default, "native.delivery_limit = 20", None),
+        (&higher, "max_deliveries = 48", Some("at most 47")),
+        (&higher, "max_deliveries = 47", None),
+        (&moving, "", None),
+    ] {
+        // Even this setting checks the limit.
+        let setup = Setup { keys: keys.to_owned(), provision: "assume", ..queue.clone() };
+        match (setup.connect().await.try_source().await, refusal) {
+            (Err(error), Some(text)) => assert_says(&error, text),
+            (result, _) => {
+                assert_eq!(result.err().map(|it| it.message).as_deref(), refusal, "{keys}")
+            }
+        }
+    }
+    assert_eq!(moving.connect().await.try_source().await.unwrap().info.native_limit, Some(21));
+}
+
+#[tokio::test]
+async fn a_queue_that_gets_a_limit_later_is_refused_then() {
+    let server = server().await;
+    let setup = Setup { provision: "assume", ..Setup::new(&server, "") };
+    let source = setup.connect().await.source().await;
+
+    server.create_queue(&setup.queue, &json!({})).await.unwrap();
+    assert_says(&poll(&*source, 1).await.unwrap_err(), "drops a message after 21 deliveries");
+}
+
+#[tokio::test]
+async fn dead_letters_are_not_read_from_a_limited_queue() {
+    let server = server().await;
+    let mut setup = Setup::new(&server, "");
+    server.create_queue(&format!("{}-dead", setup.queue), &json!({})).await.unwrap();
+    let error = setup.connect().await.dead_letter_reader().await.err().unwrap();
+    assert_says(&error, "RabbitMQ removes it after 21");
+
+    setup.keys = "dead_letter.rabbitmq.policy_delivery_limit = -1".to_owned();
+    assert!(setup.connect().await.dead_letter_reader().await.is_ok());
+}
+
+/// The host keeps releasing a message whose dead letter it can't publish.
+#[tokio::test]
+async fn c_14_a_message_outlives_the_limit_with_its_id_and_its_count() {
+    let server = server().await;
+    let setup = Setup::with_default_limit(&server, "max_deliveries = 17").await;
+    let host = setup.connect().await;
+    let source = host.source().await;
+    host.send(&["a"]).await;
+
+    let mut delivery = next(&*source).await;
+    let first = delivery.message.clone();
+    for expected in 1..45 {
+        release(&*source, &delivery, Duration::ZERO).await;
+        delivery = next(&*source).await;
+        assert_eq!((&delivery.message, count(&delivery)), (&first, Count(expected)));
+    }
+    wait_for_depth(&server, &setup.queue, 1).await;
+}
+
+/// The crash guard needs a count that rises and an id that stays, even if the sender sets none.
+#[tokio::test]
+async fn c_17_lost_connections_count_and_drop_nothing() {
+    let server = server().await;
+    let limited = Setup::existing(&server, json!({ "x-delivery-limit": 6 }), "max_deliveries = 3");
+    for mut setup in [limited.await, Setup::new(&server, CLASSIC)] {
+        let proxy = setup.add_proxy().await;
+        let source = setup.connect().await.source().await;
+        server.pika(&format!("channel.basic_publish('', '{}', 'a')", setup.queue)).await.unwrap();
+
+        let mut deliveries = Vec::new();
+        for _ in 0..10 {
+            let delivery = next(&*source).await;
+            // The original of a republished message must be gone, or it would return too.
+            wait_for_depth(&server, &setup.queue, 1).await;
+            proxy.network().disconnect().await;
+            within_a_minute(source.wait_until_lost(&delivery.receipt)).await;
+            deliveries.push(delivery);
+        }
+        assert!(deliveries.is_sorted_by(|a, b| count(a) < count(b)), "{deliveries:?}");
+        assert!(deliveries[1..].iter().all(|it| it.message.id == deliveries[1].message.id));
+    }
+}

@@ -1,0 +1,97 @@
+//! Creating and checking queues, exchanges and bindings.
+
+use pumphouse_contract::ports::PublishError;
+use pumphouse_test_support::{body, outgoing};
+use serde_json::json;
+
+use crate::common::{Setup, assert_says, next, server};
+
+const BOUND: &str =
+    "source.rabbitmq.exchange = 'QUEUE-events'\nsource.rabbitmq.routing_keys = ['x.*', 'y #&=']";
+
+#[tokio::test]
+async fn create_makes_what_validate_misses() {
+    let server = server().await;
+    let mut setup = Setup::new(&server, BOUND);
+    setup.queue += " é/%?";
+    let checking = Setup { provision: "validate", ..setup.clone() }.connect().await;
+
+    let error = checking.source_error().await;
+    assert!(!error.is_retryable);
+    for text in ["é/%? does not exist", "\"x.*\" from exchange", "\"y #&=\" from exchange"] {
+        assert_says(&error, text);
+    }
+    assert_says(&checking.dead_letter_sink().await.err().unwrap(), "-dead does not exist");
+    assert_says(&checking.event_sink().await.err().unwrap(), "-events does not exist");
+
+    for host in [setup.connect().await, checking] {
+        host.event_sink().await.unwrap();
+        host.source().await;
+        host.dead_letter_sink().await.unwrap();
+        host.dead_letter_reader().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_existing_queue_and_exchange_are_used_unchanged() {
+    let server = server().await;
+    let setup = Setup::new(&server, &format!("{BOUND}\nmax_deliveries = 3"));
+    let declare = format!(
+        "channel.exchange_declare('{0}-events', 'direct')\n\
+         channel.queue_declare('{0}', durable=True, arguments={{'x-queue-type': 'quorum', 'x-max-length': 9}})",
+        setup.queue
+    );
+    server.pika(&declare).await.unwrap();
+    let source = setup.connect().await.source().await;
+
+    // RabbitMQ refuses a declaration that differs from what exists.
+    let publish = format!("channel.basic_publish('{}-events', 'x.*', 'a')", setup.queue);
+    server.pika(&format!("{declare}\n{publish}")).await.unwrap();
+    assert_eq!(body(&next(&*source).await), "a");
+}
+
+#[tokio::test]
+async fn c_13_a_dead_letter_that_reaches_no_queue_is_not_confirmed() {
+    let server = server().await;
+    let keys =
+        "dead_letter.rabbitmq.exchange = 'QUEUE-dlx'\ndead_letter.rabbitmq.routing_key = 'k'";
+    let setup = Setup::new(&server, keys);
+    let sink = setup.connect().await.dead_letter_sink().await.unwrap();
+    sink.publish(outgoing("a")).await.unwrap();
+    assert_eq!(sink.depth().await.unwrap().messages, Some(1));
+
+    server
+        .pika(&format!("channel.queue_unbind('{0}-dead', '{0}-dlx', 'k')", setup.queue))
+        .await
+        .unwrap();
+    let error = sink.publish(outgoing("b")).await.unwrap_err();
+    assert!(matches!(error, PublishError::Missing(..)));
+    assert_says(&error, "check the exchange's bindings");
+}
+
+#[tokio::test]
+async fn c_15_a_created_native_policy_moves_the_message() {
+    let server = server().await;
+    let setup =
+        Setup::new(&server, "native = { delivery_limit = 0, dead_letter.queue = 'QUEUE-dead' }");
+    let host = setup.connect().await;
+    let opened = host.try_source().await.unwrap();
+    assert_eq!(opened.info.native_limit, Some(1));
+
+    host.send(&["a"]).await;
+    next(&*opened.source).await;
+    opened.source.close().await;
+    let moved = next(&*host.dead_letter_reader().await.unwrap().source).await;
+    assert_eq!(body(&moved), "a");
+    assert_says(
+        &moved.message.headers.text("x-opt-deaths").unwrap(),
+        "\"reason\":\"delivery_limit\"",
+    );
+}
+
+#[tokio::test]
+async fn a_stream_is_refused() {
+    let server = server().await;
+    let setup = Setup::existing(&server, json!({ "x-queue-type": "stream" }), "").await;
+    assert_says(&setup.connect().await.source_error().await, "its type is \"stream\"");
+}

@@ -1,0 +1,161 @@
+//! Credit, delays, sizes, and messages without ids.
+
+use std::time::{Duration, Instant};
+
+use pumphouse_contract::ports::{PublishError, Source};
+use pumphouse_contract::{BrokerCount, Count, Outgoing};
+use pumphouse_test_support::{
+    ack, body, count, eventually, outgoing, release, request, within_a_minute,
+};
+use serde_json::json;
+
+use crate::common::{CLASSIC, LEASE, Setup, assert_says, next, poll, server, wait_for_depth};
+
+const LONG_WAIT: Duration = Duration::from_secs(600);
+
+#[tokio::test]
+async fn c_18_the_host_takes_only_what_its_receives_ask_for() {
+    let server = server().await;
+    for keys in ["", CLASSIC] {
+        let host = Setup::new(&server, keys).connect().await;
+        let (source, other) = (host.source().await, host.source().await);
+        assert!(poll(&*source, 10).await.unwrap().is_empty());
+        host.send(&["a", "b", "c"]).await;
+
+        // The empty receive has left no credit behind.
+        assert_eq!(body(&next(&*other).await), "a");
+        assert_eq!(body(&next(&*source).await), "b");
+        assert_eq!(body(&next(&*other).await), "c");
+    }
+}
+
+#[tokio::test]
+async fn a_pause_ends_the_wait_and_returns_buffered_messages_without_counting() {
+    let server = server().await;
+    let host = Setup::new(&server, "").connect().await;
+    let source = host.source().await;
+    let pause = async { source.set_paused(true) };
+    let waiting = source.receive(request(1, LONG_WAIT, LEASE));
+    assert!(within_a_minute(async { tokio::join!(waiting, pause) }).await.0.unwrap().is_empty());
+    source.set_paused(false);
+
+    host.send(&["a"]).await;
+    source.receive(request(2, LONG_WAIT, LEASE)).await.unwrap();
+    host.send(&["b"]).await;
+    eventually("the unused credit brings a message", || source.buffered() == 1).await;
+    source.set_paused(true);
+
+    let delivery = next(&*host.source().await).await;
+    assert_eq!((body(&delivery), count(&delivery)), ("b", Count(0)));
+}
+
+#[tokio::test]
+async fn many_concurrent_messages_arrive_once() {
+    const MESSAGES: usize = 1_000;
+    let server = server().await;
+    let setup = Setup::new(&server, "");
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+
+    // More than RabbitMQ's credit and its window allow at a time.
+    let publishes = (0..MESSAGES).map(|number| sink.publish(outgoing(&number.to_string())));
+    futures_util::future::try_join_all(publishes).await.unwrap();
+
+    let mut numbers: Vec<usize> = Vec::new();
+    while numbers.len() < MESSAGES {
+        let receives = [7, 200, 256].map(|max| poll(&*source, max));
+        let batch = futures_util::future::try_join_all(receives).await.unwrap().concat();
+        futures_util::future::join_all(batch.iter().map(|it| ack(&*source, it))).await;
+        numbers.extend(batch.iter().map(|it| body(it).parse::<usize>().unwrap()));
+    }
+    numbers.sort_unstable();
+    assert_eq!(numbers, Vec::from_iter(0..MESSAGES));
+    wait_for_depth(&server, &setup.queue, 0).await;
+}
+
+#[tokio::test]
+async fn a_delay_outlasts_the_consumer_timeout() {
+    let server = server().await;
+    let arguments = json!({ "x-consumer-timeout": 500, "x-delivery-limit": -1 });
+    let host = Setup::existing(&server, arguments, "").await.connect().await;
+    let source = host.source().await;
+    host.send(&["late"]).await;
+
+    let (delivery, delay) = (next(&*source).await, Duration::from_secs(2));
+    let released_at = Instant::now();
+    release(&*source, &delivery, delay).await;
+    let again = next(&*source).await;
+    assert!(released_at.elapsed() >= delay);
+    assert_eq!((body(&again), count(&again)), ("late", Count(1)));
+
+    host.send(&["next"]).await;
+    assert_eq!(body(&next(&*source).await), "next");
+}
+
+#[tokio::test]
+async fn large_messages_arrive_until_too_many_are_deferred() {
+    let server = server().await;
+    let setup = Setup::new(&server, CLASSIC);
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+    let sized =
+        |bytes: usize| Outgoing { body: b"0123456".repeat(bytes / 7).into(), ..outgoing("") };
+
+    let too_large = sized(17 << 20);
+    assert_says(&sink.check(&too_large).unwrap_err(), "the limit is 16777216");
+    assert!(matches!(sink.publish(too_large).await, Err(PublishError::Refused(..))));
+
+    let large = sized(13 << 20);
+    for _ in 0..5 {
+        sink.publish(large.clone()).await.unwrap();
+        let delivery = next(&*source).await;
+        assert!(delivery.message.body == large.body);
+        release(&*source, &delivery, LONG_WAIT).await;
+    }
+    assert_says(&poll(&*source, 1).await.unwrap_err(), "deferred messages or 64 MiB");
+}
+
+/// Returns the ids of the next two messages, which have this count.
+async fn release_two(source: &dyn Source, expected: u32) -> Vec<String> {
+    let deliveries = [next(source).await, next(source).await];
+    let mut ids = Vec::new();
+    for delivery in &deliveries {
+        assert_eq!(count(delivery), Count(expected));
+        release(source, delivery, LONG_WAIT).await;
+        ids.push(delivery.message.id.clone());
+    }
+    ids.sort();
+    ids
+}
+
+#[tokio::test]
+async fn equal_messages_without_ids_get_different_ids_that_outlast_the_host() {
+    let server = server().await;
+    for keys in ["", CLASSIC] {
+        let setup = Setup::new(&server, keys);
+        let host = setup.connect().await;
+        let source = host.source().await;
+        let publish =
+            format!("for _ in 1, 2: channel.basic_publish('', '{}', 'same')", setup.queue);
+        server.pika(&publish).await.unwrap();
+
+        let ids = release_two(&*source, 0).await;
+        assert_ne!(ids[0], ids[1]);
+        source.close().await;
+        assert_eq!(release_two(&*host.source().await, 1).await, ids, "{keys}");
+    }
+}
+
+#[tokio::test]
+async fn c_8_a_classic_queue_counts_only_if_the_host_may_republish() {
+    let server = server().await;
+    // The server's answer overrules the default `kind`.
+    let setup = Setup::existing(&server, json!({ "x-queue-type": "classic" }), "").await;
+    let host = setup.connect().await;
+    let source = host.source().await;
+    assert!(!source.capabilities().count_advances);
+
+    host.send(&["a"]).await;
+    release(&*source, &next(&*source).await, Duration::ZERO).await;
+    assert_eq!(next(&*source).await.broker_count, BrokerCount::Unreported);
+}

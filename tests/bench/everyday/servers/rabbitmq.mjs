@@ -1,0 +1,84 @@
+// Puts orders into quorum queues of RabbitMQ. The commands are those of sqs.mjs.
+// Usage: node rabbitmq.mjs FOLDER_OF_THE_WORKER ADDRESS CONTROL_SOCKET
+import { createRequire } from "node:module";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { serve } from "./control.mjs";
+import { order } from "./order.mjs";
+
+const BACKLOG = 2000;
+const REFILL_MS = 200;
+
+const [folder, address, controlSocket] = process.argv.slice(2);
+const amqp = createRequire(`${folder}/`)("amqplib");
+const connection = await amqp.connect(`amqp://${address}`, { noDelay: true });
+const channel = await connection.createConfirmChannel();
+
+const queues = [];
+let nextId = 1;
+// Messages that were sent and not taken back.
+let sent = 0;
+let stopRefill = async () => {};
+
+async function send(name, count) {
+  for (const lastId = nextId + count; nextId < lastId; nextId++) {
+    channel.sendToQueue(name, Buffer.from(order(nextId)), { persistent: true, messageId: String(nextId) });
+  }
+  await channel.waitForConfirms();
+  sent += count;
+}
+
+// AMQP doesn't report the messages in flight.
+async function depth(name) {
+  const socket = connect(controlSocket);
+  socket.write(`control:depth(<<"${name}">>).\n`);
+  return Number((await text(socket)).replace("ok ", ""));
+}
+
+async function fill(name) {
+  const missing = BACKLOG - (await depth(name));
+  if (missing > 0) await send(name, missing);
+}
+
+async function drain() {
+  await stopRefill();
+  let inFlight = 0;
+  for (const name of queues) {
+    const { messageCount } = await channel.purgeQueue(name);
+    sent -= messageCount;
+    inFlight += await depth(name);
+  }
+  return inFlight === 0 ? sent : null;
+}
+
+await serve({
+  endpoint: () => address,
+
+  async create(name) {
+    await channel.assertQueue(name, { arguments: { "x-queue-type": "quorum" } });
+    queues.push(name);
+  },
+
+  send: (name) => send(name, 1),
+
+  async supply(name) {
+    await fill(name);
+    let isStopped = false;
+    const refill = (async () => {
+      for (; !isStopped; await sleep(REFILL_MS)) await fill(name);
+    })();
+    stopRefill = () => {
+      isStopped = true;
+      return refill;
+    };
+  },
+
+  drain,
+
+  async reset() {
+    await drain();
+    sent = 0;
+  },
+});

@@ -1,0 +1,305 @@
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::process::Command;
+use tokio::time::{Instant, sleep};
+
+use crate::backend::{RunningServer, ServerKind};
+use crate::install::{Recipe, Step, install_once};
+use crate::port::Port;
+use crate::process::{Process, ServerCommand, log_tail};
+use crate::{Error, cache};
+
+const NAME: &str = "rabbitmq";
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+const START_POLL: Duration = Duration::from_millis(100);
+const SETTINGS: &str = include_str!("../../rabbitmq/rabbitmq.conf");
+
+/// Debian 12 and Ubuntu 24.04 have only RabbitMQ 3.
+const RECIPE: Recipe = Recipe {
+    server: NAME,
+    files: &[
+        ("packages.txt", include_str!("../../rabbitmq/packages.txt")),
+        ("install.sh", include_str!("../../rabbitmq/install.sh")),
+        ("run.sh", include_str!("../../rabbitmq/run.sh")),
+        ("control.erl", include_str!("../../rabbitmq/control.erl")),
+    ],
+    steps: &[
+        Step {
+            program: "micromamba",
+            package: "micromamba, the installer for conda-forge",
+            arguments: &[
+                "create",
+                "--yes",
+                "--quiet",
+                "--root-prefix=./downloads",
+                "--prefix=./server",
+                "--override-channels",
+                "--channel=conda-forge",
+                "--file=packages.txt",
+            ],
+        },
+        Step { program: "python3", package: "python3-venv", arguments: &["-m", "venv", "venv"] },
+        Step { program: "sh", package: "a shell", arguments: &["install.sh"] },
+    ],
+};
+
+pub(super) const KIND: ServerKind = ServerKind {
+    name: NAME,
+    install: || Box::pin(install_once(&RECIPE)),
+    start: || {
+        Box::pin(async {
+            let server = RabbitMq::start().await?;
+            Ok(RunningServer { address: server.address(), handle: Box::new(server) })
+        })
+    },
+};
+
+/// A running RabbitMQ node, on disk. Anonymous clients are its user `guest`. Killed when dropped.
+#[derive(Debug)]
+pub struct RabbitMq {
+    launch: ServerCommand,
+    python: PathBuf,
+    port: Port,
+    tls_port: Port,
+    // Declared before the folder, so that the processes end before their files are removed.
+    process: Option<Process>,
+    _port_mapper: Process,
+    _internal_ports: [Port; 2],
+    /// Has a link to the folder, because the path of a socket must be short.
+    shortcut: TempDir,
+    folder: TempDir,
+}
+
+impl RabbitMq {
+    /// The user that the certificate in `client.pem` names. A test must create it.
+    pub const CERTIFICATE_USER: &str = "client";
+
+    /// Installs the server if necessary, starts it, and returns when it answers.
+    ///
+    /// # Errors
+    /// The server can't be installed, or doesn't start.
+    pub async fn start() -> Result<Self, Error> {
+        let installed = install_once(&RECIPE).await?;
+        let folder = cache::run_directory(NAME)?;
+        make_private(folder.path())?;
+
+        let (port, tls_port) = (Port::reserve()?, Port::reserve()?);
+        let (mapper_port, cluster_port) = (Port::reserve()?, Port::reserve()?);
+        write_certificates(folder.path())?;
+        write_settings(folder.path(), &port, &tls_port)?;
+
+        let command = |program: PathBuf, arguments: &[&dyn ToString]| ServerCommand {
+            server: NAME,
+            program,
+            arguments: arguments.iter().map(|argument| argument.to_string().into()).collect(),
+            folder: folder.path().to_owned(),
+            log: folder.path().join("output.log"),
+        };
+        // Erlang would start its port mapper itself, but then that would outlive the test.
+        let mapper = installed.join("server/bin/epmd");
+        let mapper = command(mapper, &[&"-address", &"127.0.0.1", &"-port", &mapper_port.number]);
+        let script = installed.join("run.sh");
+        let launch = command(
+            "sh".into(),
+            &[&script.display(), &installed.display(), &mapper_port.number, &cluster_port.number],
+        );
+
+        let mut server = Self {
+            launch,
+            python: installed.join("venv/bin/python"),
+            port,
+            tls_port,
+            process: None,
+            _port_mapper: Process::spawn(&mapper)?,
+            _internal_ports: [mapper_port, cluster_port],
+            shortcut: link_to(folder.path())?,
+            folder,
+        };
+        server.restart().await?;
+        Ok(server)
+    }
+
+    /// `127.0.0.1:PORT`
+    #[must_use]
+    pub fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port.number)
+    }
+
+    /// The address for TLS, which requires a client certificate.
+    #[must_use]
+    pub fn tls_address(&self) -> String {
+        format!("127.0.0.1:{}", self.tls_port.number)
+    }
+
+    /// The folder with `ca.pem`, and with the client's `client.pem` and `client.key`.
+    #[must_use]
+    pub fn certificates(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// The socket behind [`Self::eval`], for programs in other languages. See `control.erl`.
+    #[must_use]
+    pub fn control_socket(&self) -> PathBuf {
+        self.shortcut.path().join("server/control")
+    }
+
+    /// Sends SIGKILL, and returns when the server has ended.
+    ///
+    /// # Errors
+    /// The server was already away.
+    pub async fn kill(&mut self) -> Result<(), Error> {
+        // RabbitMQ saves its list of quorum queues half a second late. A queue that is missing
+        // there loses its messages, and never answers again.
+        self.eval("ok = dets:sync(ra_directory_reverse)").await?;
+        self.process = None;
+        Ok(())
+    }
+
+    /// Starts the server with its data after [`Self::kill`], and waits until it answers.
+    ///
+    /// # Errors
+    /// The server doesn't start.
+    pub async fn restart(&mut self) -> Result<(), Error> {
+        let mut process = Process::spawn(&self.launch)?;
+
+        let deadline = Instant::now() + START_TIMEOUT;
+        while !self.eval("rabbit:is_running()").await.is_ok_and(|answer| answer == "true") {
+            if process.has_ended() || Instant::now() > deadline {
+                let detail = format!("its output ends with: {}", log_tail(&self.launch.log));
+                return Err(Error::Start { server: NAME, detail });
+            }
+            sleep(START_POLL).await;
+        }
+
+        self.process = Some(process);
+        Ok(())
+    }
+
+    /// Evaluates Erlang expressions in the server, and returns the value of the last one.
+    ///
+    /// # Errors
+    /// The server is away, or an expression fails.
+    pub async fn eval(&self, expressions: &str) -> Result<String, Error> {
+        let path = self.control_socket();
+        let mut answer = String::new();
+        let call = async {
+            let mut socket = UnixStream::connect(&path).await?;
+            socket.write_all(format!("{}.\n", expressions.replace('\n', " ")).as_bytes()).await?;
+            socket.read_to_string(&mut answer).await
+        };
+        call.await.map_err(Error::path("calling", &path))?;
+
+        match answer.strip_prefix("ok ") {
+            Some(value) => Ok(value.to_owned()),
+            None => Err(Error::Call { endpoint: self.address(), detail: answer }),
+        }
+    }
+
+    /// Creates a quorum queue with these arguments, which are numbers or texts in JSON. The
+    /// argument `x-queue-type` chooses another type.
+    ///
+    /// # Errors
+    /// The server is away, or refuses the arguments.
+    pub async fn create_queue(
+        &self,
+        name: &str,
+        arguments: &serde_json::Value,
+    ) -> Result<(), Error> {
+        let create = format!("control:create(<<{name:?}>>, <<{:?}>>)", arguments.to_string());
+        self.eval(&create).await.map(drop)
+    }
+
+    /// The number of messages in a queue, including those that are delivered and unsettled.
+    ///
+    /// # Errors
+    /// The server is away, or the queue doesn't exist.
+    pub async fn depth(&self, queue: &str) -> Result<u64, Error> {
+        let answer = self.eval(&format!("control:depth(<<{queue:?}>>)")).await?;
+        answer.parse().map_err(|_| Error::Call { endpoint: self.address(), detail: answer })
+    }
+
+    /// Runs Python code that has imported `json` and `pika`, a client of AMQP 0-9-1. It gets a
+    /// `channel` that waits for confirmations. Returns what it prints.
+    ///
+    /// # Errors
+    /// The code fails. The error has its traceback.
+    pub async fn pika(&self, code: &str) -> Result<String, Error> {
+        let script = format!(
+            "import json, pika\n\
+             connection = pika.BlockingConnection(pika.ConnectionParameters('127.0.0.1', {}))\n\
+             channel = connection.channel()\n\
+             channel.confirm_delivery()\n\
+             {code}\n\
+             connection.close()",
+            self.port.number
+        );
+        let output = Command::new(&self.python).arg("-c").arg(script).output().await;
+        let output = output.map_err(Error::path("running", &self.python))?;
+        if !output.status.success() {
+            let detail = String::from_utf8_lossy(&output.stderr).into_owned();
+            return Err(Error::Call { endpoint: self.address(), detail });
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+    }
+}
+
+/// Anybody who reaches the control socket can run any code.
+fn make_private(folder: &Path) -> Result<(), Error> {
+    let only_owner = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    fs::set_permissions(folder, only_owner).map_err(Error::path("protecting", folder))
+}
+
+fn link_to(folder: &Path) -> Result<TempDir, Error> {
+    let shortcut = tempfile::Builder::new().prefix("pumphouse-rabbitmq-").tempdir();
+    shortcut
+        .and_then(|it| std::os::unix::fs::symlink(folder, it.path().join("server")).map(|()| it))
+        .map_err(Error::path("linking to", folder))
+}
+
+fn write_settings(folder: &Path, port: &Port, tls_port: &Port) -> Result<(), Error> {
+    let text = format!(
+        "{SETTINGS}\n\
+         listeners.tcp.1 = 127.0.0.1:{}\n\
+         listeners.ssl.1 = 127.0.0.1:{}\n\
+         ssl_options.cacertfile = {folder}/ca.pem\n\
+         ssl_options.certfile = {folder}/server.pem\n\
+         ssl_options.keyfile = {folder}/server.key\n",
+        port.number,
+        tls_port.number,
+        folder = folder.display()
+    );
+    write(folder, "rabbitmq.conf", &text)
+}
+
+/// Erlang accepts no client certificate that is self-signed, so this needs an authority.
+fn write_certificates(folder: &Path) -> Result<(), Error> {
+    let generate = || -> Result<_, rcgen::Error> {
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+
+        let mut files = vec![("ca.pem".to_owned(), authority.pem())];
+        for name in ["server", RabbitMq::CERTIFICATE_USER] {
+            let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
+            params.distinguished_name.push(DnType::CommonName, name);
+            let key = KeyPair::generate()?;
+            files.push((format!("{name}.pem"), params.signed_by(&key, &authority)?.pem()));
+            files.push((format!("{name}.key"), key.serialize_pem()));
+        }
+        Ok(files)
+    };
+
+    let failed = |error: rcgen::Error| Error::Start { server: NAME, detail: error.to_string() };
+    generate().map_err(failed)?.iter().try_for_each(|(name, text)| write(folder, name, text))
+}
+
+fn write(folder: &Path, name: &str, text: &str) -> Result<(), Error> {
+    let path = folder.join(name);
+    fs::write(&path, text).map_err(Error::path("writing", &path))
+}
