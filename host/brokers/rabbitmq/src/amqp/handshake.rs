@@ -120,7 +120,8 @@ impl Transport {
     }
 
     async fn exchange_header(&mut self, header: [u8; 8]) -> Result<(), Error> {
-        self.write(&header).await?;
+        // If this fails, the read says why. TLS reports a refused client certificate only there.
+        let _ = self.write(&header).await;
         let mut answer = [0; 8];
         let problem = match self.stream.read_exact(&mut answer).await {
             Ok(_) if answer == header => return Ok(()),

@@ -54,11 +54,11 @@ async fn a_missing_permission_hits_only_the_source_or_sink_that_needs_it() {
 
     permit(&server, &user, ["", ".*", ".*"]).await;
     assert_says(&host.source_error().await, "creating it is denied: configure access to queue");
-    permit(&server, &user, [".*", ".*", ""]).await;
-    let source = host.source().await;
-    assert!(matches!(poll(&*source, 1).await, Err(ReceiveError::Denied(..))));
     permit(&server, &user, [".*", "", ".*"]).await;
+    let source = host.source().await;
     assert_says(&poll(&*source, 1).await.unwrap_err(), "write access to exchange 'amq.default'");
+    permit(&server, &user, [".*", ".*", ""]).await;
+    assert!(matches!(poll(&*source, 1).await, Err(ReceiveError::Denied(..))));
 
     permit(&server, &user, ["", "amq.default", &setup.queue]).await;
     host.send(&["a"]).await;
