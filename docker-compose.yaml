@@ -54,8 +54,17 @@ services:
     ports:
       - "127.0.0.1:10911:10911"
 
-  # PostgreSQL, for hosts that share their state. The tests use the version that your system has.
-  # With `store = { env = "DATABASE_URL" }` in `[host]`:
+  # RabbitMQ, with the user and password `guest`.
+  #
+  #   docker compose up -d rabbitmq
+  #   RABBITMQ_PASSWORD=guest pumphouse run -c examples/rabbitmq.toml
+  rabbitmq:
+    image: rabbitmq:4.2.5
+    ports:
+      - "127.0.0.1:5672:5672"
+
+  # PostgreSQL, for hosts that share their state, and for the queues of examples/pgmq.toml. The tests
+  # use the version that your system has. With `store = { env = "DATABASE_URL" }` in `[host]`:
   #
   #   docker compose up -d postgres
   #   DATABASE_URL=postgres://pumphouse:pumphouse@127.0.0.1:5432/pumphouse pumphouse run

@@ -21,14 +21,14 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
     }
 }
 
-/// Measures the program in `PUMPHOUSE_BINARY`, or else a release build with only SQS.
+/// Measures the program in `PUMPHOUSE_BINARY`, or else a release build with only the measured brokers.
 fn everyday(arguments: &[&str]) -> Result<()> {
     let mut bench = run::cargo(&["run", "-p", "pumphouse-bench-everyday", "--"]);
     let binary = match std::env::var_os(BINARY_VARIABLE) {
         Some(binary) => std::path::absolute(binary)?,
         None => {
             let mut build = run::cargo(&["build", "--release", "-p", "pumphouse"]);
-            run::run(build.args(["--no-default-features", "--features", "sqs"]))?;
+            run::run(build.args(["--no-default-features", "--features", "sqs,pgmq,rabbitmq"]))?;
             run::target().join("release/pumphouse")
         }
     };

@@ -14,6 +14,10 @@ pub(crate) fn all() -> Brokers {
     brokers.add(pumphouse_pubsub::PubsubBroker::default());
     #[cfg(feature = "rocketmq")]
     brokers.add(pumphouse_rocketmq::RocketmqBroker::default());
+    #[cfg(feature = "pgmq")]
+    brokers.add(pumphouse_pgmq::PgmqBroker);
+    #[cfg(feature = "rabbitmq")]
+    brokers.add(pumphouse_rabbitmq::RabbitmqBroker::default());
     brokers
 }
 

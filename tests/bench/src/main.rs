@@ -21,9 +21,11 @@ mod message;
 mod native;
 mod options;
 mod page;
+mod pgmq;
 mod pubsub;
 mod pump;
 mod pump_run;
+mod rabbitmq;
 mod report;
 mod rocketmq;
 mod runtime;
@@ -117,6 +119,8 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Sqs => sqs::run(options),
         Group::Pubsub => pubsub::run(options),
         Group::Rocketmq => rocketmq::run(options),
+        Group::Pgmq => pgmq::run(options),
+        Group::Rabbitmq => rabbitmq::run(options),
         Group::Store => store::run(options),
         Group::Deploy => deploy::run(options),
         Group::Effects => effects::run(options),

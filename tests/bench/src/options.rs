@@ -1,5 +1,5 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store|deploy|effects] [OPTION...]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|pgmq|rabbitmq|store|deploy|effects] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
@@ -21,13 +21,15 @@ pub(crate) enum Group {
     Sqs,
     Pubsub,
     Rocketmq,
+    Pgmq,
+    Rabbitmq,
     Store,
     Deploy,
     Effects,
 }
 
 impl Group {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 14] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
@@ -37,6 +39,8 @@ impl Group {
         Self::Sqs,
         Self::Pubsub,
         Self::Rocketmq,
+        Self::Pgmq,
+        Self::Rabbitmq,
         Self::Store,
         Self::Deploy,
         Self::Effects,
@@ -53,6 +57,8 @@ impl Group {
             Self::Sqs => "sqs",
             Self::Pubsub => "pubsub",
             Self::Rocketmq => "rocketmq",
+            Self::Pgmq => "pgmq",
+            Self::Rabbitmq => "rabbitmq",
             Self::Store => "store",
             Self::Deploy => "deploy",
             Self::Effects => "effects",
@@ -125,7 +131,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(11));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(13));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 

@@ -22,6 +22,7 @@
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
 //! - [`proxy`]: counts requests, closes connections and changes answers. It speaks the protocols
 //!   in [`sqs`], [`grpc`] and [`remoting`].
+//! - [`TcpProxy`]: closes connections and loses answers, for any other protocol.
 //! - [`DelayProxy`]: simulates the distance to a server, for any protocol.
 //! - [`backlog`]: the unacknowledged messages on Pub/Sub and RocketMQ.
 //! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
@@ -43,6 +44,7 @@ pub mod raw;
 pub mod remoting;
 mod server;
 pub mod sqs;
+mod tcp;
 
 pub use backend::{Backend, RunningServer, ServerKind};
 pub use backends::*;
@@ -51,3 +53,4 @@ pub use delay::DelayProxy;
 pub use error::Error;
 pub use names::unique;
 pub use proxy::{Applied, Network};
+pub use tcp::TcpProxy;

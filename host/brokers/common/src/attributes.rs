@@ -371,7 +371,8 @@ fn packed_name(index: usize) -> String {
     if index == 0 { PACKED.to_owned() } else { format!("{PACKED}-{}", index + 1) }
 }
 
-fn take_content_type(headers: &mut Vec<Header>) -> Option<String> {
+/// Removes the header with the media type, and returns its value.
+pub fn take_content_type(headers: &mut Vec<(String, HeaderValue)>) -> Option<String> {
     let is_content_type =
         |(name, value): &Header| name == CONTENT_TYPE && matches!(value, HeaderValue::Text(_));
     let index = headers.iter().position(is_content_type)?;

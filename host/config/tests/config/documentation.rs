@@ -96,6 +96,8 @@ fn minimal_config(path: &str) -> String {
         _ if path.contains("sqs.") => &["sqs.queue"],
         _ if path.contains("pubsub.") => &["pubsub.subscription"],
         _ if path.contains("rocketmq.") => &["rocketmq.topic", "rocketmq.group"],
+        _ if path.contains("rabbitmq.") => &["rabbitmq.queue"],
+        _ if path.contains("pgmq.") => &["pgmq.queue"],
         _ => &["embedded.queue"],
     };
     let mut text = format!(
@@ -104,6 +106,12 @@ fn minimal_config(path: &str) -> String {
     );
     if path.contains("rocketmq.") {
         text += "rocketmq.name_servers = [\"mq:9876\"]\n";
+    }
+    if path.contains("rabbitmq.") {
+        text += "rabbitmq.addresses = [\"mq:5672\"]\n";
+    }
+    if path.contains("pgmq.") {
+        text += "pgmq.url.env = \"URL\"\n";
     }
     if path.contains(".database.") {
         text += &format!("{GRANTS}.database.url.env = \"URL\"\n");

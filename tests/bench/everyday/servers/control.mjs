@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 export async function serve(commands) {
   for await (const line of createInterface({ input: process.stdin })) {
     const [name, argument] = JSON.parse(line);
-    console.log(JSON.stringify(commands[name](argument) ?? null));
+    console.log(JSON.stringify((await commands[name](argument)) ?? null));
   }
   process.exit(0);
 }

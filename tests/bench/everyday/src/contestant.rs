@@ -48,9 +48,11 @@ impl Contestant {
         entrant: Entrant,
         tenants: usize,
     ) -> Result<Self> {
+        servers.use_broker(setup, entrant.load.broker)?;
         let queues = (0..tenants).map(|_| servers.create_queue()).collect::<Result<Vec<_>>>()?;
         let Entrant { runner, handler, load } = entrant;
-        let name = format!("{runner:?}-{}-{}", handler.folder, load.concurrency).to_lowercase();
+        let name = format!("{runner:?}-{}-{}-{:?}", handler.folder, load.concurrency, load.broker);
+        let name = name.to_lowercase();
 
         let mut command;
         if runner != Runner::Worker {
@@ -59,13 +61,13 @@ impl Contestant {
             command = Command::new(&setup.pumphouse);
             command.args(["run", "--config"]).arg(config);
         } else {
-            command = setup.worker(handler)?;
-            command.arg(servers.sqs_endpoint()).args(&queues).arg(load.concurrency.to_string());
+            command = setup.worker(handler, load.broker)?;
+            command.arg(servers.broker_endpoint()).args(&queues).arg(load.concurrency.to_string());
         }
 
         // The user's proxy or AWS profile must not apply.
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.envs(variables(servers)).envs(SECRETS);
+        command.envs(variables(servers)).envs(SECRETS).env("BROKER_URL", servers.broker_endpoint());
         if runner == Runner::Worker {
             let names = ["NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"];
             command.envs(names.map(|name| (name, &setup.certificate.certificate)));
@@ -173,6 +175,7 @@ fn configuration(
     let config = variables(servers).map(|(name, value)| format!("{name} = {value:?}")).join(", ");
     let secrets = SECRETS.map(|(name, _)| format!("{name} = {{ env = {name:?} }}")).join(", ");
 
+    let broker = load.broker.key();
     let isolation = if runner == Runner::WithoutIsolation { "none" } else { "process" };
 
     // The state keeps the compiled code. Hosts that run at the same time can't share it.
@@ -183,12 +186,12 @@ isolation = "{isolation}"
 admin.listen = "off"
 http.ca_file = {certificate:?}
 
-[sqs]
-endpoint = {endpoint:?}
+[{broker}]
+{section}
 "#,
         folder = handler.folder,
         certificate = setup.certificate.certificate,
-        endpoint = servers.sqs_endpoint(),
+        section = load.broker.section(servers.broker_endpoint()),
     );
     for (index, queue) in queues.iter().enumerate() {
         write!(
@@ -204,7 +207,7 @@ grants.secrets = {{ {secrets} }}
 grants.http = [{{ host = {service:?}, methods = ["POST", "PUT"], private = true }}]
 
 [subscriptions.{queue}]
-source = {{ sqs.queue = "{queue}" }}
+source = {{ {broker}.queue = "{queue}" }}
 handler = "tenant{index}/orders"
 concurrency = {concurrency}
 max_deliveries = 10

@@ -1,5 +1,5 @@
-//! Benchmarks the everyday job: an order from SQS is parsed and summed, sent to an HTTPS service,
-//! and acknowledged.
+//! Benchmarks the everyday job: an order from a broker is parsed and summed, sent to an HTTPS
+//! service, and acknowledged.
 //!
 //! The `pumphouse` program competes with plain workers for Node and Python. Each contestant is a
 //! process, and this program only starts and watches them, so it needs no optimized build. Run it
@@ -29,7 +29,7 @@ use crate::setup::Setup;
 
 const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
 
-  PUMPHOUSE_BINARY is the program to measure. It needs the feature `sqs`.
+  PUMPHOUSE_BINARY is the program to measure. It needs the features of the rows' brokers.
 
   --quick    measure briefly: shows that it runs, not how fast
   --write    replace these rows in docs/results/benchmarks.md

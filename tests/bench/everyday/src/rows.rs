@@ -30,15 +30,49 @@ pub(crate) enum Runner {
     Worker,
 }
 
-/// How slow the service is, and how many messages may be in flight.
+/// Where the orders come from. Each broker has a script in the folder `servers`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Broker {
+    Sqs,
+    Pgmq,
+    Rabbitmq,
+}
+
+impl Broker {
+    /// Its key in the configuration, and the name of its script.
+    pub(crate) fn key(self) -> &'static str {
+        match self {
+            Self::Sqs => "sqs",
+            Self::Pgmq => "pgmq",
+            Self::Rabbitmq => "rabbitmq",
+        }
+    }
+
+    /// Its section's keys. The variable `BROKER_URL` has its endpoint too.
+    pub(crate) fn section(self, endpoint: &str) -> String {
+        match self {
+            Self::Sqs => format!("endpoint = {endpoint:?}"),
+            Self::Pgmq => r#"url.env = "BROKER_URL""#.to_owned(),
+            Self::Rabbitmq => format!("addresses = [{endpoint:?}]"),
+        }
+    }
+
+    /// The folder of its worker for Node, in `workers`.
+    pub(crate) fn node_worker(self) -> &'static str {
+        if self == Self::Sqs { "node" } else { self.key() }
+    }
+}
+
+/// Where the messages come from, how slow the service is, and how many messages may be in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Load {
+    pub(crate) broker: Broker,
     pub(crate) delay_millis: u32,
     pub(crate) concurrency: u32,
 }
 
-pub(crate) const FAST: Load = Load { delay_millis: 20, concurrency: 50 };
-const SLOW: Load = Load { delay_millis: 500, concurrency: 400 };
+pub(crate) const FAST: Load = Load { broker: Broker::Sqs, delay_millis: 20, concurrency: 50 };
+const SLOW: Load = Load { delay_millis: 500, concurrency: 400, ..FAST };
 
 impl Load {
     /// The messages per second if nothing but the service took time.
@@ -65,7 +99,11 @@ impl fmt::Display for Entrant {
             (Runner::Worker, false) => "Node worker",
             (Runner::Worker, true) => "Python worker",
         };
-        write!(f, "{runner}, {}, {} ms", self.handler.client, self.load.delay_millis)
+        write!(f, "{runner}, {}, {} ms", self.handler.client, self.load.delay_millis)?;
+        match self.load.broker {
+            Broker::Sqs => Ok(()),
+            other => write!(f, ", {}", other.key()),
+        }
     }
 }
 
@@ -126,7 +164,7 @@ const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> T
     }
 }
 
-pub(crate) static ROWS: [Row; 13] = [
+pub(crate) static ROWS: [Row; 15] = [
     Row {
         name: "js",
         label: "JavaScript with `fetch`",
@@ -161,6 +199,21 @@ pub(crate) static ROWS: [Row; 13] = [
         name: "python-sdk",
         label: "Python with boto3",
         test: versus(PYTHON_S3, PYTHON_S3, FAST, Target::None),
+    },
+    Row {
+        name: "js-pgmq",
+        label: "JavaScript with `fetch`, from PostgreSQL",
+        test: versus(JS_FETCH, JS_FETCH, Load { broker: Broker::Pgmq, ..FAST }, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "js-rabbitmq",
+        label: "JavaScript with `fetch`, from RabbitMQ",
+        test: versus(
+            JS_FETCH,
+            JS_FETCH,
+            Load { broker: Broker::Rabbitmq, ..FAST },
+            Target::Ratio(1.0),
+        ),
     },
     Row {
         name: "starting",

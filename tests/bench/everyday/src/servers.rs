@@ -1,15 +1,22 @@
-//! Controls the SQS server and the HTTPS service, which are the scripts in the folder `servers`.
+//! Controls a broker and the HTTPS service, which are the scripts in the folder `servers`.
 
+use std::any::Any;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use pumphouse_broker_common::{Provision, Timeouts};
+use pumphouse_pgmq::Pgmq;
+use pumphouse_pump::SystemClock;
+use pumphouse_test_brokers::{Postgres, RabbitMq};
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
 use crate::process::Process;
-use crate::rows::Load;
+use crate::rows::{Broker, Load};
 use crate::setup::{Setup, sources};
 
 /// What the service has seen since the last reset.
@@ -30,7 +37,8 @@ pub(crate) struct Counts {
 }
 
 pub(crate) struct Servers {
-    sqs: Server,
+    kind: Broker,
+    broker: Server,
     service: Server,
     queues: usize,
 }
@@ -39,14 +47,23 @@ impl Servers {
     pub(crate) fn start(setup: &Setup) -> Result<Self> {
         let files = [&setup.certificate.certificate, &setup.certificate.key].map(OsStr::new);
         Ok(Self {
-            sqs: Server::start(setup, "sqs", &[setup.fauxqs.as_os_str()])?,
+            kind: Broker::Sqs,
+            broker: start_broker(setup, Broker::Sqs)?,
             service: Server::start(setup, "service", &files)?,
             queues: 0,
         })
     }
 
-    pub(crate) fn sqs_endpoint(&self) -> &str {
-        &self.sqs.endpoint
+    /// Replaces the broker, unless it is of this kind. The old one's queues are lost.
+    pub(crate) fn use_broker(&mut self, setup: &Setup, kind: Broker) -> Result<()> {
+        if kind != self.kind {
+            (self.kind, self.broker) = (kind, start_broker(setup, kind)?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn broker_endpoint(&self) -> &str {
+        &self.broker.endpoint
     }
 
     pub(crate) fn service_endpoint(&self) -> &str {
@@ -54,37 +71,37 @@ impl Servers {
     }
 
     pub(crate) fn cpu_seconds(&self) -> Result<f64> {
-        Ok(self.sqs.process.cpu_seconds()? + self.service.process.cpu_seconds()?)
+        Ok(self.broker.process.cpu_seconds()? + self.service.process.cpu_seconds()?)
     }
 
     /// Returns the name of a new queue.
     pub(crate) fn create_queue(&mut self) -> Result<String> {
         self.queues += 1;
         let name = format!("orders-{}", self.queues);
-        self.sqs.call("create", json!(name))?;
+        self.broker.call("create", json!(name))?;
         Ok(name)
     }
 
     /// Empties all queues, sets all counts to zero, and sets the service's delay.
     pub(crate) fn reset(&mut self, load: Load) -> Result<()> {
-        self.sqs.call("reset", Value::Null)?;
+        self.broker.call("reset", Value::Null)?;
         self.service.call("reset", json!(load.delay_millis)).map(drop)
     }
 
     /// Sends one order.
     pub(crate) fn send(&mut self, queue: &str) -> Result<()> {
-        self.sqs.call("send", json!(queue)).map(drop)
+        self.broker.call("send", json!(queue)).map(drop)
     }
 
     /// Keeps a backlog in the queue until the next drain or reset.
     pub(crate) fn supply(&mut self, queue: &str) -> Result<()> {
-        self.sqs.call("supply", json!(queue)).map(drop)
+        self.broker.call("supply", json!(queue)).map(drop)
     }
 
     /// Takes back all waiting messages. If none is in flight, returns how many were deleted since
     /// the last reset.
     pub(crate) fn drain(&mut self) -> Result<Option<f64>> {
-        Ok(self.sqs.call("drain", Value::Null)?.as_f64())
+        Ok(self.broker.call("drain", Value::Null)?.as_f64())
     }
 
     pub(crate) fn counts(&mut self) -> Result<Counts> {
@@ -112,12 +129,46 @@ impl Servers {
     }
 }
 
+fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
+    let (addresses, backend) = match kind {
+        Broker::Sqs => return Server::start(setup, kind.key(), &[setup.fauxqs.as_os_str()]),
+        Broker::Pgmq => Runtime::new()?.block_on(start_postgres())?,
+        Broker::Rabbitmq => Runtime::new()?.block_on(start_rabbitmq())?,
+    };
+
+    // The script uses the worker's client.
+    let worker = setup.node_worker(kind)?;
+    let arguments = [worker.as_os_str()].into_iter().chain(addresses.iter().map(OsStr::new));
+    let script = Server::start(setup, kind.key(), &Vec::from_iter(arguments))?;
+    Ok(Server { _backend: Some(backend), ..script })
+}
+
+/// Returns the URL of a database with pgmq, and its server.
+async fn start_postgres() -> Result<(Vec<String>, Box<dyn Any>)> {
+    let server = Postgres::start_with_fsync().await?;
+    let url = server.create_database().await?;
+
+    let copy = url.clone();
+    let read_url = Arc::new(move || Ok(copy.clone()));
+    let pgmq = Pgmq::new(read_url, Arc::new(SystemClock::new()), Timeouts::default());
+    pgmq.sink("first", Provision::Create).await?;
+    Ok((vec![url], Box::new(server)))
+}
+
+/// Returns the address and the control socket of a server, and the server.
+async fn start_rabbitmq() -> Result<(Vec<String>, Box<dyn Any>)> {
+    let server = RabbitMq::start().await?;
+    Ok((vec![server.address(), server.control_socket().display().to_string()], Box::new(server)))
+}
+
 /// A script that takes commands on its standard input.
 struct Server {
     process: Process,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     endpoint: String,
+    /// The server that it controls, if that is another process. Its processor time isn't counted.
+    _backend: Option<Box<dyn Any>>,
 }
 
 impl Server {
@@ -130,8 +181,13 @@ impl Server {
 
         let input = process.child.stdin.take().context("no pipe to the server")?;
         let output = process.child.stdout.take().context("no pipe from the server")?;
-        let mut server =
-            Self { process, input, output: BufReader::new(output), endpoint: String::new() };
+        let mut server = Self {
+            process,
+            input,
+            output: BufReader::new(output),
+            endpoint: String::new(),
+            _backend: None,
+        };
         server.endpoint = serde_json::from_value(server.call("endpoint", Value::Null)?)?;
         Ok(server)
     }

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, anyhow};
 use pumphouse_test_brokers::{Certificate, Fauxqs};
 
 use crate::process::Process;
-use crate::rows::Handler;
+use crate::rows::{Broker, Handler};
 
 pub(crate) fn sources() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -73,7 +73,7 @@ impl Setup {
     }
 
     /// Installs the plain worker for the handler, and returns the start of its command.
-    pub(crate) fn worker(&self, handler: Handler) -> Result<Command> {
+    pub(crate) fn worker(&self, handler: Handler, broker: Broker) -> Result<Command> {
         let mut command;
         if handler.is_python {
             let folder = self.folder.join("workers/python");
@@ -87,8 +87,7 @@ impl Setup {
             command = Command::new(python);
             command.arg(folder.join("worker.py"));
         } else {
-            let folder = self.folder.join("workers/node");
-            self.install_packages("npm-worker", &folder)?;
+            let folder = self.node_worker(broker)?;
             self.install_packages(&format!("npm-{}", handler.folder), &self.project(handler))?;
 
             command = Command::new(&self.node);
@@ -97,6 +96,13 @@ impl Setup {
 
         command.arg(self.project(handler));
         Ok(command)
+    }
+
+    /// Installs the broker's worker for Node, and returns its folder.
+    pub(crate) fn node_worker(&self, broker: Broker) -> Result<PathBuf> {
+        let folder = self.folder.join("workers").join(broker.node_worker());
+        self.install_packages(&format!("npm-worker-{}", broker.key()), &folder)?;
+        Ok(folder)
     }
 
     fn project(&self, handler: Handler) -> PathBuf {

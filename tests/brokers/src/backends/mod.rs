@@ -6,15 +6,20 @@
 mod elasticmq;
 mod fauxqs;
 mod moto;
+mod pgmq_client;
 mod postgres;
 mod pubsub;
+mod rabbitmq;
 mod rocketmq;
 
 pub use elasticmq::ElasticMq;
 pub use fauxqs::Fauxqs;
 pub use moto::Moto;
+pub use pgmq_client::run_pgmq_client;
 pub use postgres::Postgres;
+pub use postgres::pgbouncer::PgBouncer;
 pub use pubsub::PubsubEmulator;
+pub use rabbitmq::RabbitMq;
 pub use rocketmq::{JavaClient, JavaMessage, Received, RocketMq, Sent, Setup, TopicKind};
 
 use crate::backend::{Backend, EVERY_TEST};
@@ -49,8 +54,16 @@ pub const BACKENDS: &[Backend] = &[
         other_tests: &[],
     },
     Backend {
+        title: "RabbitMQ",
+        broker: Some("rabbitmq"),
+        servers: &[rabbitmq::KIND],
+        advice: "install micromamba, which gets RabbitMQ 4 from conda-forge, and Python 3.10 or \
+                 later, with pip and venv",
+        other_tests: &[],
+    },
+    Backend {
         title: "PostgreSQL",
-        broker: None,
+        broker: Some("pgmq"),
         servers: &[postgres::KIND],
         advice: "install PostgreSQL's server, and put its `initdb` on the search path",
         other_tests: &[
@@ -59,12 +72,20 @@ pub const BACKENDS: &[Backend] = &[
             ("pumphouse-e2e/cloud", "postgres"),
             ("pumphouse-e2e/random", "postgres"),
             ("pumphouse-e2e/embedded", "effects_sql::"),
+            ("pumphouse-e2e/embedded", "postgres_queues::"),
             ("pumphouse-e2e/embedded", "sql_compiled::"),
             ("pumphouse-e2e/embedded", "traces::sql_"),
             ("pumphouse-e2e/browser", "several-hosts"),
             ("pumphouse-e2e/libraries", EVERY_TEST),
             ("pumphouse-bench/quick", EVERY_TEST),
         ],
+    },
+    Backend {
+        title: "PgBouncer and pgmq's client",
+        broker: None,
+        servers: &[postgres::pgbouncer::KIND, pgmq_client::KIND],
+        advice: "install PgBouncer, and Python 3.10 or later with pip",
+        other_tests: &[("pumphouse-pgmq/suite", "other_programs::")],
     },
     Backend {
         title: "moto",

@@ -17,6 +17,7 @@ mod errors;
 mod grants;
 #[path = "../../../../host/config/tests/config/keys.rs"]
 mod keys;
+mod pgmq;
 mod pubsub;
 mod reading;
 mod robustness;
@@ -33,6 +34,8 @@ fn brokers() -> Brokers {
         .with(pumphouse_sqs::SqsBroker::default())
         .with(pumphouse_pubsub::PubsubBroker::default())
         .with(pumphouse_rocketmq::RocketmqBroker::default())
+        .with(pumphouse_pgmq::PgmqBroker)
+        .with(pumphouse_rabbitmq::RabbitmqBroker::default())
 }
 
 #[test]

@@ -12,8 +12,12 @@
 #![recursion_limit = "512"]
 
 mod embedded;
+#[cfg(feature = "pgmq")]
+mod pgmq;
 #[cfg(feature = "pubsub")]
 mod pubsub;
+#[cfg(feature = "rabbitmq")]
+mod rabbitmq;
 mod report;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
@@ -45,13 +49,23 @@ const BROKERS: &[Broker] = &[
     Broker { name: "pubsub", configurations: pubsub::CONFIGURATIONS, add: pubsub::add },
     #[cfg(feature = "rocketmq")]
     Broker { name: "rocketmq", configurations: rocketmq::CONFIGURATIONS, add: rocketmq::add },
+    #[cfg(feature = "pgmq")]
+    Broker { name: "pgmq", configurations: pgmq::CONFIGURATIONS, add: pgmq::add },
+    #[cfg(feature = "rabbitmq")]
+    Broker { name: "rabbitmq", configurations: rabbitmq::CONFIGURATIONS, add: rabbitmq::add },
     Broker { name: "embedded", configurations: embedded::CONFIGURATIONS, add: embedded::add },
 ];
 
 fn main() -> Result<ExitCode> {
     set_aws_variables();
     let skipped = std::env::var("PUMPHOUSE_SKIP").unwrap_or_default();
-    let mut has_all_brokers = cfg!(all(feature = "sqs", feature = "pubsub", feature = "rocketmq"));
+    let mut has_all_brokers = cfg!(all(
+        feature = "sqs",
+        feature = "pubsub",
+        feature = "rocketmq",
+        feature = "pgmq",
+        feature = "rabbitmq"
+    ));
 
     let mut suite = Suite::new();
     let mut tested = Vec::new();
@@ -74,6 +88,8 @@ fn main() -> Result<ExitCode> {
     }
 
     let results = suite.run()?;
+    #[cfg(feature = "pgmq")]
+    pgmq::stop_server();
     if !results.is_filtered() {
         report::write_and_compare(&results, &tested, Coverage { has_all_brokers, is_sample })?;
     }

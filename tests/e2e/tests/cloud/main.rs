@@ -15,8 +15,10 @@ mod common;
 mod hosts;
 mod lambda;
 mod lifecycle;
+mod pgmq;
 mod postgres_sign_in;
 mod pubsub;
+mod rabbitmq;
 mod rocketmq;
 mod sqs;
 mod tls;
@@ -32,11 +34,36 @@ fn main() -> std::process::ExitCode {
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
+            // The others are about long polls and heartbeats, or take long and show nothing new.
+            tests_on!(
+                pgmq::Pgmq,
+                the_host_recovers_from_closed_slow_and_silent_connections,
+                dead_letters_are_found_and_redriven_without_an_index,
+                the_host_waits_for_an_unavailable_broker,
+                validate_waits_until_the_queues_exist,
+                publish_works_without_a_host,
+                a_tenants_test_message_reaches_its_handler,
+                message_bodies_are_never_logged
+            ),
+            // Its own suite has the silent and the idle connections.
+            tests_on!(
+                rabbitmq::Rabbitmq,
+                a_killed_host_loses_nothing,
+                dead_letters_are_found_and_redriven_without_an_index,
+                the_host_waits_for_an_unavailable_broker,
+                a_shutdown_releases_unfinished_messages,
+                validate_waits_until_the_queues_exist,
+                publish_works_without_a_host,
+                a_tenants_test_message_reaches_its_handler,
+                message_bodies_are_never_logged
+            ),
             hosts::TESTS,
             versions::TESTS,
             rocketmq::TESTS,
             pubsub::TESTS,
             sqs::TESTS,
+            pgmq::TESTS,
+            rabbitmq::TESTS,
             lambda::TESTS,
             tls::TESTS,
             postgres_sign_in::TESTS,

@@ -35,6 +35,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract", "pumphouse-store"]),
+    (
+        "pumphouse-pgmq",
+        &[
+            "pumphouse-contract",
+            "pumphouse-reader",
+            "pumphouse-broker-common",
+            "pumphouse-postgres",
+        ],
+    ),
     (CLOUD_BROKERS, BROKER),
     ("pumphouse-build", &["pumphouse-sandbox"]),
     (
@@ -84,7 +93,7 @@ const RESTRICTED: [(&str, &[&str]); 11] = [
     ("tonic", &["pumphouse-pubsub"]),
     ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
     ("rocketmq-runtime", &["pumphouse-rocketmq"]),
-    ("tokio-postgres", &["pumphouse-postgres", "pumphouse-sql"]),
+    ("tokio-postgres", &["pumphouse-pgmq", "pumphouse-postgres", "pumphouse-sql"]),
     ("opentelemetry", &["pumphouse-otel"]),
     ("axum", &["pumphouse-admin"]),
     ("anyhow", &["pumphouse", "pumphouse-build", "pumphouse-features"]),
@@ -194,7 +203,7 @@ fn shared_code_names_no_cloud_broker() {
     for path in crates.iter().flat_map(|name| files_in(&host.join(name).join("src"))) {
         let text = std::fs::read_to_string(&path).unwrap().to_lowercase();
         for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
-            let names = ["sqs", "pubsub", "pub/sub", "rocketmq"];
+            let names = ["sqs", "pubsub", "pub/sub", "rocketmq", "rabbitmq", "pgmq"];
             assert!(!names.iter().any(|name| line.contains(name)), "{}: {line}", path.display());
         }
     }

@@ -1,7 +1,9 @@
 //! The brokers. Hosts reach one through proxies, and the test reaches it directly.
 
 mod embedded;
+mod pgmq;
 mod pubsub;
+mod rabbitmq;
 mod rocketmq;
 mod sqs;
 
@@ -15,8 +17,15 @@ use crate::features::Features;
 use crate::sender::Message;
 
 /// SQS appears twice, because some features exist only there.
-pub(crate) const ALL: [&BrokerKind; 5] =
-    [&embedded::KIND, &sqs::KIND, &sqs::KIND, &pubsub::KIND, &rocketmq::KIND];
+pub(crate) const ALL: [&BrokerKind; 7] = [
+    &embedded::KIND,
+    &sqs::KIND,
+    &sqs::KIND,
+    &pubsub::KIND,
+    &rocketmq::KIND,
+    &pgmq::KIND,
+    &rabbitmq::KIND,
+];
 
 /// The text of the error with which a broker refuses an event.
 pub(crate) const REFUSAL: &str = "the test refuses this event";
@@ -125,6 +134,11 @@ pub(crate) trait Broker: Sync {
 
     /// Ends [`lose_answers`](Self::lose_answers) and [`refuse_events`](Self::refuse_events).
     fn repair(&self) {}
+
+    /// Kills the server, calls `while_down`, and starts the server again.
+    fn crash(&self, _while_down: &mut dyn FnMut()) {
+        unreachable!("this broker's server is shared with other runs")
+    }
 
     /// The URL with which a function deletes its order.
     fn orders_url(&self) -> String {

@@ -109,6 +109,11 @@ pub(super) fn broker_outage(run: &Run<'_>, random: &mut StdRng) {
     block_on(network.restore());
 }
 
+pub(super) fn crash_broker(run: &Run<'_>, random: &mut StdRng) {
+    busy_machine(run, random);
+    run.broker.crash(&mut || sleep_ms(random.random_range(0..2_000)));
+}
+
 pub(super) fn lose_answers(run: &Run<'_>, _: &mut StdRng) {
     run.broker.lose_answers();
     sleep_ms(1_500);

@@ -39,6 +39,7 @@ pub(crate) const FAULTS: &[Step] = &[
     Step::new("lose-commit-answers", 3, faults::lose_commit_answers, &[Interrupts])
         .only_if(Features::has_database),
     Step::new("broker-outage", 2, faults::broker_outage, &[Interrupts]).only_if(has_network),
+    Step::new("crash-broker", 4, faults::crash_broker, &[Interrupts]).only_if(can_crash_broker),
     Step::new("lose-answers", 2, faults::lose_answers, &[Interrupts]).only_if(has_network),
     Step::new("destination-outage", 4, faults::destination_outage, &[Interrupts])
         .only_if(|it| has_network(it) && it.publishes),
@@ -115,6 +116,10 @@ impl Step {
 
 fn has_network(features: &Features) -> bool {
     !features.is_on("embedded")
+}
+
+fn can_crash_broker(features: &Features) -> bool {
+    features.is_on("pgmq") || features.is_on("rabbitmq")
 }
 
 fn can_refuse_events(features: &Features) -> bool {
