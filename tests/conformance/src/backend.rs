@@ -87,6 +87,9 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
+    /// Cuts the connections of all hosts, if leases last as long as those.
+    async fn end_leases(&self) {}
+
     /// Reads the settings of the source.
     async fn settings(&self, _names: &QueueNames) -> Result<QueueSettings> {
         Ok(QueueSettings::default())

@@ -33,6 +33,11 @@ pub struct Configuration {
     pub has_optional_counter: bool,
     /// Whether the time of the first receive is reported only from the second delivery on.
     pub reports_first_receive_late: bool,
+    /// Whether a lease ends after a time. If it lasts as long as a connection instead, the backend
+    /// must implement `end_leases`.
+    pub leases_expire: bool,
+    /// Whether a deferral publishes the message again, because the queue can't count.
+    pub republishes: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
     /// How long after the end of its wait a receive is abandoned, if a busy machine can stall for
@@ -65,6 +70,8 @@ impl Configuration {
             min_delivery_limit: 1,
             has_optional_counter: false,
             reports_first_receive_late: false,
+            leases_expire: true,
+            republishes: false,
             min_lease: Duration::from_secs(2),
             receive_margin: None,
             withholds_expired: false,

@@ -166,6 +166,22 @@ impl Host {
         wait_until(&what, || self.events.count(prefix) >= times).await
     }
 
+    /// Call this before waiting for a lease to expire. If leases never do, it waits until the
+    /// condition is true, and then cuts the host's connections.
+    pub(crate) async fn end_leases_when(&self, condition: impl FnMut() -> bool) -> Result<()> {
+        let fixture = &self.queues.fixture;
+        if !fixture.configuration().leases_expire {
+            wait_until("the time to end the leases", condition).await?;
+            fixture.backend().end_leases().await;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::end_leases_when`], after this many settlements, also lost or failed ones.
+    pub(crate) async fn end_leases_after(&self, settlements: usize) -> Result<()> {
+        self.end_leases_when(|| self.source.settled().len() >= settlements).await
+    }
+
     /// Every message that the host has tried to publish to a queue.
     pub(crate) fn attempts(&self, role: Role) -> Vec<Outgoing> {
         self.faults.sink(&self.queues.queue(role)).attempts.lock().clone()

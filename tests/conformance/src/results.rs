@@ -27,6 +27,8 @@ pub struct Row {
     pub title: String,
     /// What the case tests.
     pub statement: &'static str,
+    /// Why the case doesn't apply where it is marked so.
+    pub exemption: Option<&'static str>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,7 +65,11 @@ impl Results {
 
     /// All cases, sorted by rule.
     pub fn rows(&self) -> Vec<Row> {
-        let to_row = |case: &cases::Case| Row { title: case.title(), statement: case.statement };
+        let to_row = |case: &cases::Case| Row {
+            title: case.title(),
+            statement: case.statement,
+            exemption: case.exemption,
+        };
         cases::all().iter().map(to_row).collect()
     }
 

@@ -236,5 +236,9 @@ async fn run_once(case: Case, fixture: Fixture) -> Result<Verdict> {
         .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()));
     let outcome = outcome.map_err(|error| error.context(fixture.history()));
     fixture.close().await;
+
+    if matches!(outcome, Ok(Verdict::NotApplicable)) && case.exemption.is_none() {
+        bail!("the case doesn't apply, but doesn't say why; add `unless` to it");
+    }
     outcome
 }

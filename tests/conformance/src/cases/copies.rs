@@ -31,7 +31,13 @@ pub(super) const CASES: &[Case] = &[
         ordinary_source,
         "on an ordinary source, rejection metadata from elsewhere stays visible and doesn't change the count"
     ),
-    case!("C-7", "other client", other_client, "another client can read the metadata"),
+    case!(
+        "C-7",
+        "other client",
+        other_client,
+        "another client can read the metadata",
+        unless = "only the host can open the queue"
+    ),
 ];
 
 /// Creates a rejected copy with a delivery count of 1 at the dead-letter destination.

@@ -31,7 +31,8 @@ pub(super) const CASES: &[Case] = &[
         "C-11",
         "size limit",
         size_limit,
-        "a description too long for the destination is shortened and ends in …"
+        "a description too long for the destination is shortened and ends in …",
+        unless = "metadata doesn't count towards the size limit"
     ),
     case!(
         "C-11",

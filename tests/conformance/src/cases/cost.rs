@@ -25,18 +25,26 @@ pub(super) const CASES: &[Case] = &[
         counter_attribute,
         "the count never comes from a message attribute, and isn't added as one"
     ),
-    case!("C-6", "allocations", allocations_of_reading, "reading the count allocates nothing"),
+    case!(
+        "C-6",
+        "allocations",
+        allocations_of_reading,
+        "reading the count allocates nothing",
+        unless = "the source has no separate step that reads the count from a response"
+    ),
     case!(
         "C-6",
         "calls",
         calls,
-        "reading the count needs no call to the broker; the table below lists all calls"
+        "reading the count needs no call to the broker; the table below lists all calls",
+        unless = "no proxy counts this broker's calls"
     ),
     case!(
         "C-6",
         "same message",
         same_message,
-        "a deferral doesn't republish the message: its id and publish time stay the same"
+        "a deferral doesn't republish the message: its id and publish time stay the same",
+        unless = "a classic queue has no count, so the host republishes the message with it"
     ),
     case!("C-6", "quiet", no_log_lines, "ordinary deliveries and deferrals aren't logged"),
 ];
@@ -223,6 +231,10 @@ async fn same_message(fixture: Fixture) -> Result<Verdict> {
     }
     check_first_receive_time(&fixture, &deliveries)?;
     ensure_increasing(&host.calls.counts("m"))?;
+    if fixture.configuration().republishes {
+        return Ok(NotApplicable);
+    }
+
     let broker_calls = fixture.backend().calls();
     let published = fixture
         .backend()

@@ -46,7 +46,8 @@ pub(super) const CASES: &[Case] = &[
         "C-8",
         "",
         advances,
-        "if the broker doesn't count deliveries, F-3 reports it and the retry window still applies"
+        "if the broker doesn't count deliveries, F-3 reports it and the retry window still applies",
+        unless = "the broker always counts"
     ),
 ];
 
@@ -80,7 +81,17 @@ async fn expired_lease(fixture: Fixture) -> Result<Verdict> {
     }
     // Test a single expiry if leases are long.
     let is_short = fixture.configuration().min_lease <= Duration::from_secs(10);
-    host.wait_for_calls("m", if is_short { 3 } else { 2 }).await?;
+    let deliveries = if is_short { 3 } else { 2 };
+    for calls in 1..=deliveries {
+        host.wait_for_calls("m", calls).await?;
+        if fixture.configuration().republishes {
+            // A copy can arrive before its original is removed. Both would then come back.
+            queues.wait_for_depth(Role::Source, 1).await?;
+        }
+        if calls < deliveries {
+            host.end_leases_after(calls).await?;
+        }
+    }
     if let Some(operations) = fixture.backend().operations() {
         let calls = fixture.backend().calls();
         let settles = |name: &&str| calls.contains_key(*name);
@@ -89,6 +100,7 @@ async fn expired_lease(fixture: Fixture) -> Result<Verdict> {
         ensure!(settling.is_empty(), "a host that settles nothing called {settling:?}");
     }
     host.source.faults.drop_settlements.store(0, Ordering::SeqCst);
+    host.end_leases_after(deliveries).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
     ensure_increasing(&host.calls.counts("m"))?;
@@ -177,6 +189,7 @@ async fn lost_response(fixture: Fixture) -> Result<Verdict> {
         HostOptions { short_lease: true, loses_first_response: true, ..HostOptions::default() };
     let host = queues.start_host(options).await?;
     queues.send("m", ack()).await?;
+    host.end_leases_when(|| host.source.faults.drop_responses.load(Ordering::SeqCst) == 0).await?;
     wait_for_ack_and_stop(&queues, &host, "m").await?;
     let counts = host.calls.counts("m");
     let first = counts.first().copied().unwrap_or_default();

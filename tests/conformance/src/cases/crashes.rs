@@ -30,7 +30,8 @@ pub(super) const CASES: &[Case] = &[
         "C-17",
         "undecodable",
         undecodable,
-        "a message that can't be decoded is rejected as unacceptable at any count"
+        "a message that can't be decoded is rejected as unacceptable at any count",
+        unless = "the broker has no body encoding that could be invalid"
     ),
 ];
 

@@ -145,6 +145,7 @@ async fn before_the_ack(fixture: Fixture) -> Result<Verdict> {
     let host = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
     host.source.faults.drop_settlements.store(1, Ordering::SeqCst);
     send(&queues, "m", Some("k")).await?;
+    host.end_leases_after(1).await?;
     host.wait_for_events("Duplicate", 1).await?;
     stop_when_empty(&queues, &host).await?;
     ensure_eq("calls", host.calls.counts("m"), vec![0])?;
@@ -179,6 +180,7 @@ async fn no_key(fixture: Fixture) -> Result<Verdict> {
     let host = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
     host.source.faults.drop_settlements.store(1, Ordering::SeqCst);
     send(&queues, "one", None).await?;
+    host.end_leases_after(1).await?;
     host.wait_for_events("Duplicate", 1).await?;
     queues.send("other", ack()).await?;
     host.wait_for_ack("other").await?;

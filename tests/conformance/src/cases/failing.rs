@@ -59,13 +59,15 @@ pub(super) const CASES: &[Case] = &[
         "C-14",
         "",
         native_limit_ends_retries,
-        "if a publish keeps failing, only the broker's native limit ends the retries"
+        "if a publish keeps failing, only the broker's native limit ends the retries",
+        unless = "the queue has no limit at which the broker moves a message"
     ),
     case!(
         "C-15",
         "",
         effective_limit,
-        "the lower of `max_deliveries` and the native limit applies; messages that the broker moves have no metadata"
+        "the lower of `max_deliveries` and the native limit applies; messages that the broker moves have no metadata",
+        unless = "the queue has no limit at which the broker moves a message"
     ),
 ];
 
@@ -129,6 +131,7 @@ async fn failed_removal(fixture: Fixture) -> Result<Verdict> {
     ensure_eq("the failed action", lines.first().map(|line| line.field("action")), Some("ack"))?;
     queues.send("next", ack()).await?;
     host.wait_for_ack("next").await?;
+    host.end_leases_after(3).await?;
     host.wait_for_calls("m", 2).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
@@ -190,6 +193,7 @@ async fn failed_release(fixture: Fixture) -> Result<Verdict> {
         lines.first().map(|line| line.field("action")),
         Some("release"),
     )?;
+    host.end_leases_after(2).await?;
     host.wait_for_ack("m").await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
@@ -256,7 +260,8 @@ async fn check_calls_continue(
     ensure_increasing(&host.calls.counts("m"))?;
     let moved = fixture.backend().has_moved(&queues.names).await?;
     ensure_eq("moved by the broker", moved, false)?;
-    ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
+    // A message that is being republished exists twice for a moment.
+    queues.wait_for_depth(Role::Source, 1).await?;
     fixture.backend().create_queue(&queues.queue(Role::Missing)).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;

@@ -16,13 +16,15 @@ pub(super) const CASES: &[Case] = &[
         "F-2",
         "",
         native_first,
-        "if `max_deliveries` isn't below the queue's native limit, a warning names the effective limit"
+        "if `max_deliveries` isn't below the queue's native limit, a warning names the effective limit",
+        unless = "the queue has no delivery limit"
     ),
     case!(
         "F-2",
         "advisory",
         advisory,
-        "a limit that only other clients apply causes a warning, but isn't a native limit"
+        "a limit that only other clients apply causes a warning, but isn't a native limit",
+        unless = "the broker has no such limit"
     ),
     case!("F-3", "", unenforceable, "a delivery limit that can't be enforced causes a warning"),
     case!("F-4", "", unbounded, "retries without any limit or window cause a warning"),

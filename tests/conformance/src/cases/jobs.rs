@@ -39,7 +39,8 @@ pub(super) const CASES: &[Case] = &[
         "D-7",
         "blocked",
         blocked,
-        "an entry behind another one with the same key is redriven, and removed together with that one"
+        "an entry behind another one with the same key is redriven, and removed together with that one",
+        unless = "the source keeps no order"
     ),
     case!(
         "D-8",

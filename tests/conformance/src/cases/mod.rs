@@ -50,6 +50,8 @@ pub(crate) struct Case {
     pub(crate) name: &'static str,
     /// The statement, for the table.
     pub(crate) statement: &'static str,
+    /// Why it doesn't apply to some configurations. A case without one must apply to all.
+    pub(crate) exemption: Option<&'static str>,
     pub(crate) run: fn(Fixture) -> BoxFuture<'static, Result<Verdict>>,
 }
 
@@ -71,10 +73,17 @@ impl Case {
 
 macro_rules! case {
     ($rule:literal, $name:literal, $run:expr, $statement:literal) => {
+        $crate::cases::case!(@ $rule, $name, $run, $statement, None)
+    };
+    ($rule:literal, $name:literal, $run:expr, $statement:literal, unless = $exemption:literal) => {
+        $crate::cases::case!(@ $rule, $name, $run, $statement, Some($exemption))
+    };
+    (@ $rule:literal, $name:literal, $run:expr, $statement:literal, $exemption:expr) => {
         $crate::cases::Case {
             rule: $rule,
             name: $name,
             statement: $statement,
+            exemption: $exemption,
             run: |fixture| Box::pin($run(fixture)),
         }
     };

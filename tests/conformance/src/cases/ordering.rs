@@ -14,9 +14,16 @@ pub(super) const CASES: &[Case] = &[
         "S-6",
         "",
         keeps_order,
-        "messages of a key stay in order, including redeliveries; on an unordered source, none waits"
+        "messages of a key stay in order, including redeliveries; on an unordered source, none waits",
+        unless = "the source keeps no order"
     ),
-    case!("S-6", "other keys", other_keys_continue, "a deferred message blocks only its own key"),
+    case!(
+        "S-6",
+        "other keys",
+        other_keys_continue,
+        "a deferred message blocks only its own key",
+        unless = "the source keeps no order"
+    ),
 ];
 
 /// Long enough to handle another message meanwhile, even on a busy machine.

@@ -37,7 +37,8 @@ pub(super) const CASES: &[Case] = &[
         "P-4",
         "",
         order_and_trace,
-        "the trace continues, and so does the order within a key if the broker keeps one"
+        "the trace continues, and so does the order within a key if the broker keeps one",
+        unless = "the source keeps no order"
     ),
     case!(
         "P-5",
@@ -56,7 +57,8 @@ pub(super) const CASES: &[Case] = &[
         "P-8",
         "",
         delay,
-        "a delayed message arrives late; if the broker can't delay, that is an error at the call"
+        "a delayed message arrives late; if the broker can't delay, that is an error at the call",
+        unless = "the destination can't delay a message"
     ),
 ];
 

@@ -29,13 +29,15 @@ pub(super) const CASES: &[Case] = &[
         "D-1",
         "source",
         through_source,
-        "a redrive through the source removes the entry only after the broker's confirmation, and is refused if `deduplicate` could drop the message"
+        "a redrive through the source removes the entry only after the broker's confirmation, and is refused if `deduplicate` could drop the message",
+        unless = "the host can't publish the envelope that the source expects"
     ),
     case!(
         "D-1",
         "order",
         order,
-        "a host without an index finds all entries, and redrives those with the same key in order"
+        "a host without an index finds all entries, and redrives those with the same key in order",
+        unless = "the source keeps no order"
     ),
     case!(
         "D-2",
@@ -59,7 +61,8 @@ pub(super) const CASES: &[Case] = &[
         "D-4",
         "history",
         history,
-        "a message that is rejected again shows its first error and its redrives, and doesn't grow"
+        "a message that is rejected again shows its first error and its redrives, and doesn't grow",
+        unless = "the host can't publish the envelope that the source expects"
     ),
 ];
 

@@ -24,19 +24,22 @@ pub(super) const CASES: &[Case] = &[
         "S-1",
         "times",
         delays_and_leases,
-        "the broker accepts the maximum delay and lease, and doesn't end either early"
+        "the broker accepts the maximum delay and lease, and doesn't end either early",
+        unless = "a lease lasts as long as its connection"
     ),
     case!(
         "S-7",
         "",
         depth,
-        "a destination reports its depth, and the age of its oldest message if the broker knows it"
+        "a destination reports its depth, and the age of its oldest message if the broker knows it",
+        unless = "the broker doesn't report the depth"
     ),
     case!(
         "S-7",
         "native",
         native_depth,
-        "the destination of a native policy reports the messages that the broker moved there"
+        "the destination of a native policy reports the messages that the broker moved there",
+        unless = "the broker has no native policy, or doesn't report the depth"
     ),
 ];
 
@@ -56,6 +59,7 @@ async fn at_least_once(fixture: Fixture) -> Result<Verdict> {
     for tag in &tags {
         host.wait_for_ack(tag).await?;
     }
+    host.end_leases_after(tags.len()).await?;
     wait_until(REDELIVERY_TIMEOUT, "two redeliveries", || {
         host.events.count("CallStarted") >= tags.len() + 2
     })
@@ -162,6 +166,14 @@ async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
     settle(&*source, &delivery, Action::Release(delay)).await?;
     let delivery = receive_with_lease(&*source, lease).await?;
     check_elapsed("a delay", from, delay)?;
+    if !fixture.configuration().leases_expire {
+        let received = source.receive(request(1, lease * 2)).await?;
+        ensure!(received.is_empty(), "a lease has expired: {received:?}");
+        settle(&*source, &delivery, Action::Remove).await?;
+        queues.wait_for_depth(Role::Source, 0).await?;
+        return Ok(NotApplicable);
+    }
+
     // Let the lease expire.
     drop(delivery);
     let from = Instant::now();

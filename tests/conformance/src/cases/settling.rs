@@ -38,7 +38,8 @@ pub(super) const CASES: &[Case] = &[
         "C-18",
         "single receive",
         single_receive,
-        "if a batch could contain several messages of a key, the host receives one message at a time"
+        "if a batch could contain several messages of a key, the host receives one message at a time",
+        unless = "the source keeps no order, or a batch never repeats a key"
     ),
     case!("C-19", "", settles_once, "every delivery ends in one acknowledgement or one release"),
 ];

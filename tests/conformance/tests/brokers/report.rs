@@ -95,7 +95,9 @@ fn rules_table(
     let mut table = row("rule | statement", configurations, |it| it.name.to_owned());
     table += &row("--- | ---", configurations, |_| ":-:".to_owned());
     for case in results.rows() {
-        table += &row(&format!("{} | {}", case.title, case.statement), configurations, |it| {
+        let exemption = case.exemption.map(|why| format!(" (° {why})")).unwrap_or_default();
+        let start = format!("{} | {}{exemption}", case.title, case.statement);
+        table += &row(&start, configurations, |it| {
             let mut fallbacks = fallback.cell(&case.title, it).split(' ');
             let symbols = Dispatch::BOTH.map(|dispatch| {
                 let fallback = fallbacks.next().unwrap_or(NOT_RUN);
