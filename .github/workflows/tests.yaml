@@ -42,6 +42,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2
       - name: Allow the namespaces that some tests create
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: docker compose config --quiet

@@ -13,6 +13,7 @@ fn the_images_have_the_versions_that_the_tests_use() {
     let maven = |pom| value(pom, "<dependency>", "<version>", '<');
     let elasticmq = maven(include_str!("../../elasticmq/pom.xml"));
     let rocketmq = maven(include_str!("../../rocketmq/pom.xml"));
+    let rabbitmq = value(include_str!("../../rabbitmq/packages.txt"), "rabbitmq-server", "=", '\n');
     let fauxqs = value(include_str!("../../fauxqs/package.json"), "\"fauxqs\":", "\"", '"');
     let gcloud = value(include_str!("../../pubsub/curl.conf"), "# Version", "gcloud ", ' ');
 
@@ -27,6 +28,7 @@ fn the_images_have_the_versions_that_the_tests_use() {
             format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
             format!("apache/rocketmq:{rocketmq}"),
             format!("apache/rocketmq:{rocketmq}"),
+            format!("rabbitmq:{rabbitmq}"),
             // The tests pin no version. This is the one of Debian 12.
             "postgres:15".to_owned(),
         ]
