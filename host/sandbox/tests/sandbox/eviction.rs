@@ -136,23 +136,24 @@ async fn a_handler_from_the_cache_is_loaded_by_its_first_call() {
 async fn the_least_recently_used_component_is_evicted() {
     let fixture = Fixture::new();
     let sandbox = fixture.sandbox(2);
+    // All tests write to one log, so no other test may use these components.
     let handlers = [
-        fixture.load(&sandbox, 0).await,
-        fixture.load(&sandbox, 1).await,
-        fixture.load(&sandbox, 2).await,
+        fixture.load(&sandbox, 900).await,
+        fixture.load(&sandbox, 901).await,
+        fixture.load(&sandbox, 902).await,
     ];
     let log = common::log();
-    let loads = |number: usize| {
+    let loads = |index: usize| {
         let lines = log.lines_with("component loaded");
-        let version = handlers[number].version();
+        let version = handlers[index].version();
         lines.iter().filter(|line| line.contains(&version.digest()[..12])).count()
     };
     assert_eq!(sandbox.loaded_components(), 2);
-    assert_eq!([ask_number(&handlers[1]).await, ask_number(&handlers[2]).await], [1, 2]);
+    assert_eq!([ask_number(&handlers[1]).await, ask_number(&handlers[2]).await], [901, 902]);
     assert_eq!([loads(0), loads(1), loads(2)], [0; 3]);
-    assert_eq!([ask_number(&handlers[0]).await, ask_number(&handlers[2]).await], [0, 2]);
+    assert_eq!([ask_number(&handlers[0]).await, ask_number(&handlers[2]).await], [900, 902]);
     assert_eq!([loads(0), loads(1), loads(2)], [1, 0, 0]);
-    assert_eq!(ask_number(&handlers[1]).await, 1);
+    assert_eq!(ask_number(&handlers[1]).await, 901);
     assert_eq!([loads(0), loads(1), loads(2)], [1, 1, 0]);
     assert_eq!(sandbox.loaded_components(), 2);
 }
