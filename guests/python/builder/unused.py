@@ -10,12 +10,19 @@ from pathlib import Path
 from . import remove, say
 from .vendored import recorded_files
 
-#: A host accepts components of up to 128 MiB. The snapshot and the standard library need about half.
-MAX_BYTES = 64 * 1024 * 1024
+#: A host accepts components of up to 128 MiB. The snapshot and the standard library need a little more than half.
+MAX_BYTES = 60 * 1024 * 1024
+#: A later step adds each module's bytecode, which is about this many times as large as its source.
+BYTECODE_RATIO = 1.25
+
+#: Finds the module in an import statement that isn't indented.
+TOP_LEVEL_IMPORT = re.compile(r"(?m)^(?:import|from) (\w+)")
 
 
 def is_too_large(folder: Path) -> bool:
-    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) > MAX_BYTES
+    files = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
+    sources = sum(path.stat().st_size for path in folder.rglob("*.py"))
+    return files + BYTECODE_RATIO * sources > MAX_BYTES
 
 
 def installed_packages(folder: Path) -> dict[str, Path]:
@@ -27,13 +34,25 @@ def needed_packages(folder: Path, modules: list[str]) -> list[str]:
     """Returns the packages that provide the top-level `modules`, and their dependencies, including optional ones."""
     packages = installed_packages(folder)
     files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
+    provided = {name: {re.split(r"[/.]", path)[0] for path in paths} for name, paths in files.items()}
 
-    needed = [name for name in packages if any(re.split(r"[/.]", path)[0] in modules for path in files[name])]
+    def providers(modules) -> set[str]:
+        return {name for name in packages if not provided[name].isdisjoint(modules)}
+
+    needed = sorted(providers(modules))
     # The list grows while we go through it, so this also finds the dependencies of dependencies.
     for name in needed:
-        dependencies = map(package_name, Distribution.at(packages[name]).requires or [])
-        needed.extend((set(dependencies) & packages.keys()) - set(needed))
+        listed = set(map(package_name, Distribution.at(packages[name]).requires or [])) & packages.keys()
+        # A team's own package often imports others without listing them, because they are in the same Lambda layer.
+        imported = providers(top_level_imports(folder, files[name]))
+        needed.extend((listed | imported) - set(needed))
     return needed
+
+
+def top_level_imports(folder: Path, paths: set[str]) -> set[str]:
+    sources = [folder / path for path in paths if path.endswith(".py") and (folder / path).is_file()]
+    texts = (path.read_text(encoding="utf-8", errors="replace") for path in sources)
+    return {module for text in texts for module in TOP_LEVEL_IMPORT.findall(text)}
 
 
 def remove_others(folder: Path, modules: list[str]):
