@@ -21,13 +21,14 @@ if sys.version_info < (3, 10):
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
 
-from builder import BuildError, libraries, snapshot, sources, tools, vendored
+from builder import BuildError, libraries, refusals, snapshot, sources, tools, vendored
 
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
     copies = vendored.find(project)
     own_files = (work / "own-files.txt").read_text(encoding="utf-8").splitlines()
     code = sources.scan(project, entry, copies, own_files, tools_folder)
+    refusals.check(code.imports)
     installed_tools = tools.install(tools_folder)
 
     files = work / "files"

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from . import BuildError, sources, sql
+from . import BuildError, refusals, sources, sql
 
 
 class Check(unittest.TestCase):
@@ -21,6 +21,7 @@ class Check(unittest.TestCase):
             (project / "app.py").write_text(f"{code}\ndef handler(event, context): pass")
 
             found = sources.scan(project, entry, set(), ["app.py"])
+            refusals.check(found.imports)
             sources.check_left_out(found, project, project / "libraries")
             return warnings.getvalue()
 
@@ -33,6 +34,14 @@ class Check(unittest.TestCase):
 
     def test_a_library_can_replace_the_file(self):
         self.assertEqual(self.check("import six"), "")
+
+    def test_each_client_that_needs_a_socket_is_an_error(self):
+        with self.assertRaisesRegex(BuildError, "app.py:1: mysql needs sockets.*Data API\nerror: app.py:3: redis needs"):
+            self.check("from mysql.connector import connection\nimport mysql\nimport redis")
+
+    def test_a_client_that_may_never_be_needed_is_a_warning(self):
+        warnings = self.check("try: import redis\nexcept ImportError: pass\ndef send(): import smtplib")
+        self.assertRegex(warnings, "warning: app.py:1: redis needs sockets.*\nwarning: app.py:3: smtplib needs")
 
     def test_only_a_handler_that_imports_sql_gets_it(self):
         for line, is_needed in [

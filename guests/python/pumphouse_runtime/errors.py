@@ -21,7 +21,6 @@ NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
 #: They need a socket.
 POSTGRESQL_DRIVERS = {"asyncpg", "pg8000"}
-USE_SQL = "use psycopg or psycopg2"
 
 
 def to_text(value) -> str:
@@ -105,7 +104,7 @@ def advice(error: BaseException, frames) -> str:
     if type(error) is ModuleNotFoundError and error.name in sys.stdlib_module_names:
         return "; Python for WebAssembly doesn't have it"
     if type(error) is ModuleNotFoundError and error.name in POSTGRESQL_DRIVERS:
-        return f"; {USE_SQL}"
+        return "; use psycopg or psycopg2"
     if type(error) is ModuleNotFoundError:
         return f"; add its package to requirements.txt; {NOT_BUNDLED}"
     return ""

@@ -14,7 +14,6 @@ import pumphouse
 
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
 from . import agents, sharing, sockets, threads, tls, unusable
-from .errors import POSTGRESQL_DRIVERS, USE_SQL
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
@@ -107,8 +106,6 @@ def try_import(statement: str, is_required: bool = False) -> dict | None:
             for name in [name for name in sys.modules if name.startswith(f"{package}.")]:
                 del sys.modules[name]
 
-        if not text and package in POSTGRESQL_DRIVERS:
-            text, is_final = f"{package} can't work in a handler; {USE_SQL}", True
         if not is_final:
             imports.packages[package].depends_on_instance = True
         return {"text": text or describe(error), "is_final": is_final}

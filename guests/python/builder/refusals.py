@@ -1,0 +1,31 @@
+"""Refuses the handler's own imports of clients that need a socket.
+
+They import without an error, and fail only when they connect. A function that catches every exception would then
+acknowledge each message without doing its work.
+"""
+
+from . import BuildError, say
+from .sources import Import
+
+#: For each top-level module, what to do instead.
+ALTERNATIVES = {
+    **dict.fromkeys(["asyncpg", "pg8000"], "use psycopg or psycopg2"),
+    **dict.fromkeys(["aiomysql", "mysql", "pymysql"], "use PostgreSQL, or an HTTP API such as the RDS Data API"),
+    **dict.fromkeys(["kafka", "motor", "pika", "pymongo", "redis"], "use a service with an HTTP API"),
+    "smtplib": "use your mail provider's HTTP API",
+}
+
+
+def check(imports: list[Import]):
+    """Reports each package once. An import in a function, `try` or `if` may never be needed, so it gets a warning."""
+    errors, warnings = {}, {}
+    for it in imports:
+        if alternative := ALTERNATIVES.get(it.package):
+            lines = errors if it.is_early and not it.is_optional else warnings
+            lines.setdefault(it.package, f"{it.place}: {it.package} needs sockets, which a handler lacks; {alternative}")
+
+    for package, line in warnings.items():
+        if package not in errors:
+            say(f"warning: {line}")
+    if errors:
+        raise BuildError("\nerror: ".join(errors.values()))
