@@ -45,7 +45,7 @@ const KNOWN_ERRORS: [(&str, &str); 12] = [
 const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
 
 /// Parts of the errors of a function for SNS that gets the event of SQS.
-const MISSING_SNS_RECORD: [&str; 8] = [
+const MISSING_SNS_RECORD: [&str; 9] = [
     // Python
     "KeyError: 'Sns'",
     // JavaScript
@@ -54,7 +54,8 @@ const MISSING_SNS_RECORD: [&str; 8] = [
     "property 'MessageId' of undefined",
     "property 'Subject' of undefined",
     "property 'TopicArn' of undefined",
-    // Powertools' parsers
+    // Powertools' parsers. Pydantic's error is so long that it is cut before `Records.0.Sns`.
+    "Records.0.EventSource",
     "Records.0.Sns",
     "aws:sns",
 ];
@@ -162,12 +163,17 @@ mod tests {
 
     #[test]
     fn a_function_for_sns_is_told_to_set_its_trigger_unless_it_has() {
-        let fault = Fault::new(FaultKind::Error, "KeyError: 'Sns' (app.py:3)");
-        let mut spec = HandlerSpec::new("acme/orders", "orders.wasm");
-        assert!(add_advice(fault.clone(), &spec).detail.ends_with(SET_SNS_TRIGGER));
+        for text in [
+            "KeyError: 'Sns' (app.py:3)",
+            "ValidationError: 4 validation errors for SnsModel Records.0.EventSource Field required…",
+        ] {
+            let fault = Fault::new(FaultKind::Error, text);
+            let mut spec = HandlerSpec::new("acme/orders", "orders.wasm");
+            assert!(add_advice(fault.clone(), &spec).detail.ends_with(SET_SNS_TRIGGER), "{text}");
 
-        spec.lambda_trigger = LambdaTrigger::Sns;
-        assert_eq!(add_advice(fault.clone(), &spec), fault);
+            spec.lambda_trigger = LambdaTrigger::Sns;
+            assert_eq!(add_advice(fault.clone(), &spec), fault);
+        }
     }
 
     #[test]
