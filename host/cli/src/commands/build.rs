@@ -8,6 +8,7 @@ use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
 use crate::args::{Build, CONFIG_FILE, Wrap};
 use crate::exit::{Exit, note, print};
 use crate::input::read;
+use crate::output::render;
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     build_component(arguments)?;
@@ -43,7 +44,7 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let from = entry.as_ref().map(|entry| format!(" from {entry}")).unwrap_or_default();
 
     let Output { path, size } = pumphouse_build::build(entry, arguments.output.clone())?;
-    print(format!("created {} ({} KiB){from}", path.display(), size.div_ceil(1024)));
+    print(format!("created {} ({}){from}", path.display(), render::size(size as u64)));
     Ok(path)
 }
 
@@ -56,6 +57,6 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let output = &arguments.output;
     std::fs::write(output, &component)
         .with_context(|| format!("can't write {}", output.display()))?;
-    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
+    print(format!("created {} ({})", output.display(), render::size(component.len() as u64)));
     Ok(Exit::Done)
 }

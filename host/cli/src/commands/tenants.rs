@@ -9,6 +9,7 @@ use ureq::http::Method;
 
 use crate::args::{TenantCommand, Tenants};
 use crate::exit::{Exit, print};
+use crate::output::render::size;
 use crate::output::table::{Column, table};
 use crate::remote::client::{Client, encode};
 use crate::remote::hosts::{LIMITS_NOTE, is_shared};
@@ -122,14 +123,6 @@ fn usage_notes(usage: &UsageJson) -> Vec<String> {
         notes.push(format!("{} log lines dropped", usage.log_dropped));
     }
     notes
-}
-
-fn size(bytes: u64) -> String {
-    let units = [("GiB", 1_u64 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
-    match units.into_iter().find(|(_, unit)| bytes >= *unit) {
-        Some((name, unit)) => format!("{}.{}{name}", bytes / unit, bytes % unit * 10 / unit),
-        None => format!("{bytes}B"),
-    }
 }
 
 #[cfg(test)]
