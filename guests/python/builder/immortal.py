@@ -25,9 +25,9 @@ I32, FUNCREF, SIGNATURE = 0x7F, 0x70, 0x60
 END, CALL, LOCAL_GET, GLOBAL_GET, CONST, ADD = 0x0B, 0x10, 0x20, 0x23, 0x41, 0x6A
 STORE = (0x36, 2)  # an offset follows
 
-# The numbers of our functions. The imported ones come first.
+# The indexes of our functions. The imported ones come first.
 SET_IMMORTAL, INIT_DEFINITION, MAKE_IMMORTAL, INIT_MODULE = range(4)
-# These instructions get the places that the linker has chosen for our data and for our function pointer.
+# These instructions read where the linker has put our data and our function pointer.
 MEMORY_BASE, TABLE_BASE = (GLOBAL_GET, 0), (GLOBAL_GET, 1)
 
 # Offsets in our data, which starts with the function's name.
@@ -48,7 +48,7 @@ def assemble() -> bytes:
         join(SIGNATURE, vector(I32, I32), vector(I32)),
         join(SIGNATURE, vector(), vector(I32)),
     ]
-    # Each function has the type with its own number.
+    # The types are in the order of the functions, so a function's index is also its type's.
     imports = {
         b"memory": (MEMORY, 0, 0),
         b"__indirect_function_table": (TABLE, FUNCREF, 0, 0),

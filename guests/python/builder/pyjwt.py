@@ -1,4 +1,4 @@
-"""Lets PyJWT sign and verify with RSA and ECDSA, although it needs the native package cryptography for that."""
+"""Lets PyJWT sign and verify with RSA and ECDSA, without the native package cryptography."""
 
 import re
 import shutil

@@ -1,4 +1,4 @@
-"""Parses the project's own code, also if it has syntax that the build machine's Python is too old for.
+"""Parses the project's own code, even if its syntax is too new for the build machine's Python.
 
 LibCST knows the syntax of the handler's Python. With it, we rewrite such a file until `ast` accepts it. The result only
 serves to find the file's imports and names: the handler gets the original.
@@ -80,7 +80,7 @@ def remove_new_syntax(libcst, source: bytes) -> bytes:
             return node.with_deep_changes(node.type, lpar=[libcst.LeftParen()], rpar=[libcst.RightParen()])
 
         def leave_FormattedString(self, original, node):
-            """An f-string or a t-string becomes a plain one. It keeps its lines, so that places stay right."""
+            """An f-string or a t-string becomes a plain one. It keeps its lines, so that line numbers stay right."""
             lines = "\n" * module.code_for_node(original.with_changes(lpar=[], rpar=[])).count("\n")
             return libcst.SimpleString(f'r"""{lines}"""', lpar=node.lpar, rpar=node.rpar)
 

@@ -178,8 +178,8 @@ impl Pool {
 pub(crate) struct Slot {
     /// The instance between two calls. Without one, the next call must create it.
     pub(crate) instance: Option<InstanceState>,
-    /// Whether the usage shows it as an instance.
-    is_used: bool,
+    /// Whether the tenant's usage counts this slot as an instance. It does from the first call.
+    is_counted: bool,
     _permit: Permit<Arc<FairSemaphore>>,
     group: Arc<InstanceGroup>,
 }
@@ -187,12 +187,12 @@ pub(crate) struct Slot {
 impl Slot {
     fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<InstanceGroup>) -> Self {
         group.slots.fetch_add(1, Relaxed);
-        Self { instance: None, is_used: false, _permit: permit, group }
+        Self { instance: None, is_counted: false, _permit: permit, group }
     }
 
     /// Begins a call. Returns the instance if there is one.
     pub(crate) fn begin_call(&mut self) -> Option<InstanceState> {
-        if !std::mem::replace(&mut self.is_used, true) {
+        if !std::mem::replace(&mut self.is_counted, true) {
             self.group.owner.record(|usage| usage.add_instance());
         }
         self.instance.take()
@@ -212,7 +212,7 @@ impl Slot {
     fn leave_group(&mut self) {
         self.instance = None;
         self.group.slots.fetch_sub(1, Relaxed);
-        if std::mem::take(&mut self.is_used) {
+        if std::mem::take(&mut self.is_counted) {
             self.group.owner.record(|usage| usage.remove_instance());
         }
     }
@@ -255,13 +255,14 @@ impl WarmPool {
     /// busy, an empty slot is exchanged for the next instance that becomes idle.
     pub(crate) async fn prefer_reuse(&self, slot: Slot, computing: &ComputingCalls) -> Slot {
         if slot.instance.is_some() {
-            computing.announce();
+            computing.add_starting();
             return slot;
         }
 
         let tenant = &self.group.owner.tenant;
         let _waiting = tenant.count_as_waiting();
-        // While calls wait for slots, they get the instances, and none becomes idle.
+        // In a full pool, no instance becomes idle: each goes to a call that waits for a slot. So
+        // `Some(None)` ends the wait without an instance.
         let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
         let find = || self.take_idle().map(Some).or_else(|| is_pool_full().then_some(None));
         let idle = computing.wait_while_busy(tenant.limits().max_running, find).await;

@@ -30,8 +30,8 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// Where such a call is counted. Other instances end with their call, so they cost no memory
-    /// afterwards.
+    /// Returns the counter for this call, if its instance is reused. Other instances need no limit,
+    /// because they end with their call.
     pub(crate) fn computing_calls(self, services: &Services) -> Option<&ComputingCalls> {
         (self == Self::HandleAndKeep).then_some(&*services.computing)
     }

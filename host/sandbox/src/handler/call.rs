@@ -168,7 +168,7 @@ impl Call {
             if invocation.may_start_late {
                 slot = instances.prefer_reuse(slot, computing).await;
             } else {
-                computing.announce();
+                computing.add_starting();
             }
         }
 

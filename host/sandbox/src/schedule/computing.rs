@@ -12,8 +12,8 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// Counts the calls of one version that have a processor or wait for one.
 ///
-/// The process that runs the guests counts. If that is a worker, it reports the number, and the host
-/// keeps a copy.
+/// A worker counts its calls and reports the number to the host, which keeps a copy. Without workers,
+/// the host counts them itself.
 #[derive(Debug, Default)]
 pub(crate) struct ComputingCalls {
     count: Mutex<CallCount>,
@@ -26,8 +26,9 @@ pub(crate) struct ComputingCalls {
 #[derive(Debug, Default)]
 struct CallCount {
     computing: usize,
-    /// Calls that are on their way. Without them, a whole burst would start before the first report.
-    announced: usize,
+    /// Calls that the host has let start, but that aren't in `computing` yet. Without this number, a
+    /// whole burst would start before the worker's first report.
+    starting: usize,
 }
 
 /// Counts a call until it is dropped.
@@ -37,23 +38,23 @@ impl ComputingCalls {
     pub(super) fn enter(&self) -> ComputingGuard<'_> {
         self.update(|count| {
             count.computing += 1;
-            count.announced = count.announced.saturating_sub(1);
+            count.starting = count.starting.saturating_sub(1);
         });
         ComputingGuard(self)
     }
 
     /// Counts a call that is about to run.
-    pub(crate) fn announce(&self) {
-        self.count.lock().announced += 1;
+    pub(crate) fn add_starting(&self) {
+        self.count.lock().starting += 1;
     }
 
     /// Takes a worker's report.
     pub(crate) fn set(&self, computing: usize) {
-        self.update(|count| *count = CallCount { computing, announced: 0 });
+        self.update(|count| *count = CallCount { computing, starting: 0 });
     }
 
-    /// Reports the number `delay` after each change, even if it is the same again: a report also ends
-    /// the host's announcements.
+    /// After each change, waits for `delay` and reports the count. It reports an unchanged count too,
+    /// because only a report resets the host's `starting`.
     pub(crate) async fn report_changes(self: Arc<Self>, delay: Duration, report: impl Fn(usize)) {
         loop {
             self.changed.notified().await;
@@ -63,8 +64,8 @@ impl ComputingCalls {
         }
     }
 
-    /// Waits while `max_running` calls compute. Returns early with a result of `find`, which is
-    /// called again after each [`Self::notify`]. Cancel-safe.
+    /// Waits until fewer than `max_running` calls compute, or until `find` returns something. Calls
+    /// `find` again after each [`Self::notify`]. Cancel-safe.
     pub(crate) async fn wait_while_busy<T>(
         &self,
         max_running: usize,
@@ -75,14 +76,14 @@ impl ComputingCalls {
             loop {
                 let found = find();
                 if found.is_some() || self.total() < max_running {
-                    self.announce();
+                    self.add_starting();
                     return found;
                 }
                 self.changed.notified().await;
             }
         };
 
-        timeout(MAX_WAIT, wait).await.inspect_err(|_| self.announce()).ok().flatten()
+        timeout(MAX_WAIT, wait).await.inspect_err(|_| self.add_starting()).ok().flatten()
     }
 
     pub(crate) fn notify(&self) {
@@ -92,7 +93,7 @@ impl ComputingCalls {
     fn total(&self) -> usize {
         let count = self.count.lock();
         // A compromised worker can report any number.
-        count.computing.saturating_add(count.announced)
+        count.computing.saturating_add(count.starting)
     }
 
     fn update(&self, change: impl FnOnce(&mut CallCount)) {

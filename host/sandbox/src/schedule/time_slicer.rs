@@ -21,8 +21,8 @@ use crate::util::thread_cpu_time;
 /// calls.
 const LATE_DIVISOR: u32 = 10;
 
-/// A call that has computed for longer no longer keeps other calls from starting instances, because
-/// it may never end. Starting an interpreter usually takes less.
+/// After this much processor time, a call leaves [`ComputingCalls`]. It may never end, and must not
+/// keep other calls waiting. Starting an interpreter usually takes less.
 const LONG_CALL: Duration = Duration::from_millis(250);
 
 thread_local! {

@@ -38,7 +38,7 @@ pub(crate) struct Tenant {
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) concurrency: ConcurrencyLimiter,
-    /// Its calls that wait for a busy instance, instead of starting another one.
+    /// Its calls that wait for an instance to become idle, instead of starting another one.
     calls_without_instance: AtomicUsize,
     pub(crate) log_buffer: LogBuffer,
     /// Limits its deployments that read their files, or wait for the host's own limit.

@@ -42,7 +42,7 @@ pub(super) struct Server {
     versions: HashMap<Id, ObjectCell<Services>>,
     /// By the id of their version.
     roles: HashMap<Id, Arc<RoleKeys>>,
-    /// By the id of their version.
+    /// For each version, the task that reports its [`ComputingCalls`] to the host.
     reporters: HashMap<Id, AbortOnDropHandle<()>>,
     instances: HashMap<Id, Arc<InstanceCell>>,
 }
