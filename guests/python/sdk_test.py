@@ -122,15 +122,18 @@ class Transactions(unittest.TestCase):
         self.assertEqual(host.statements, ["INSERT", "BEGIN", "INSERT", "ROLLBACK", "BEGIN", "COMMIT"])
 
     def test_a_manual_commit_after_a_failed_statement_raises_only_if_it_loses_changes(self):
-        host, reader, writer = self.start_call(ManualHost), sql.connect(), sql.connect()
-        reader.execute("SELECT 1")
-        with patch.object(host, "transaction_status", return_value="FAILED"):
-            reader.execute("COMMIT")
-        self.assertEqual(host.statements, ["BEGIN", "SELECT", "ROLLBACK"])
+        host, db = self.start_call(ManualHost), sql.connect()
 
-        writer.execute("INSERT INTO t VALUES (1)")
-        with patch.object(host, "transaction_status", return_value="FAILED"):
-            self.assertRaisesRegex(sql.InternalError, "rolled back", writer.execute, "COMMIT")
+        def commit_with(error):
+            with patch.object(host, "query", side_effect=error):
+                db.execute("COMMIT")
+
+        db.execute("SELECT 1")
+        commit_with(sql.errors.InFailedSqlTransaction)
+        self.assertRaises(sql.OperationalError, commit_with, sql.OperationalError)
+
+        db.execute("INSERT INTO t VALUES (1)")
+        self.assertRaisesRegex(sql.InternalError, "rolled back", commit_with, sql.errors.InFailedSqlTransaction)
 
     def test_a_dropped_connection_blocks_others_only_if_it_has_changes(self):
         self.start_call(ManualHost)

@@ -18,25 +18,24 @@ from .cursor import Cursor, tuple_row
 from .errors import Error, InterfaceError, NotSupportedError
 from .parameters import Parameter
 from .savepoints import Transaction
+from .settings import SPACE
 
 log = logging.getLogger("pumphouse.sql")
 
-#: White space and comments.
-_SPACE = r"(?:\s|--[^\n]*(?:\n|\Z)|/\*(?:(?!\*/).)*\*/)*"
 #: A plain name, or one in double quotes.
 _NAME = r'(?:\w+|"(?:[^"]|"")+")'
 
 #: The statements that we don't send, because they control a transaction. Other forms reach the host, which refuses those
 #: that would end the real one.
 CONTROL = re.compile(
-    rf"""{_SPACE} (?:
+    rf"""{SPACE} (?:
         (?P<begin> BEGIN (?:\s+WORK|\s+TRANSACTION)? | START\s+TRANSACTION ) (?P<modes>\s+\w[\w\s,]*)?
       | (?: (?P<commit>COMMIT|END) | (?P<rollback>ROLLBACK|ABORT) ) (?:\s+WORK|\s+TRANSACTION)?
         (?: \s+AND\s+NO\s+CHAIN | (?P<chain>\s+AND\s+CHAIN) )?
       | SAVEPOINT \s+ (?P<savepoint>{_NAME})
       | RELEASE (?:\s+SAVEPOINT)? \s+ (?P<release>{_NAME})
       | ROLLBACK (?:\s+WORK|\s+TRANSACTION)? \s+TO (?:\s+SAVEPOINT)? \s+ (?P<rollback_to>{_NAME})
-    ) {_SPACE} (?:;{_SPACE})?""",
+    ) {SPACE} (?:;{SPACE})?""",
     re.IGNORECASE | re.VERBOSE | re.DOTALL,
 )
 #: The options of BEGIN that we can accept, because the call's transaction has them anyway.

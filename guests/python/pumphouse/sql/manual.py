@@ -56,13 +56,12 @@ class Transaction:
         return result
 
     def commit(self):
-        if pumphouse._host.transaction_status() != "FAILED":
+        try:
             query("COMMIT")
-            return
-
-        self.roll_back()
-        if self.has_changes:
-            raise errors.InFailedSqlTransaction(FAILED_COMMIT)
+        except errors.InFailedSqlTransaction:
+            # The server has rolled back. PostgreSQL's own drivers never report that, so we do only if changes are lost.
+            if self.has_changes:
+                raise errors.InFailedSqlTransaction(FAILED_COMMIT) from None
 
     def roll_back(self):
         query("ROLLBACK")

@@ -21,6 +21,8 @@ import pumphouse
 
 from . import errors
 from .parameters import Parameter
+from .settings import ROLES, parse_change
+from .types import TEXT
 
 #: The server holds a lock for each open savepoint. So we release this many together when no rollback needs them.
 RELEASE_BATCH = 32
@@ -121,6 +123,8 @@ class Transaction:
 
         #: The savepoints that the user has named, each with the number of its first segment.
         self.named: list[tuple[str, int]] = []
+        #: The values that `SET LOCAL` has replaced. The server would restore them only at the end of the call.
+        self.replaced_settings: dict[str, Optional[str]] = {}
         self.has_ended = False
         self.has_failed = False
 
@@ -141,6 +145,23 @@ class Transaction:
         return None if self.has_ended else (self, sum(number <= segment.number for _, number in self.named))
 
     def run(self, statement: str, parameters: list[Parameter]):
+        change = parse_change(statement, parameters)
+        if change is None:
+            return self.send(statement, parameters)
+
+        if change.is_local:
+            [[value]] = self.send("SELECT current_setting($1, true)", [(TEXT, change.name)]).rows
+            result = self.send(statement, parameters)
+            self.replaced_settings.setdefault(change.name, value)
+            return result
+
+        # This outlasts the transaction, even after `SET LOCAL`.
+        result = self.send(statement, parameters)
+        for name in (self.replaced_settings.keys() - ROLES) if change.name == "all" else [change.name]:
+            self.replaced_settings.pop(name, None)
+        return result
+
+    def send(self, statement: str, parameters: list[Parameter]):
         self.check_not_failed()
         segment = self.savepoints.enter(self, self.named[-1][1] if self.named else 0)
         try:
@@ -159,7 +180,12 @@ class Transaction:
             self.roll_back()
             if had_changes:
                 raise errors.InFailedSqlTransaction(FAILED_COMMIT)
-        elif self.has_changes:
+            return
+
+        # In reverse, because a role may have allowed the later changes.
+        for name, value in reversed(self.replaced_settings.items()):
+            self.send("SELECT set_config($1, $2, true)", [(TEXT, name), (TEXT, value)])
+        if self.has_changes:
             pumphouse._host.report_commit()
         self.has_ended = True
 

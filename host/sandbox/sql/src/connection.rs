@@ -81,7 +81,6 @@ pub(crate) struct Connection {
     /// In this transaction, the handler may have changed tables, settings or prepared statements.
     /// So the prepared statements aren't used.
     pub(crate) is_modified: bool,
-    pub(crate) is_manual: bool,
     cache: StatementCache,
     is_reset_requested: bool,
 }
@@ -118,7 +117,6 @@ impl Connection {
             marks: None,
             max_wait: max_idle_time * 2 + ANSWER_TIMEOUT,
             is_modified: false,
-            is_manual: grant.transactions == TransactionMode::Manual,
             cache: StatementCache::default(),
             is_reset_requested: false,
         })
@@ -129,8 +127,8 @@ impl Connection {
     }
 
     /// Adds the first statement of a call to the batch.
-    pub(crate) fn begin(&mut self, cache_generation: u64) {
-        if self.is_manual {
+    pub(crate) fn begin(&mut self, mode: TransactionMode, cache_generation: u64) {
+        if mode == TransactionMode::Manual {
             self.wire().execute_once(MAKE_COMMITS_DURABLE, &[]);
         } else {
             self.cache.refresh(cache_generation, &mut self.backend.wire);
@@ -167,9 +165,10 @@ impl Connection {
         &mut self,
         statement: &Statement,
         kind: Kind,
+        mode: TransactionMode,
     ) -> Result<(Reply, bool), WireError> {
         self.is_modified |= kind == Kind::Other;
-        if self.is_manual {
+        if mode == TransactionMode::Manual {
             return Ok((self.query_manual(statement).await?, false));
         }
         let uses_cache = kind == Kind::Data && !self.is_modified;

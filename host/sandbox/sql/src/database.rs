@@ -121,7 +121,8 @@ async fn begin(
 ) -> Result<Option<StoredMark>, WireError> {
     let cache_generation = pooled.pool.cache_generation.load(Ordering::Relaxed);
     let Some(mark) = mark else {
-        pooled.begin(cache_generation);
+        let mode = pooled.pool.grant.transactions;
+        pooled.begin(mode, cache_generation);
         return pooled.run(MAX_REPLY_BYTES).await.map(|_| None);
     };
 
@@ -135,7 +136,7 @@ async fn begin_with_mark(
     cache_generation: u64,
 ) -> Result<Option<StoredMark>, WireError> {
     let statements = marks::prepare(pooled).await?;
-    pooled.begin(cache_generation);
+    pooled.begin(TransactionMode::PerCall, cache_generation);
     let found = statements.insert(pooled, mark).await?;
     if found.is_some() {
         // Commits the mark's new `kept_until`.

@@ -25,9 +25,10 @@ const CANNOT_PREPARE: &str =
 pub(crate) enum Kind {
     /// It reads or writes rows.
     Data,
-    /// It begins or rolls back a transaction, or uses a savepoint.
+    /// It begins a transaction, or uses a savepoint.
     Control,
     Commit,
+    Rollback,
     Other,
 }
 
@@ -66,6 +67,7 @@ pub(crate) fn classify(
 
 fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlError>> {
     let may_be_read_only = mentions(words.0, "only");
+    let names_savepoint = Words(words.0).names_savepoint();
 
     match (first, words.next_word().as_str()) {
         ("prepare", "transaction") | ("commit" | "rollback", "prepared") => {
@@ -80,7 +82,9 @@ fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlErr
         }
         // As with `SET`, a refused write is then the handler's fault, and no sign of a failover.
         ("begin" | "start", _) if may_be_read_only => Ok(Kind::Other),
-        ("begin" | "start" | "rollback" | "abort", _) => Ok(Kind::Control),
+        ("begin" | "start", _) => Ok(Kind::Control),
+        ("rollback", _) if names_savepoint => Ok(Kind::Control),
+        ("rollback" | "abort", _) => Ok(Kind::Rollback),
         ("commit" | "end", _) => Ok(Kind::Commit),
         _ => Ok(Kind::Other),
     }

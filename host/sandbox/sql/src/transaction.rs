@@ -24,6 +24,7 @@ use crate::statement::{
 const CONNECTION_FAILURE: &str = "08006";
 const IN_FAILED_TRANSACTION: &str = "25P02";
 const ENDED: &str = "the transaction has ended, or one of its statements was abandoned";
+const CLOSED: &str = "the connection to the database was closed; only the next call gets a new one";
 const LEFT_OPEN: &str =
     "the handler left it open, so its changes were rolled back; commit before the handler returns";
 const COMMIT_AFTER_FAILURE: &str =
@@ -43,6 +44,9 @@ struct TransactionState {
     /// `None` while a statement runs. The statement's future owns the connection, and drops it when
     /// cancelled.
     pooled: Option<PooledConnection>,
+    /// The connection was lost in a manual transaction, which the handler hasn't ended yet. A driver
+    /// would skip its commit if the status were `Idle`, and the program would get no error.
+    is_transaction_lost: bool,
     interruption: Option<Interruption>,
     lock_wait: Option<LockWait>,
     /// The error that has failed the transaction.
@@ -61,11 +65,13 @@ impl Queryable for PostgresTransaction {
         if !self.is_manual() {
             return TransactionStatus::PerCall;
         }
-        self.state
-            .lock()
-            .pooled
-            .as_ref()
-            .map_or(TransactionStatus::Idle, |it| it.backend.wire.status)
+
+        let state = self.state.lock();
+        match &state.pooled {
+            Some(pooled) => pooled.backend.wire.status,
+            None if state.is_transaction_lost => TransactionStatus::Failed,
+            None => TransactionStatus::Idle,
+        }
     }
 }
 
@@ -126,13 +132,20 @@ impl PostgresTransaction {
     async fn run(&self, statement: &Statement) -> Result<QueryResult, Box<SqlError>> {
         let kind = statement::classify(statement, self.mode)?;
         let _running = self.running.lock().await;
-        let mut pooled = self.state.lock().pooled.take().ok_or_else(ended)?;
+        let pooled = self.state.lock().pooled.take();
+        let Some(mut pooled) = pooled else { return self.answer_without_connection(kind) };
+        let stays_open = pooled.backend.wire.status != TransactionStatus::Idle
+            && !matches!(kind, Kind::Commit | Kind::Rollback);
 
         let record_wait = |wait| self.state.lock().lock_wait = wait;
-        let query = LockWatcher::new(&pooled).run(pooled.query(statement, kind), record_wait);
+        let watcher = LockWatcher::new(&pooled);
+        let query = watcher.run(pooled.query(statement, kind, self.mode), record_wait);
         let (mut reply, was_cached) = match query.await {
             Ok(answer) => answer,
-            Err(error) => return Err(self.abandon(&pooled, &error)),
+            Err(error) => {
+                self.state.lock().is_transaction_lost = stays_open;
+                return Err(self.abandon(&pooled, &error));
+            }
         };
         if pooled.backend.wire.status == TransactionStatus::Idle && !self.is_manual() {
             pooled.discard();
@@ -169,6 +182,21 @@ impl PostgresTransaction {
             state.pooled = Some(pooled);
         }
         result
+    }
+
+    fn answer_without_connection(&self, kind: Kind) -> Result<QueryResult, Box<SqlError>> {
+        if !self.is_manual() {
+            return Err(ended());
+        }
+        if matches!(kind, Kind::Commit | Kind::Rollback) {
+            self.state.lock().is_transaction_lost = false;
+        }
+
+        // The server has rolled back. An error would hide the one that the program is handling.
+        if kind == Kind::Rollback {
+            return Ok(QueryResult { command: "ROLLBACK".to_owned(), ..QueryResult::default() });
+        }
+        Err(Box::new(SqlError::new(CONNECTION_FAILURE, CLOSED)))
     }
 
     async fn commit_open(

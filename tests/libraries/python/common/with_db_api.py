@@ -35,7 +35,7 @@ def run():
 
 
 def first_call():
-    for check in [values, cursors, errors, transactions, several_connections]:
+    for check in [values, cursors, errors, transactions, settings, several_connections]:
         with sql.connect() as db:
             db.execute("DROP TABLE IF EXISTS numbers")
             db.execute("CREATE TABLE numbers (n int CONSTRAINT only_once UNIQUE)")
@@ -170,6 +170,20 @@ def transactions(db):
         insert(db, n)
     db.rollback()
     assert numbers(db) == [1, 4, *range(10, 80)]
+
+
+def settings(db):
+    def show(name):
+        return db.execute("SELECT current_setting(%s)", [name]).fetchone()[0]
+
+    db.execute("SET app.a = 1")
+    db.execute("/* */ SET LOCAL app.a = 2")
+    db.execute("SELECT set_config('app.a', %s, true);", ["3"])
+    db.execute("SET LOCAL app.b = 4")
+    db.execute("SET app.b = 5")
+    assert show("app.a") == "3"
+    db.commit()
+    assert (show("app.a"), show("app.b")) == ("1", "5")
 
 
 def several_connections(reader):

@@ -106,6 +106,30 @@ async fn t_8_only_an_outage_repeats_the_call() {
 }
 
 #[tokio::test]
+async fn t_8_a_transaction_without_its_connection_is_failed_until_the_handler_ends_it() {
+    const CLOSE: &str = "SELECT pg_terminate_backend(pg_backend_pid())";
+    let (_role, pool) = set_up().await;
+
+    for (end, answer) in [("COMMIT", "08006"), ("ROLLBACK", "")] {
+        let call = Call::begin(&pool).await;
+        for (statement, value, status) in [
+            ("BEGIN", "", Open),
+            (CLOSE, "08006", Failed),
+            ("ROLLBACK TO a", "08006", Failed),
+            (end, answer, Idle),
+            ("BEGIN", "08006", Idle),
+        ] {
+            assert_eq!(call.value(statement).await, value, "{statement}");
+            assert_eq!(call.0.status(), status, "{statement}");
+        }
+    }
+
+    let call = Call::begin(&pool).await;
+    call.value(CLOSE).await;
+    assert_eq!(call.0.status(), Idle);
+}
+
+#[tokio::test]
 async fn t_8_commits_are_durable_even_if_the_role_or_the_handler_turns_that_off() {
     let (role, pool) = set_up().await;
     role.admin("ALTER ROLE @role SET synchronous_commit = off").await;

@@ -12,12 +12,13 @@ from typing import NamedTuple, Optional
 
 import pumphouse
 
+from . import manual
 from .connection import CONTROL, connect, unquote
 from .cursor import COUNTING
 from .errors import Error, InterfaceError, NotSupportedError
 from .parameters import Parameter
 from .savepoints import query
-from .settings import Change, check_allowed, parse_change
+from .settings import ROLES, Change, check_allowed, parse_change
 from .syntax import parse_options, quote_literal, split_script
 from .types import TEXT
 
@@ -82,8 +83,6 @@ class Session:
         self.settings: dict[str, tuple] = {}
         #: `settings` at each savepoint, and under None at the start of the transaction.
         self.saved_settings: dict[Optional[str], dict] = {}
-        #: The values that `SET LOCAL` has replaced in this transaction.
-        self.values_to_restore: dict[str, Optional[str]] = {}
         #: The last call in which we have repeated `settings`.
         self.call_number = None
 
@@ -124,17 +123,19 @@ class Session:
         if self.call_number != Session.call.number:
             self.repeat_settings()
         if self.status == IDLE:
-            self.saved_settings, self.values_to_restore = {None: dict(self.settings)}, {}
+            self.saved_settings = {None: dict(self.settings)}
 
         if control := CONTROL.fullmatch(statement):
             self.run_control(control)
             return Result([], [], statement.split()[0].upper())
 
-        if change := parse_change(statement, parameters):
-            result = self.change_setting(change, statement, parameters)
-        else:
+        change = parse_change(statement, parameters)
+        if change is None:
             self.check_settings()
-            result = self.send(statement, parameters)
+        result = self.send(statement, parameters)
+        if change and not change.is_local:
+            self.remember(change, statement, parameters)
+
         row_count = result.row_count if result.command in COUNTING else None
         return Result(result.columns, result.rows, result.command, row_count)
 
@@ -151,7 +152,7 @@ class Session:
         return self.ask("SELECT current_setting($1, true)", [(TEXT, name)])
 
     def send(self, statement: str, parameters: list[Parameter] = ()):
-        check_allowed(statement)
+        check_allowed(statement, manual.is_enabled())
         if statement == "BEGIN":
             # With manual transactions, the statement would count as a change, and a mere reader would block others.
             self.has_failed &= self.status != IDLE
@@ -196,49 +197,27 @@ class Session:
             if other.settings.get(name) != self.settings.get(name) and not HARMLESS.fullmatch(name):
                 raise NotSupportedError(f"the connections of a call share one session, so they must have the same {name}")
 
-    def change_setting(self, change: Change, statement: str, parameters: list[Parameter]):
-        if change.is_local and change.name not in self.values_to_restore:
-            [[value]] = self.send("SELECT current_setting($1, true)", [(TEXT, change.name)]).rows
-            self.values_to_restore[change.name] = value
-
-        result = self.send(statement, parameters)
-        if not change.is_local:
-            self.remember(change, statement, parameters)
-        elif self.status == IDLE:
-            self.restore_values()
-        return result
-
     def remember(self, change: Change, statement: str, parameters: list[Parameter]):
         names = {change.name}
         if change.name == "all":
-            # RESET ALL keeps the role.
-            names = {*Session.call.changed_by, *self.options, *self.values_to_restore} - {"role", "session_authorization"}
+            names = {*Session.call.changed_by, *self.options} - ROLES
 
         for name in names:
             Session.call.changed_by[name] = self
             self.settings.pop(name, None)
-            self.values_to_restore.pop(name, None)
             if not change.is_reset:
                 self.settings[name] = statement, parameters
             elif name in self.options:
                 # The server doesn't know that the options are this connection's defaults.
                 self.send(to_statement(name, self.options[name]))
 
-    def restore_values(self):
-        """Ends the effect of `SET LOCAL`. It would otherwise last as long as the call's one real transaction."""
-        for name, value in self.values_to_restore.items():
-            self.send("SELECT set_config($1, $2, true)", [(TEXT, name), (TEXT, value)])
-        self.values_to_restore = {}
-
     def run_control(self, control: re.Match):
         """Runs a statement such as COMMIT, and does to our record of the settings what the server does to them."""
         if control["rollback"] or (control["commit"] and self.status == IN_FAILED_TRANSACTION):
-            self.settings, self.values_to_restore = dict(self.saved_settings[None]), {}
+            self.settings = dict(self.saved_settings[None])
         self.send(control.string)
 
-        if control["commit"]:
-            self.restore_values()
-        elif control["savepoint"]:
+        if control["savepoint"]:
             self.saved_settings[unquote(control["savepoint"])] = dict(self.settings)
         elif control["rollback_to"]:
             self.settings = dict(self.saved_settings[unquote(control["rollback_to"])])

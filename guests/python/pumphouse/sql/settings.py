@@ -1,21 +1,33 @@
-"""Recognizes the statements that change a setting, such as `search_path`. session.py says why it needs to know them."""
+"""Recognizes the statements that change a setting, such as `search_path`.
+
+All connections share the call's one session, and by default its one transaction. So the server can't end a setting when
+the program expects it.
+"""
 
 import re
 from typing import NamedTuple, Optional
 
-from . import manual
 from .errors import NotSupportedError
 from .parameters import Parameter
 
+#: White space and comments.
+SPACE = r"(?:\s|--[^\n]*(?:\n|\Z)|/\*(?:(?!\*/).)*\*/)*"
+
 SET = re.compile(
-    r"""(?: (?P<reset>RESET) | SET (?P<local>\s+LOCAL)? ) (?:\s+SESSION)* \s+
+    rf"""{SPACE} (?: (?P<reset>RESET) | SET (?P<local>\s+LOCAL)? ) (?:\s+SESSION)* \s+
         (?! (?:LOCAL|SESSION|TRANSACTION|CONSTRAINTS) \s ) (?P<name>[\w."]+) (?:\s+ZONE\b)?
         \s* (?:=|TO\b)? \s* (?P<value>.*)""",
     re.IGNORECASE | re.VERBOSE | re.DOTALL,
 )
 #: A literal, a parameter or a word.
 ARGUMENT = r"\s*(E?'(?:[^']|'')*'|\$\d+|[\w.]+)(?:::\w+)?\s*"
-SET_CONFIG = re.compile(rf"SELECT\s+(?:pg_catalog\.)?set_config\s*\({ARGUMENT},{ARGUMENT},{ARGUMENT}\)\s*", re.IGNORECASE)
+SET_CONFIG = re.compile(
+    rf"{SPACE}SELECT\s+(?:pg_catalog\.)?set_config\s*\({ARGUMENT},{ARGUMENT},{ARGUMENT}\){SPACE}(?:;{SPACE})?",
+    re.IGNORECASE | re.DOTALL,
+)
+
+#: `RESET ALL` keeps these.
+ROLES = {"role", "session_authorization"}
 
 #: `SET` has special words for some settings, as in `SET TIME ZONE`.
 ALIASES = {
@@ -60,13 +72,13 @@ def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change
     return None
 
 
-def check_allowed(statement: str):
+def check_allowed(statement: str, is_manual: bool):
     match = SET.match(statement)
     if not match or match["reset"] or (name := name_in(match)) not in ALLOWED_VALUES:
         return
     # These work with real transactions. `characteristics` stays refused: it changes several settings under one name, so
     # we couldn't repeat them all in the next call.
-    if name.startswith("default_transaction_") and manual.is_enabled():
+    if name.startswith("default_transaction_") and is_manual:
         return
     if not re.match(rf"'?(?:{ALLOWED_VALUES[name]}|DEFAULT)\b", match["value"], re.IGNORECASE):
         raise NotSupportedError(f"a handler can't change {name}; remove that setting")
