@@ -15,16 +15,20 @@ pumphouse_e2e::tests! {
     a_function_for_sns_never_gets_an_envelope_by_mistake,
 }
 
-/// Starts a host. `source` has more keys of `source.sqs`.
-fn start(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> (TestEnv, Host) {
-    let env = sqs.env();
-    env.configure(&format!(
+/// `source` has more keys of `source.sqs`.
+fn config(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> String {
+    format!(
         "{}{}lambda_trigger = '{trigger}'\n\
          [subscriptions.work]\nhandler = 'acme/work'\n\
          source.sqs = {{ queue = '{queue}'{source} }}\ndead_letter.sqs.queue = 'dead-{queue}'\n",
         sqs.section(),
         handler("10s"),
-    ));
+    )
+}
+
+fn start(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> (TestEnv, Host) {
+    let env = sqs.env();
+    env.configure(&config(sqs, trigger, queue, source));
     let host = env.start();
     (env, host)
 }
@@ -138,10 +142,22 @@ fn with_raw_delivery_a_publisher_cannot_choose_the_topic() {
 fn a_function_for_sns_never_gets_an_envelope_by_mistake() {
     let sqs = Sqs::new();
     let queue = sqs.queue("standard");
-    let (_env, host) = start(&sqs, "sns", &queue, "");
+    let mut envelope = envelope();
+    envelope["TopicArn"] = topic_arn(&queue).into();
 
-    send(&queue, "", &envelope());
-    host.wait_until(TIMEOUT, "the advice", || host.log.text().contains("source.sqs.envelope"));
-    send(&queue, "", &log_event());
-    assert_eq!(wait_for_record(&host, 0)["Sns"]["Message"], log_event().to_string());
+    // With `assume`, the host doesn't check how the topic delivers, and knows only its name.
+    let topic = format!(", topic = '{queue}'");
+    for (provision, source) in [("create", ""), ("create", &*topic), ("assume", &*topic)] {
+        let env = sqs.env();
+        env.configure(
+            &config(&sqs, "sns", &queue, source).replace("\"create\"", &format!("{provision:?}")),
+        );
+        let host = env.start();
+
+        send(&queue, "", &envelope);
+        host.wait_until(TIMEOUT, "the advice", || host.log.text().contains("source.sqs.envelope"));
+        send(&queue, "", &log_event());
+        assert_eq!(wait_for_record(&host, 0)["Sns"]["Message"], log_event().to_string());
+        host.stop();
+    }
 }

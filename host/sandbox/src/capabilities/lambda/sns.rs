@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::lambda::sns_headers;
 use pumphouse_contract::ports::Invocation;
+use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
@@ -22,8 +23,12 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let raw_queue = call.lambda_source.as_ref().filter(|queue| !queue.is_enveloped);
     let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
 
-    // With a topic, the source has checked the form of delivery. A publisher may forward envelopes.
-    if raw_queue.is_some() && raw_topic.is_none() && is_envelope(body) {
+    // The source may never have checked the form of delivery, and that can change while it runs.
+    // But a publisher may forward the envelopes of other topics.
+    if raw_queue.is_some()
+        && let Some(arn) = topic_of_envelope(body)
+        && raw_topic.is_none_or(|topic| arn == topic || arn.rsplit(':').next() == Some(topic))
+    {
         return Err("the body is an SNS envelope; set `source.sqs.envelope = \"enveloped\"`".into());
     }
 
@@ -61,12 +66,23 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     }))
 }
 
-fn is_envelope(body: &str) -> bool {
-    let has_envelope_fields = |fields: BTreeMap<String, IgnoredAny>| {
-        ["Type", "TopicArn", "Message"].into_iter().all(|name| fields.contains_key(name))
-    };
-    // The search saves parsing nearly all other bodies.
-    body.contains("\"TopicArn\"") && serde_json::from_str(body).is_ok_and(has_envelope_fields)
+/// `None` if the body isn't an envelope.
+fn topic_of_envelope(body: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Envelope {
+        #[serde(rename = "TopicArn")]
+        topic: String,
+        #[serde(rename = "Type")]
+        _type: IgnoredAny,
+        #[serde(rename = "Message")]
+        _message: IgnoredAny,
+    }
+
+    // This saves parsing nearly all other bodies.
+    if !body.trim_start().starts_with('{') || !body.contains("\"TopicArn\"") {
+        return None;
+    }
+    serde_json::from_str(body).ok().map(|envelope: Envelope| envelope.topic)
 }
 
 /// The topic in the configuration, or a stand-in with the source's name.
