@@ -5,6 +5,7 @@
 //! that starts it (ADR 73). Neither Go's installation nor the project is changed.
 
 mod packages;
+mod split;
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
 use self::packages::{Package, find_main, list, own_sources};
+use self::split::split_large_functions;
 use crate::bundle::Built;
 use crate::guests::{GO_LAMBDA, GO_OVERLAY, GO_SDK};
 use crate::project::Project;
@@ -66,7 +68,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     }
     tool::run(&mut build).map_err(|error| explain(&main, &root, &flags).unwrap_or(error))?;
 
-    let component = wrap_module(&fs::read(module)?).context(
+    let module = split_large_functions(&fs::read(module)?).context("can't read Go's output")?;
+    let component = wrap_module(&module).context(
         "the program isn't a handler; it must call `pumphouse.Handle` or `lambda.Start`, \
          or --entry must name one that does",
     )?;

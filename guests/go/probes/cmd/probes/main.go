@@ -52,6 +52,8 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 		return nil, fmt.Errorf("%v", steps)
 	case "context":
 		return nil, errors.New(describe(ctx))
+	case "tables":
+		return nil, errors.New(tables())
 	case "succeed":
 		return events.SQSEventResponse{}, nil
 	case "retry":

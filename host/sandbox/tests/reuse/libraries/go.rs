@@ -15,6 +15,7 @@ use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler,
 };
 use tokio::sync::Barrier;
+use wasmparser::{Parser, Payload};
 
 use crate::borrowed::BorrowedHandler;
 use crate::common;
@@ -75,6 +76,20 @@ async fn main_runs_once_for_each_instance_and_a_crash_ends_the_instance() {
         assert!(detail.contains(expected), "{detail}");
         assert_eq!(error(&handler, "steps").await, "[init main call]");
     }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_large_function_is_split_and_still_works() {
+    let component = std::fs::read(built("probes-go.wasm")).unwrap();
+    let sizes = Parser::new(0).parse_all(&component).filter_map(|payload| match payload.unwrap() {
+        Payload::CodeSectionEntry(function) => Some(function.as_bytes().len()),
+        _ => None,
+    });
+    let largest_kib = sizes.max().unwrap() / 1024;
+    assert!((60..72).contains(&largest_kib), "the largest function has {largest_kib} KiB");
+
+    assert_eq!(error(&*load().await, "tables").await, "600 of 600");
 }
 
 #[tokio::test]
