@@ -11,11 +11,17 @@ export const unresolvedName = ({ text }) => /^Could not resolve "(.*)"$/.exec(te
 
 export const describe = ({ text, location }) => text + (location ? ` (${location.file}:${location.line})` : "");
 
+/** esbuild doesn't say what to do about a missing package. */
+function advise(error) {
+  const isPackage = /^(@[^/]+\/)?\w/.test(unresolvedName(error) ?? "");
+  return describe(error) + (isPackage ? "; add its package to package.json" : "");
+}
+
 /** Throws esbuild's errors. Each appears once, with its first place. */
 export function explainFailure(failure) {
   if (!failure.errors) throw failure;
 
   const errors = failure.errors.filter((error, at, all) => all.findIndex(({ text }) => text === error.text) === at);
   const unresolved = errors.map(unresolvedName).filter(Boolean);
-  throw Object.assign(new BuildError(errors.map(describe).join("\n")), { unresolved });
+  throw Object.assign(new BuildError(errors.map(advise).join("\n")), { unresolved });
 }

@@ -19,7 +19,9 @@ export const likeNode = (project, work) => ({
   platform: "node",
   // Without a list, esbuild would also use the condition "module" in a package's `exports`, which Node ignores.
   conditions: [],
-  nodePaths: [providedModules(work)],
+  // Functions share code through a folder outside of theirs. Their zip files put it next to each function's packages,
+  // so it expects to find those.
+  nodePaths: [path.join(project, "node_modules"), providedModules(work)],
   metafile: true,
   sourcesContent: false,
   write: false,

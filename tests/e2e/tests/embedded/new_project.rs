@@ -72,6 +72,13 @@ fn a_new_javascript_project_builds_and_runs() {
     }
     let printed = rebuild("export { handler } from 'fast';");
     assert!(printed.starts_with("error: fast is a native addon; "), "{printed}");
+
+    // Shared code outside of the project finds the project's packages.
+    fs::write(env.path("shared.js"), "import 'fast';\nimport 'absent';").unwrap();
+    let printed = rebuild("import '../shared.js'; export const handler = () => {};");
+    assert!(printed.contains("fast is a native addon; "), "{printed}");
+    let advice = "\"absent\" (../shared.js:2); add its package to package.json";
+    assert!(printed.contains(advice), "{printed}");
 }
 
 fn a_new_typescript_project_builds_and_runs() {
