@@ -5,13 +5,14 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
-import { directRequests } from "./aws-sdk.js";
+import { directRequests, roleAddress } from "./aws-sdk.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { SDK, isMissingDevDependency, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 import { share } from "./sharing.js";
+import { umdImports } from "./umd.js";
 import { failingImports } from "./unusable.js";
 
 /**
@@ -144,7 +145,7 @@ async function bundleLibraries(project, work, libraries) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files), directRequests],
+    plugins: [serviceModels(files), directRequests, roleAddress, umdImports],
   });
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;

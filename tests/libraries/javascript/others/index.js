@@ -72,6 +72,11 @@ const jobs = {
     await s3.createBucket({ Bucket: object.Bucket }).promise();
     await s3.putObject({ ...object, Body: "Grüße" }).promise();
     assert.equal((await s3.getObject(object).promise()).Body.toString(), "Grüße");
+
+    // It accepts the address of a role's keys.
+    const url = (process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI = "http://169.254.170.2/credentials");
+    assert.equal(new AWS.RemoteCredentials().getECSFullUri(), url);
+    delete process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI;
   },
 
   async aws4fetch() {

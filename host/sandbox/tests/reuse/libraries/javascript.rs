@@ -130,6 +130,16 @@ async fn libraries_get_the_variables_time_and_random_numbers_of_their_instance()
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
+async fn the_build_adapts_umd_libraries_and_older_aws_sdks() {
+    let report = Probe::of("ts").await.call("libraries", "").await;
+    let seen: Value = serde_json::from_str(description(&report)).unwrap();
+
+    assert_eq!(seen["inner"], "found");
+    assert_eq!(seen["acceptsRoleAddress"], true);
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
 async fn the_garbage_collector_neither_visits_nor_counts_the_snapshot() {
     assert_eq!(Probe::of("ts").await.call("sharing", "").await.result, Ok(Outcome::Ack));
 }
