@@ -1,4 +1,4 @@
-"""Compiles a package in Rust to a WebAssembly library that componentize-py can link with its interpreter."""
+"""Compiles a package's Rust code to a WebAssembly library, which componentize-py links with its interpreter."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from .tools import pip_install
 
 TARGET = "wasm32-wasip2"
 
-#: Projects in C use the same folder and lock: see the command's c.rs.
+#: Keep this the same as in host/build/src/c.rs, which shares Zig's folder and lock with us.
 ZIG_VERSION = "0.17.1"
 
 #: PyO3 needs types for WASI that older releases of the crate `libc` lack.
@@ -32,7 +32,7 @@ RUST_FLAGS = [
     "-Crelocation-model=pic",
     # The module must use the interpreter's C library. A second `malloc` would corrupt the memory.
     "-Clink-self-contained=no",
-    # A library instead of a component. componentize-py supplies the functions of Python and C.
+    # Makes a library instead of a component. componentize-py resolves its calls to Python and the C library.
     "-Clink-args=--skip-wit-component -shared --experimental-pic --unresolved-symbols=import-dynamic",
     # Otherwise it exports thousands of internal functions. The host refuses an instance with that many.
     "-Clink-args=--no-export-dynamic -Bsymbolic",
@@ -42,10 +42,10 @@ VARIABLES = {
     # A host compiles the module again for every version of the handler, so we prefer small code.
     "CARGO_PROFILE_RELEASE_OPT_LEVEL": "s",
     "CARGO_PROFILE_RELEASE_STRIP": "symbols",
-    # Packages ask for one unit and for optimizing at link time, which is slow and uses only one processor.
+    # Packages ask for one codegen unit and for LTO, which are slow and use only one processor.
     "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "16",
     "CARGO_PROFILE_RELEASE_LTO": "off",
-    # The package would count as the user's own code, and a wrapper such as clippy could refuse it.
+    # Otherwise the user's wrapper, such as clippy, would check the package and could refuse it.
     "RUSTC_WORKSPACE_WRAPPER": "",
     # For the crate `cc`. Its default flags name the target in a way that Zig doesn't know.
     "CRATE_CC_NO_DEFAULTS": "1",
@@ -53,10 +53,10 @@ VARIABLES = {
     f"AR_{TARGET}": "zig ar",
 }
 
-#: The crate `cc` drops the `cc` of `zig cc` when it examines the compiler, so it gets this script.
+#: `CC="zig cc"` doesn't work: the crate `cc` runs only the first word to detect the compiler. So we wrap it.
 C_COMPILER = '#!/bin/sh\nexec zig cc -target wasm32-wasi -fPIC -O2 -g0 "$@"\n'
 
-#: Before 0.27, PyO3 uses a part of Rust's library that is unstable for our target. This allows it for that one crate.
+#: Before 0.27, PyO3 needs the unstable feature `wasip2`. This script enables it for PyO3 alone.
 OLD_PYO3_WRAPPER = """\
 #!/bin/sh
 if [ "$CARGO_CRATE_NAME" = pyo3 ]; then RUSTC_BOOTSTRAP=1 exec "$@" "-Zcrate-attr=feature(wasip2)"; fi
@@ -68,14 +68,14 @@ RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER, ZIG_VERSION, M
 
 
 def ask_rustc(tools: Path, *arguments: str) -> str:
-    """Returns nothing if Rust is missing. rustup chooses a release by the folder, so we ask where we compile."""
+    """Returns "" without Rust. Runs in `tools`, as cargo will, because rustup's toolchain depends on the folder."""
     if not shutil.which("rustc") or not shutil.which("cargo"):
         return ""
     return subprocess.run(["rustc", *arguments], cwd=tools, capture_output=True, text=True).stdout.strip()
 
 
 def installed_rust(tools: Path) -> tuple[str, bool]:
-    """Returns its version, which is empty without Rust, and whether it has our target."""
+    """Returns rustc's version, which is empty without Rust, and whether our target is installed."""
     version = ask_rustc(tools, "--version").removeprefix("rustc ").partition(" ")[0]
     library = ask_rustc(tools, "--print", "target-libdir", "--target", TARGET)
     return version, bool(library) and Path(library).is_dir()
@@ -114,9 +114,9 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     if not re.search(r"(?m)^\[workspace\b", manifest):
         (package / "Cargo.toml").write_text(f"{manifest}\n[workspace]\n", encoding="utf-8")
 
-    write_once(folder / "interpreter.txt", INTERPRETER)
+    write_if_changed(folder / "interpreter.txt", INTERPRETER)
     # Rust always asks the linker for a C library, so it gets an empty one.
-    write_once(folder / "libc.a", "!<arch>\n")
+    write_if_changed(folder / "libc.a", "!<arch>\n")
 
     # The messages of panics contain the paths of source files, and with them the user's name.
     cargo_home = os.environ.get("CARGO_HOME") or Path.home() / ".cargo"
@@ -133,14 +133,21 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     if pins_older(package, "pyo3", "0.27"):
         environment["RUSTC_WRAPPER"] = str(write_script(folder / "rustc-wrapper", OLD_PYO3_WRAPPER))
     if pins_older(package, "libc", MIN_LIBC):
-        # This fails if the source brings its own copies of its crates. Those may still be good enough.
+        # This fails if the package vendors its crates. We continue, because its `libc` may still work.
         update = ["cargo", "update", "libc", "--precise", MIN_LIBC]
         subprocess.run(update, cwd=package, env=environment, capture_output=True)
 
     command = ["cargo", "rustc", "--lib", "--crate-type=cdylib", "--release", "--locked", "--target", TARGET]
+    command += ["--manifest-path", module_manifest(package)]
     if subprocess.run(command, cwd=package, env=environment, stdout=sys.stderr).returncode != 0:
         return None
     return next((target / TARGET / "release").glob("*.wasm"))
+
+
+def module_manifest(package: Path) -> str:
+    """Returns the module's Cargo.toml. A package with several crates names it in pyproject.toml."""
+    named = re.search(r'(?m)^manifest-path\s*=\s*"(.+)"', (package / "pyproject.toml").read_text(encoding="utf-8"))
+    return named[1] if named else "Cargo.toml"
 
 
 def pins_older(package: Path, crate: str, version: str) -> bool:
@@ -150,13 +157,13 @@ def pins_older(package: Path, crate: str, version: str) -> bool:
 
 
 def write_script(path: Path, text: str) -> Path:
-    write_once(path, text)
+    write_if_changed(path, text)
     path.chmod(0o755)
     return path
 
 
-def write_once(path: Path, text: str):
-    """cargo compiles everything again if one of its inputs is newer than its results."""
+def write_if_changed(path: Path, text: str):
+    """Leaves an unchanged file alone, because a newer timestamp makes cargo compile everything again."""
     if not path.exists() or path.read_text() != text:
         path.write_text(text)
 

@@ -1,7 +1,7 @@
 """Compiles the native modules of a few packages for WebAssembly, after native.py has removed those for Linux.
 
 All of a user's projects share the results. A module that we can't supply doesn't fail the build here, because the
-handler may never import it. It gets an explanation, like any other native module.
+handler may never import it. If it does, the error says why the module is missing.
 """
 
 from dataclasses import dataclass
@@ -18,16 +18,22 @@ class Package:
     module: str
     #: The first release that supports our version of Python.
     min_version: str
-    #: What the project must require to get such a release.
+    #: Completes the advice "require …" for a release that is too old.
     requirement: str
     has_c_code: bool = False
 
 
-#: Each is written in Rust, and built by maturin. Before you add one, check what it does when it is imported: all
-#: instances share the random numbers that native code draws then. These packages only seed their hash tables.
+#: An exported lock file also pins these, and their old releases would conflict with a newer pydantic.
+PYDANTIC_DEPENDENCIES = "annotated-types, pydantic-core, typing-extensions and typing-inspection"
+
+#: Each is written in Rust, and built by maturin. Before you add one, check whether its import draws random numbers:
+#: they end up in the snapshot, so all instances share them. These packages only seed their hash tables that way.
 PACKAGES = {
+    "jiter": Package("jiter.jiter", "0.10.0", "jiter>=0.10"),
     "orjson": Package("orjson.orjson", "3.11.1", "orjson>=3.11.1", has_c_code=True),
-    "pydantic-core": Package("pydantic_core._pydantic_core", "2.41.1", "pydantic>=2.12"),
+    "pydantic-core": Package(
+        "pydantic_core._pydantic_core", "2.41.1", f"pydantic>=2.12, and remove any pins of {PYDANTIC_DEPENDENCIES}"
+    ),
     "rpds-py": Package("rpds.rpds", "0.26.0", "rpds-py>=0.26"),
 }
 
@@ -112,7 +118,7 @@ def download(name: str, version: str, lines: list[str], installer: Installer, fo
     requirement = next((line for line in lines if package_name(line) == name), f"{name}=={version}")
     options = [line for line in lines if line.startswith("-")]
 
-    # The installation always fails: see backend/maturin.py.
+    # The installation fails on purpose, once backend/maturin.py has copied the source.
     install = ["install", "--no-deps", "--target", folder.parent, "--requirements", "-"]
     install += [*PLATFORM, "--python-version", PYTHON_VERSION, "--no-binary", name, "--no-build-isolation"]
     # uv would reuse a wheel that it has built from this source before. Any new setting makes it skip that cache.

@@ -24,6 +24,7 @@ The map:
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
                   postgresql.py            the same for psycopg and SQLAlchemy
+                  old_pydantic.py          the same for pydantic 1
                   unusable.py              lets a library load although it imports something that can't work
                   agents.py                lets monitoring agents send without a thread
                   shortcuts.py             changes that only make it faster

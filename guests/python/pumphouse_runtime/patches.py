@@ -5,7 +5,7 @@ When `imports.Finder` has imported a module in `BY_MODULE`, it passes the module
 
 import asyncio
 
-from . import postgresql
+from . import old_pydantic, postgresql
 from .connection import Connection
 from .env_file import patch_dotenv
 from .sockets import Socket
@@ -88,5 +88,6 @@ BY_MODULE = {
     "dotenv.main": patch_dotenv,
     "httpcore": patch_httpcore,
     "urllib.request": patch_urllib,
+    **old_pydantic.BY_MODULE,
     **postgresql.BY_MODULE,
 }

@@ -12,9 +12,11 @@ from typing import Literal
 from unittest import TestCase
 
 import boto3
+import jiter
 import jsonschema
 import jwt
 import pydantic
+import pydantic.v1
 from aws_lambda_powertools.utilities.parser import envelopes, event_parser
 from aws_lambda_powertools.utilities.parser.models import SqsModel
 
@@ -41,6 +43,11 @@ class Order(pydantic.BaseModel):
         return quantity
 
 
+class OldOrder(pydantic.v1.BaseModel, underscore_attrs_are_private=True):
+    quantity: int
+    parts: list["OldOrder"] = []
+
+
 def lambda_handler(event, context):
     name = "_".join(re.findall(r"\w+", event["Records"][0]["body"].lower()))
     globals()[f"use_{name}"](event, context)
@@ -65,6 +72,13 @@ def use_pydantic(event, context):
     # A sender must not be able to overflow the stack.
     with raises(pydantic.ValidationError, "recursion limit"):
         Order.model_validate_json('{"parts":[' * 10_000)
+
+    assert OldOrder(quantity="1", parts=[ORDER]).dict() == {"quantity": 1, "parts": [{"quantity": 2**40, "parts": []}]}
+    with raises(pydantic.v1.ValidationError, "field required"):
+        OldOrder()
+
+    # pydantic's parser is also a separate package, which OpenAI's and Anthropic's clients import.
+    assert jiter.from_json('["Köln", [1, 2'.encode(), partial_mode=True) == ["Köln", [1, 2]]
 
 
 def use_aws_lambda_powertools_parser(event, context):
