@@ -141,7 +141,7 @@ impl From<WorkerProgram> for CompileWorker {
         Self {
             program,
             max_memory: 2 * 1024 * MIB,
-            max_cpu_time: Duration::from_secs(120),
+            max_cpu_time: Duration::from_secs(180),
             timeout: Duration::from_secs(1_200),
         }
     }
