@@ -21,7 +21,7 @@ const NATIVE: &Files = &[("native.wit", include_str!("../../../wit/native/native
 /// `sdk` has the files that the script consists of, and those that it builds into the component.
 pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files) -> Result<Built> {
     let work = project.work_folder()?;
-    write_files(&work.join("sdk"), sdk)?;
+    replace_files(&work.join("sdk"), sdk)?;
     write_files(&work.join("sdk/wit/deps"), &wit::PACKAGES)?;
     write_files(&work.join("sdk/wit/deps"), NATIVE)?;
 
@@ -36,6 +36,14 @@ pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files)
     Ok(Built { component: fs::read(work.join("component.wasm"))?, files })
 }
 
+/// A file that only an earlier release had would otherwise stay, and could hide one of this release.
+fn replace_files(folder: &Path, files: &Files) -> Result<()> {
+    if folder.exists() {
+        fs::remove_dir_all(folder).with_context(|| format!("can't remove {}", folder.display()))?;
+    }
+    write_files(folder, files)
+}
+
 fn write_files(folder: &Path, files: &Files) -> Result<()> {
     for (path, text) in files {
         let path = folder.join(path);
@@ -44,4 +52,21 @@ fn write_files(folder: &Path, files: &Files) -> Result<()> {
             .with_context(|| format!("can't write {}", path.display()))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_files_of_an_earlier_release_are_removed() {
+        let work = tempfile::tempdir().unwrap();
+        let sdk = work.path().join("sdk");
+
+        replace_files(&sdk, &[("overlay/settings.py", "old")]).unwrap();
+        replace_files(&sdk, &[("settings.py", "new")]).unwrap();
+
+        assert!(!sdk.join("overlay").exists());
+        assert_eq!(fs::read_to_string(sdk.join("settings.py")).unwrap(), "new");
+    }
 }
