@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::names::tenant_of;
-use pumphouse_contract::ports::{
-    Database, Handler, KeyStore, Observer, Sink, Source, Tracer, TransactionMode,
-};
+use pumphouse_contract::ports::{Database, Handler, KeyStore, Observer, Sink, Source, Tracer};
 use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -152,11 +150,6 @@ impl BindingSettings {
     #[must_use]
     pub fn has_marks_in_database(&self) -> bool {
         self.deduplicate.is_some() && self.grants.database.is_some()
-    }
-
-    /// Whether the handler's commits stay if its call fails (T-8).
-    pub(crate) fn has_manual_transactions(&self) -> bool {
-        self.grants.database.as_ref().is_some_and(|it| it.transactions() == TransactionMode::Manual)
     }
 
     /// The settings for deduplication, if its marks are in the store.

@@ -129,8 +129,8 @@ impl Caller {
         }
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
-        // `deploy` refuses such a canary, but a reload can change the grant while one runs (T-8).
-        if !self.committer.can_undo_calls() {
+        // After a reload has changed the grant, it takes a moment to roll the canary back (T-8).
+        if self.committer.has_manual_transactions() {
             return Role::Ordinary;
         }
 
@@ -216,8 +216,8 @@ impl Caller {
             count: record.incoming.count,
             lambda_source: source.lambda_source(),
             lambda_metadata: record.incoming.lambda_metadata(),
-            // A fixed lease has time only for the call itself. Calls with a rate limit would
-            // collect while they wait, and then start in a burst.
+            // A lease that can't be extended could end during the call. Calls with a rate limit
+            // would pile up while they wait, and then start in a burst.
             may_start_late: source.capabilities().extends_lease
                 && self.subscription.rate_limiters.is_empty(),
             effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),

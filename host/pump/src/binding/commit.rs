@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::{ParentSpan, StoredMark};
+use pumphouse_contract::ports::{ParentSpan, StoredMark, TransactionMode};
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter, TextError};
 use tokio::time::sleep;
@@ -70,9 +70,10 @@ impl Committer {
         self.database.is_some() || self.publisher.has_destinations()
     }
 
-    /// Whether a failed call leaves nothing behind in the database.
-    pub(super) fn can_undo_calls(&self) -> bool {
-        !self.settings.has_manual_transactions()
+    /// Whether the handler's commits stay if its call fails (T-8).
+    pub(super) fn has_manual_transactions(&self) -> bool {
+        let database = self.settings.grants.database.as_ref();
+        database.is_some_and(|it| it.transactions() == TransactionMode::Manual)
     }
 
     pub(super) fn is_canary_waiting(&self) -> bool {

@@ -13,7 +13,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::limiter::DeploymentLimiter;
 use crate::rotation;
 use crate::services::Services;
-use crate::versions::{Component, log_change};
+use crate::versions::{Component, check_canary_is_safe, log_change};
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
@@ -47,28 +47,6 @@ impl Deployer {
             Some(_) => Err(DeploymentError::HasFile),
             None => Err(host_error("the host is reloading its configuration")),
         }
-    }
-
-    /// A canary must not be able to do lasting harm.
-    fn check_canary_is_safe(&self, name: &str) -> Result<()> {
-        let config = &self.services.registry.active().config;
-        let Some(handler) = config.handlers.get(name) else { return Ok(()) };
-        if handler.has_manual_transactions() {
-            return Err(DeploymentError::CanaryWithManualTransactions);
-        }
-
-        // It gives up on a new destination after its commit. Only a mark keeps its messages then.
-        if handler.grants.database.is_none() || handler.grants.publish.is_empty() {
-            return Ok(());
-        }
-
-        for subscription in &config.subscriptions {
-            let has_handler = subscription.bindings.iter().any(|binding| binding.handler == name);
-            if has_handler && subscription.deduplicate.is_none() {
-                return Err(DeploymentError::CanaryWithoutMarks(subscription.name.clone()));
-            }
-        }
-        Ok(())
     }
 
     /// A version may need a secret to start.
@@ -173,7 +151,7 @@ impl Deployments for Deployer {
             }
             let change = match canary {
                 Some(plan) => {
-                    self.check_canary_is_safe(name)?;
+                    check_canary_is_safe(&self.services.registry.active().config, name)?;
                     // Before the upload, so that the store gets no component that nothing names.
                     history.check_new_canary(&digest)?;
                     VersionChange::StartCanary(digest.clone(), plan)

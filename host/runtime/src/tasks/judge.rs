@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::report;
 use crate::services::Services;
-use crate::versions::log_change;
+use crate::versions::{check_canary_is_safe, log_change};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,16 @@ async fn judge_all(services: &Services) {
         // Not the age in the store: a restart loses the counts, and the canary may have caused it.
         let age = services.followers.known_for(&handler, desired.number);
         let rollout = Rollout::new(&handler, desired, &reports);
-        if let Some(change) = judge(&rollout, age) {
+
+        // `deploy` has checked this, but a reload or a restart can change the answer.
+        let safety = check_canary_is_safe(&services.registry.active().config, &handler);
+        let change = match safety {
+            Ok(()) => judge(&rollout, age),
+            Err(why) => {
+                Some(VersionChange::RollBackCanary(format!("the configuration has changed: {why}")))
+            }
+        };
+        if let Some(change) = change {
             end_canary(services, &handler, rollout.desired.number, change).await;
         }
     }

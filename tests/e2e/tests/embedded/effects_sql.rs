@@ -1,6 +1,6 @@
 //! `invoke`, `test`, `dev`, redrives, a reload and a stopping host with a database.
 
-use std::fs;
+use std::{fs, thread};
 
 use pumphouse_e2e::script::{publish, sql};
 use pumphouse_e2e::{TIMEOUT, TestEnv, guest, publish_to, run, run_within};
@@ -16,7 +16,7 @@ pumphouse_e2e::tests! {
     sharing_a_server_with_the_store_needs_a_grant_and_with_a_tenant_is_logged,
     dev_commits_and_shows_why_a_commit_fails,
     a_stopping_host_ends_a_statement_that_ignores_cancellation,
-    a_canary_that_commits_and_publishes_needs_marks,
+    a_canary_that_could_do_lasting_harm_is_refused_or_rolled_back,
     t_7_a_redrive_repeats_a_committed_transaction_only_by_force,
     t_8_commands_that_need_a_rollback_refuse_manual_transactions,
 }
@@ -253,22 +253,53 @@ fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
     assert_eq!(execute("SELECT FROM calls"), 1);
 }
 
-fn a_canary_that_commits_and_publishes_needs_marks() {
-    let mut env = TestEnv::new(
-        "[tenants.acme.handlers.work]
-        grants = { database.url.env = 'URL', publish.events.embedded.queue = 'events' }
-        [subscriptions.work]
-        handler = 'acme/work'
-        source.embedded.queue = 'work'",
-    );
+fn a_canary_that_could_do_lasting_harm_is_refused_or_rolled_back() {
+    let config = |transactions: &str, deduplicate: &str| {
+        format!(
+            "[tenants.acme.handlers.work]
+            grants.database = {{ url.env = 'URL', transactions = '{transactions}' }}
+            grants.publish.events.embedded.queue = 'events'
+            [subscriptions.work]
+            handler = 'acme/work'
+            source.embedded.queue = 'work'
+            {deduplicate}"
+        )
+    };
+    let mut env = TestEnv::new(&config("per_call", ""));
     env.set_var("URL", "postgres://work@127.0.0.1:1/unused");
     let host = env.spawn();
     host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
 
-    let file = pumphouse_e2e::guest("conformance");
-    let output =
-        env.for_handler("acme/work", &["deploy", file.to_str().unwrap(), "--canary", "10%"]);
-    assert!(output.code == 1 && output.stderr.contains("set `deduplicate`"), "{output:?}");
+    let (active, canary) = (guest("version_one"), guest("version_two"));
+    let _ = env.for_handler("acme/work", &["deploy", active.to_str().unwrap()]).ok();
+    let arguments = ["deploy", canary.to_str().unwrap(), "--canary", "10%", "--force"];
+    let deploy_canary = || env.for_handler("acme/work", &arguments);
+    let wait_for_canary = |exists: bool| {
+        host.wait_until(TIMEOUT, "the canary's start or end", || {
+            host.status_of("handlers", "acme/work")["canary"].is_object() == exists
+        });
+    };
+    let reload = |config: String| {
+        let reloads = || host.log.text().matches("configuration reloaded").count();
+        let before = reloads();
+        env.configure(&config);
+        host.wait_until(TIMEOUT, "the reload", || reloads() > before);
+    };
+
+    for (transactions, why) in [("per_call", "set `deduplicate`"), ("manual", "manual trans")] {
+        reload(config("per_call", "deduplicate.key = 'id'"));
+        let rolled_back = thread::scope(|scope| {
+            let deployment = scope.spawn(deploy_canary);
+            wait_for_canary(true);
+            reload(config(transactions, ""));
+            wait_for_canary(false);
+            deployment.join().unwrap()
+        });
+
+        for output in [rolled_back, deploy_canary()] {
+            assert!(output.code == 1 && output.stderr.contains(why), "{output:?}");
+        }
+    }
 }
 
 fn t_8_commands_that_need_a_rollback_refuse_manual_transactions() {
@@ -305,9 +336,4 @@ fn t_8_commands_that_need_a_rollback_refuse_manual_transactions() {
     let text = invoke(&env, &script, &["--config", config, "--commit"]).ok().stdout;
     assert!(text.ends_with("only the handler's own commits stay\n"), "{text}");
     assert_eq!(rows(), 1);
-
-    let host = env.spawn();
-    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
-    let output = env.for_handler("acme/work", &["deploy", component, "--canary", "10%"]);
-    assert!(output.code == 1 && output.stderr.contains("manual transactions"), "{output:?}");
 }
