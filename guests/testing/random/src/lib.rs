@@ -27,7 +27,7 @@ pumphouse_sdk::handler!(handle);
 type Result<T> = std::result::Result<T, pumphouse_sdk::Failure>;
 
 fn handle(message: Message) -> Result<Outcome> {
-    let body: Body = serde_json::from_slice(&message.body)?;
+    let body = read_body(&message)?;
     let call = describe_call(&message, &body)?;
     let text = serde_json::to_string(&call)?;
     log::line(log::Level::Info, "began", &text);
@@ -68,6 +68,14 @@ fn handle(message: Message) -> Result<Outcome> {
         delete_message(&queue_url)?;
     }
     Ok(Outcome::ack())
+}
+
+fn read_body(message: &Message) -> Result<Body> {
+    if env::var("HAS_SNS_TRIGGER").is_err() {
+        return Ok(serde_json::from_slice(&message.body)?);
+    }
+    let event: Value = serde_json::from_str(&lambda::event()?)?;
+    Ok(serde_json::from_str(event["Records"][0]["Sns"]["Message"].as_str().unwrap_or_default())?)
 }
 
 fn write(body: &Body, call: &str) -> std::result::Result<(), sql::Error> {

@@ -125,6 +125,9 @@ impl File<'_> {
 
         let reuses = self.plan.is_large() || self.random.random_bool(0.5);
         self.add(format!("reuse_instances = {reuses}"));
+        if self.plan.features.has_sns_trigger {
+            self.add("lambda_trigger = 'sns'\ngrants.settings.HAS_SNS_TRIGGER = 'yes'");
+        }
         self.add(format!("grants.settings.HANDLER = '{handler}'"));
         self.add(format!("grants.settings.CURRENT_NAME = '{}'", self.revision.name_of(handler)));
         self.add(format!("grants.settings.HOST = '{}'", self.host));

@@ -41,8 +41,12 @@ impl Plan {
                 random.random_bool(fault_probability) && !(command.runs_alone)(&features);
             if has_fault { vec![command, fault] } else { vec![command] }
         });
+        let rounds = rounds.collect();
 
-        Self { seed, messages, rounds: rounds.collect(), features }
+        // This comes last, so that it doesn't change what else a seed means. A handler that deletes
+        // needs the receipt handle in the event for SQS.
+        let has_sns_trigger = !features.deletes && random.random_bool(0.4);
+        Self { seed, messages, rounds, features: Features { has_sns_trigger, ..features } }
     }
 
     /// Random numbers that depend only on the seed and their purpose.
