@@ -1,5 +1,6 @@
 """Puts the project's dependencies among the component's files, unless an earlier build has done that."""
 
+import codecs
 import gzip
 import json
 import re
@@ -107,7 +108,9 @@ def lists_dependencies(path: Path) -> bool:
 
 def read_with_includes(path: Path, depth: int = 0) -> list[str]:
     """Returns the text of a requirements file, and of those that it includes. The limit on `depth` ends a cycle."""
-    text = path.read_text(encoding="utf-8", errors="replace")
+    # PowerShell writes UTF-16, and uv accepts it. If we misread it, we would miss its hashes.
+    encoding = "utf-16" if path.read_bytes().startswith(codecs.BOM_UTF16_LE) else "utf-8-sig"
+    text = path.read_text(encoding=encoding, errors="replace")
     names = re.findall(r"(?m)^\s*(?:-r|-c|--requirement|--constraint)[\s=]*(\S+)", text) if depth < 10 else []
     included = [path.parent / name for name in names if (path.parent / name).is_file()]
     return [text, *(text for path in included for text in read_with_includes(path, depth + 1))]

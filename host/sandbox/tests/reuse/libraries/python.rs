@@ -224,6 +224,7 @@ fn the_tests_in_plain_python_pass() {
         "-m",
         "unittest",
         "builder.compiled_test",
+        "builder.libraries_test",
         "builder.sources_test",
         "builder.sql_test",
         "builder.unused_test",
