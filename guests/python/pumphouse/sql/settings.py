@@ -74,14 +74,14 @@ def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change
 
 def check_allowed(statement: str, is_manual: bool):
     match = SET.match(statement)
-    if not match or match["reset"] or (name := name_in(match)) not in ALLOWED_VALUES:
+    if not match or match["reset"] or (setting := name_in(match)) not in ALLOWED_VALUES:
         return
     # These work with real transactions. `characteristics` stays refused: it changes several settings under one name, so
     # we couldn't repeat them all in the next call.
-    if name.startswith("default_transaction_") and is_manual:
+    if setting.startswith("default_transaction_") and is_manual:
         return
-    if not re.match(rf"'?(?:{ALLOWED_VALUES[name]}|DEFAULT)\b", match["value"], re.IGNORECASE):
-        raise NotSupportedError(f"a handler can't change {name}; remove that setting")
+    if not re.match(rf"'?(?:{ALLOWED_VALUES[setting]}|DEFAULT)\b", match["value"], re.IGNORECASE):
+        raise NotSupportedError(f"a handler can't change {setting}; remove that setting")
 
 
 def name_in(match: re.Match) -> str:
