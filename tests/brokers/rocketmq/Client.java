@@ -39,7 +39,7 @@ public class Client {
     private static final int REQUEST_TIMEOUT_MS = 20_000;
     private static final int SEND_TIMEOUT_MS = 10_000;
     private static final int HEARTBEAT_MS = 1_000;
-    private static final int COMMIT_TIMEOUT_MS = 10_000;
+    private static final int COMMIT_TIMEOUT_MS = 30_000;
     private static final int COMMIT_POLL_MS = 20;
 
     private final JSONObject input;
@@ -155,21 +155,21 @@ public class Client {
     private static void commit(DefaultMQPushConsumer consumer, Map<MessageQueue, Long> next) throws Exception {
         OffsetStore offsets = consumer.getDefaultMQPushConsumerImpl().getOffsetStore();
         for (Map.Entry<MessageQueue, Long> entry : next.entrySet()) {
-            await(offsets, entry, ReadOffsetType.READ_FROM_MEMORY);
-            offsets.persist(entry.getKey());
-            await(offsets, entry, ReadOffsetType.READ_FROM_STORE);
+            store(offsets, entry.getKey(), entry.getValue());
         }
     }
 
-    private static void await(OffsetStore offsets, Map.Entry<MessageQueue, Long> entry, ReadOffsetType from)
-        throws Exception {
+    /** Sets the offset in each attempt, because the library's own copy may be late, or reset by a rebalance. */
+    private static void store(OffsetStore offsets, MessageQueue queue, long offset) throws Exception {
         long deadline = System.currentTimeMillis() + COMMIT_TIMEOUT_MS;
-        while (offsets.readOffset(entry.getKey(), from) < entry.getValue()) {
+        do {
             if (System.currentTimeMillis() > deadline) {
                 throw new IllegalStateException("the offset was not stored in time");
             }
+            offsets.updateOffset(queue, offset, false);
+            offsets.persist(queue);
             Thread.sleep(COMMIT_POLL_MS);
-        }
+        } while (offsets.readOffset(queue, ReadOffsetType.READ_FROM_STORE) < offset);
     }
 
     private static class Listener implements MessageListenerConcurrently {
