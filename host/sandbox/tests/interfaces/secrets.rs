@@ -118,7 +118,7 @@ async fn a_secret_that_is_too_short_causes_a_warning() {
     let log = common::log();
     let grants = Grants {
         config: Some(Default::default()),
-        secrets: [("token".to_owned(), SecretText::new("1234"))].into(),
+        secrets: [("token".to_owned(), SecretText::new("zqzq"))].into(),
         ..Grants::default()
     };
     let spec = HandlerSpec { grants, ..common::spec("secret-short", &guest("secrets")) };
@@ -126,5 +126,5 @@ async fn a_secret_that_is_too_short_causes_a_warning() {
     assert_eq!(description(&call(&handler, "length").await), "4");
     let lines = log.lines_with("secrets too short to be removed from logs");
     assert!(lines.iter().any(|line| line.contains("test/secret-short")), "{lines:?}");
-    assert!(lines.iter().all(|line| !line.contains("1234")), "{lines:?}");
+    assert!(lines.iter().all(|line| !line.contains("zqzq")), "{lines:?}");
 }

@@ -67,7 +67,7 @@ async fn a_tenants_log_is_rate_limited() {
         let body = format!(r#"{{"do":"log","text":"line {n} of the talker"}}"#);
         assert_eq!(call(&handler, &body).await.result, Ok(Outcome::Ack));
     }
-    let reported = || !log.lines_with("log lines dropped").is_empty();
+    let reported = || log.lines_with("log lines dropped").concat().contains(r#""tenant":"talker""#);
     common::eventually("the drop is reported", reported).await;
     let usage = tenant(&sandbox, "talker").usage;
     // Each call logs two lines.
