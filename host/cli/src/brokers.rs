@@ -18,6 +18,8 @@ pub(crate) fn all() -> Brokers {
     brokers.add(pumphouse_pgmq::PgmqBroker);
     #[cfg(feature = "rabbitmq")]
     brokers.add(pumphouse_rabbitmq::RabbitmqBroker::default());
+    #[cfg(feature = "kafka")]
+    brokers.add(pumphouse_kafka::KafkaBroker);
     brokers
 }
 

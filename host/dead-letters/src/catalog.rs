@@ -50,6 +50,8 @@ pub struct DestinationInfo {
     pub has_several_tenants: bool,
     /// Whether its broker can count its messages.
     pub reports_depth: bool,
+    /// Whether a removed message stays readable for other programs, because the broker is a log.
+    pub keeps_removed_messages: bool,
     /// How long receives may return nothing although messages are available. Zero if an empty
     /// receive proves that there are none.
     pub max_silence: Duration,

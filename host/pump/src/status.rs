@@ -69,6 +69,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     let stuck = first_problem(Binding::crash_guard_problem).or(stuck);
     let stuck = first_problem(Binding::lock_problem).or(stuck);
     let stuck = stuck.or_else(|| missing_count(context));
+    let stuck = context.subscription.source.problem().or(stuck);
     let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
     match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.

@@ -97,10 +97,16 @@ impl Metrics {
         self.sampler.lock().depths.insert((subscription.to_owned(), destination.label()), depth);
     }
 
-    /// Sets how many messages a subscription's source has buffered, and how many the broker has
-    /// redelivered so far while a handler was still working on them.
-    pub fn set_source_stats(&self, subscription: &str, buffered: usize, early_redeliveries: u64) {
-        let stats = SourceStats { buffered, early_redeliveries };
+    /// Sets how many messages a subscription's source has buffered, how many the broker has
+    /// redelivered so far while a handler was still working on them, and how many it has lost.
+    pub fn set_source_stats(
+        &self,
+        subscription: &str,
+        buffered: usize,
+        early_redeliveries: u64,
+        lost: u64,
+    ) {
+        let stats = SourceStats { buffered, early_redeliveries, lost };
         self.sampler.lock().sources.insert(subscription.to_owned(), stats);
     }
 

@@ -1,6 +1,8 @@
 use std::io;
 use std::path::Path;
 
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+
 use crate::Error;
 
 /// A self-signed certificate for servers on loopback, stored in files.
@@ -33,4 +35,32 @@ impl Certificate {
             key: write("key", generated.signing_key.serialize_pem())?,
         })
     }
+}
+
+/// Writes an authority's `ca.pem`, and a `NAME.pem` and `NAME.key` that it has signed for each name.
+pub(crate) fn write_with_authority(folder: &Path, names: &[&str]) -> Result<(), Error> {
+    let generate = || -> Result<_, rcgen::Error> {
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+
+        let mut files = vec![("ca.pem".to_owned(), authority.pem())];
+        for name in names {
+            let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
+            params.distinguished_name.push(DnType::CommonName, *name);
+            let key = KeyPair::generate()?;
+            files.push((format!("{name}.pem"), params.signed_by(&key, &authority)?.pem()));
+            files.push((format!("{name}.key"), key.serialize_pem()));
+        }
+        Ok(files)
+    };
+
+    let files = generate().map_err(|error| Error::Io {
+        context: "generating certificates failed".to_owned(),
+        source: io::Error::other(error),
+    })?;
+    files.iter().try_for_each(|(name, text)| {
+        let path = folder.join(name);
+        std::fs::write(&path, text).map_err(Error::path("writing", &path))
+    })
 }

@@ -24,10 +24,12 @@ pub struct TcpProxy {
     network: Network,
     address: SocketAddr,
     markers: Markers,
+    replacements: Replacements,
 }
 
 /// Each loses one answer.
 type Markers = Arc<Mutex<Vec<&'static [u8]>>>;
+type Replacements = Arc<Mutex<Vec<(Vec<u8>, Vec<u8>)>>>;
 
 impl TcpProxy {
     /// Listens on a free port of loopback and forwards to `server`, which is `HOST:PORT`.
@@ -36,8 +38,13 @@ impl TcpProxy {
     /// No port is free.
     pub async fn start(server: &str) -> Result<Self, Error> {
         let (mut network, markers) = (Network::default(), Markers::default());
-        let forwarder = Forwarder { server: server.to_owned(), markers: markers.clone() };
-        Ok(Self { address: network.listen(|_| forwarder).await?, network, markers })
+        let replacements = Replacements::default();
+        let forwarder = Forwarder {
+            server: server.to_owned(),
+            markers: markers.clone(),
+            replacements: replacements.clone(),
+        };
+        Ok(Self { address: network.listen(|_| forwarder).await?, network, markers, replacements })
     }
 
     /// `127.0.0.1:PORT`
@@ -58,6 +65,16 @@ impl TcpProxy {
         self.markers.lock().extend(std::iter::repeat_n(marker, times));
     }
 
+    pub(crate) fn port(&self) -> u16 {
+        self.address.port()
+    }
+
+    /// Replaces bytes in all answers by as many others, unless they arrive in two parts. That keeps
+    /// a client at the proxy if the server tells it its own address.
+    pub(crate) fn replace_in_answers(&self, old: Vec<u8>, new: Vec<u8>) {
+        self.replacements.lock().push((old, new));
+    }
+
     /// Ends [`lose_answers`](Self::lose_answers).
     pub fn clear_rules(&self) {
         self.markers.lock().clear();
@@ -67,6 +84,7 @@ impl TcpProxy {
 struct Forwarder {
     server: String,
     markers: Markers,
+    replacements: Replacements,
 }
 
 impl Serve for Forwarder {
@@ -100,6 +118,7 @@ impl Forwarder {
                     sleep(CLOSE_DELAY).await;
                     break;
                 }
+                self.replace(&mut buffer);
                 to_client.write_all(&buffer).await?;
                 buffer.clear();
             }
@@ -109,6 +128,14 @@ impl Forwarder {
         tokio::select! {
             result = requests => result,
             result = answers => result,
+        }
+    }
+
+    fn replace(&self, answer: &mut [u8]) {
+        for (old, new) in self.replacements.lock().iter() {
+            while let Some(start) = answer.windows(old.len()).position(|it| it == old) {
+                answer.iter_mut().skip(start).zip(new).for_each(|(byte, new)| *byte = *new);
+            }
         }
     }
 

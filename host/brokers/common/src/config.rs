@@ -37,6 +37,8 @@ pub struct BrokerInfo {
     pub reports_first_delivery: bool,
     /// Whether a queue's sink can count the messages that a reader would get.
     pub reports_depth: bool,
+    /// Whether a removed message stays readable for other programs, because the broker is a log.
+    pub keeps_removed_messages: bool,
     /// How long receives may return nothing although messages are available. Zero if one empty
     /// receive proves that there are none.
     pub max_silence: Duration,
@@ -59,6 +61,7 @@ impl BrokerInfo {
             counting_advice: "the source reports no delivery count; use `retry.window`",
             reports_first_delivery: false,
             reports_depth: false,
+            keeps_removed_messages: false,
             max_silence: Duration::from_secs(2),
             log_filter: "",
         }

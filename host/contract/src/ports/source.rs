@@ -175,6 +175,18 @@ pub trait Source: Send + Sync {
         0
     }
 
+    /// The number of messages so far that the broker deleted before they were settled, as far as
+    /// the source knows.
+    fn lost(&self) -> u64 {
+        0
+    }
+
+    /// What an operator should look at although receives succeed, such as a recent loss. The status
+    /// shows it. Must not block.
+    fn problem(&self) -> Option<String> {
+        None
+    }
+
     /// Closes the source's own connections, if it has any. Deliveries that aren't settled are
     /// delivered again when their leases end.
     fn close(&self) -> BoxFuture<'_, ()> {

@@ -468,9 +468,13 @@ impl<'a> Pass<'a> {
     /// The result of a dead letter that is removed without a redrive. The operator sees the detail
     /// after the result, as in "discarded from the index".
     fn describe_removal(&self, entry: &Entry) -> EntryResult {
+        let name = &self.destination.name;
         let place = match entry.state {
-            EntryState::Missing => "the index",
-            _ => &self.destination.name,
+            EntryState::Missing => "the index".to_owned(),
+            _ if self.destination.keeps_removed_messages => {
+                format!("{name}, which erases it only when its retention ends")
+            }
+            _ => name.clone(),
         };
 
         match entry.state {

@@ -248,6 +248,7 @@ impl Catalog for TestCatalog {
             subscriptions: vec!["work".into()],
             has_several_tenants: self.is_shared.load(SeqCst),
             reports_depth: true,
+            keeps_removed_messages: false,
             max_silence: Duration::ZERO,
         }]
     }

@@ -37,6 +37,19 @@ async fn an_idle_subscription_and_a_single_long_deferral_are_healthy() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_source_can_report_a_problem_while_it_delivers() {
+    let setup = with_handler(always(Outcome::Ack));
+    let pump = setup.start();
+    *setup.source.problem.lock().unwrap() = Some("records were deleted".to_owned());
+    setup.source.publish("a", None);
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_problem(&pump, Condition::Running, "records were deleted");
+
+    *setup.source.problem.lock().unwrap() = None;
+    assert!(pump.status().is_healthy());
+}
+
+#[tokio::test(start_paused = true)]
 async fn c_8_a_delivery_without_the_expected_count_is_a_problem_until_one_has_it() {
     let setup = with_handler(always(Outcome::Ack));
     let pump = setup.start();

@@ -143,7 +143,7 @@ fn metrics_encoder(services: Services) -> Metrics {
         let _one_at_a_time = scraping.lock();
         for pump in registry.all().iter().filter_map(|subscription| subscription.pump()) {
             let pumphouse_pump::Subscription { name, source, .. } = pump.subscription();
-            metrics.set_source_stats(name, source.buffered(), source.duplicates());
+            metrics.set_source_stats(name, source.buffered(), source.duplicates(), source.lost());
         }
         metrics.encode(&HostStatus {
             subscriptions: registry.list(),

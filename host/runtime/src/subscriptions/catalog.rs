@@ -23,6 +23,7 @@ impl Catalog for Registry {
                 subscriptions: destination.subscriptions.keys().cloned().collect(),
                 has_several_tenants: tenants.len() > 1,
                 reports_depth: broker.reports_depth,
+                keeps_removed_messages: broker.keeps_removed_messages,
                 max_silence: broker.max_silence,
             }
         };

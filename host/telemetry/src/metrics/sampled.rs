@@ -40,6 +40,7 @@ pub struct SharedStoreStatus {
 pub(super) struct SourceStats {
     pub(super) buffered: usize,
     pub(super) early_redeliveries: u64,
+    pub(super) lost: u64,
 }
 
 /// The values that are kept between scrapes.
@@ -101,6 +102,12 @@ impl Sampler {
             "pumphouse_early_redeliveries_total",
             "Messages that the broker pushed again while a handler was still working on them",
             sources.map(|source| source.early_redeliveries),
+        );
+
+        scrape.counter(
+            "pumphouse_lost_messages_total",
+            "Messages that the broker deleted before they were handled, if it reveals that",
+            sources.map(|source| source.lost),
         );
     }
 

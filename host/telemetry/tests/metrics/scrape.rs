@@ -141,7 +141,7 @@ pub(crate) fn encode_all_metrics() -> String {
     metrics.subscription(ALL_HANDLERS, None).record(Event::Unmatched);
     let depth = Depth { messages: Some(1), oldest_age: Some(took) };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
-    metrics.set_source_stats(ORDERS.name, 7, 1);
+    metrics.set_source_stats(ORDERS.name, 7, 1, 4);
     metrics.encode(&HostStatus {
         subscriptions: vec![status(ORDERS.name, Condition::Running)],
         handlers: vec![handler(None)],

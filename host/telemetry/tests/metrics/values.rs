@@ -286,13 +286,14 @@ fn each_scrape_shows_the_current_status() {
     let depth = Depth { messages: Some(12), oldest_age: None };
     metrics.set_depth("orders", Destination::DeadLetter, depth);
     metrics.set_depth("returns", Destination::InvalidMessage, depth);
-    metrics.set_source_stats("orders", 7, 2);
-    metrics.set_source_stats("returns", 8, 3);
+    metrics.set_source_stats("orders", 7, 2, 4);
+    metrics.set_source_stats("returns", 8, 3, 0);
     let scrape = Scrape::parse(&metrics.encode(&host));
     for (name, labels, value) in [
         ("pumphouse_inflight", r#"subscription="orders""#, Some(3.0)),
         ("pumphouse_oldest_in_progress_age_seconds", r#"subscription="orders""#, Some(2.5)),
         ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
+        ("pumphouse_lost_messages_total", r#"subscription="orders""#, Some(4.0)),
         ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
         ("pumphouse_subscription_healthy", r#"subscription="orders""#, Some(1.0)),
         ("pumphouse_subscription_healthy", r#"subscription="returns""#, Some(0.0)),

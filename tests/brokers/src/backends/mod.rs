@@ -5,6 +5,7 @@
 
 mod elasticmq;
 mod fauxqs;
+mod kafka;
 mod moto;
 mod pgmq_client;
 mod postgres;
@@ -14,6 +15,7 @@ mod rocketmq;
 
 pub use elasticmq::ElasticMq;
 pub use fauxqs::Fauxqs;
+pub use kafka::{Kafka, KafkaRecord};
 pub use moto::Moto;
 pub use pgmq_client::run_pgmq_client;
 pub use postgres::Postgres;
@@ -59,6 +61,13 @@ pub const BACKENDS: &[Backend] = &[
         servers: &[rabbitmq::KIND],
         advice: "install micromamba, which gets RabbitMQ 4 from conda-forge, and Python 3.10 or \
                  later, with pip and venv",
+        other_tests: &[],
+    },
+    Backend {
+        title: "Kafka",
+        broker: Some("kafka"),
+        servers: &[kafka::KIND],
+        advice: "install Maven and a JDK 17 or later",
         other_tests: &[],
     },
     Backend {

@@ -2,7 +2,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -10,6 +9,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use crate::backend::{RunningServer, ServerKind};
+use crate::certificate::write_with_authority;
 use crate::install::{Recipe, Step, install_once};
 use crate::port::Port;
 use crate::process::{Process, ServerCommand, log_tail};
@@ -91,7 +91,8 @@ impl RabbitMq {
 
         let (port, tls_port) = (Port::reserve()?, Port::reserve()?);
         let (mapper_port, cluster_port) = (Port::reserve()?, Port::reserve()?);
-        write_certificates(folder.path())?;
+        // Erlang accepts no client certificate that is self-signed.
+        write_with_authority(folder.path(), &["server", Self::CERTIFICATE_USER])?;
         write_settings(folder.path(), &port, &tls_port)?;
 
         let command = |program: PathBuf, arguments: &[&dyn ToString]| ServerCommand {
@@ -275,28 +276,6 @@ fn write_settings(folder: &Path, port: &Port, tls_port: &Port) -> Result<(), Err
         folder = folder.display()
     );
     write(folder, "rabbitmq.conf", &text)
-}
-
-/// Erlang accepts no client certificate that is self-signed, so this needs an authority.
-fn write_certificates(folder: &Path) -> Result<(), Error> {
-    let generate = || -> Result<_, rcgen::Error> {
-        let mut authority = CertificateParams::default();
-        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
-
-        let mut files = vec![("ca.pem".to_owned(), authority.pem())];
-        for name in ["server", RabbitMq::CERTIFICATE_USER] {
-            let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
-            params.distinguished_name.push(DnType::CommonName, name);
-            let key = KeyPair::generate()?;
-            files.push((format!("{name}.pem"), params.signed_by(&key, &authority)?.pem()));
-            files.push((format!("{name}.key"), key.serialize_pem()));
-        }
-        Ok(files)
-    };
-
-    let failed = |error: rcgen::Error| Error::Start { server: NAME, detail: error.to_string() };
-    generate().map_err(failed)?.iter().try_for_each(|(name, text)| write(folder, name, text))
 }
 
 fn write(folder: &Path, name: &str, text: &str) -> Result<(), Error> {

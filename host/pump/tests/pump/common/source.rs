@@ -70,6 +70,7 @@ pub struct FakeSource {
     pub unavailable_until: Mutex<Option<Instant>>,
     /// How long before its delivery a message was published.
     pub backlog_time: Mutex<Duration>,
+    pub problem: Mutex<Option<String>>,
     clock: Arc<dyn Clock>,
 }
 
@@ -91,6 +92,7 @@ impl FakeSource {
             lost: watch::Sender::default(),
             unavailable_until: Mutex::default(),
             backlog_time: Mutex::default(),
+            problem: Mutex::default(),
             clock,
         })
     }
@@ -253,6 +255,10 @@ impl FakeSource {
 impl Source for FakeSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.problem.lock().unwrap().clone()
     }
 
     fn receive(

@@ -1,0 +1,146 @@
+//! Answers librdkafka's callbacks.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::with_causes;
+use pumphouse_reader::Secret;
+use rdkafka::client::OAuthToken;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::error::KafkaError;
+use rdkafka::types::RDKafkaRespErr;
+use rdkafka::util::millis_to_epoch;
+use rdkafka::{ClientContext, TopicPartitionList};
+
+use super::error::{Code, Error, from_kafka};
+
+/// The client reads its token again before this time is over. So we needn't know when the token
+/// expires, which may be sooner than it claims.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
+/// librdkafka repeats the same error only every 30 seconds.
+const MAX_CAUSE_AGE: Duration = Duration::from_secs(40);
+
+/// A change of a member's partitions. The group waits until the member has answered it.
+#[derive(Clone)]
+pub(crate) enum Rebalance {
+    Assign(Vec<i32>),
+    Revoke(Vec<i32>),
+}
+
+/// Each client has one. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct Context {
+    token: Option<Secret>,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The last error of a connection.
+    cause: Option<(Instant, Error)>,
+    rebalance: Option<Rebalance>,
+    is_closing: bool,
+}
+
+impl Context {
+    pub(super) fn new(token: Option<Secret>) -> Self {
+        Self { token, state: Arc::default() }
+    }
+
+    /// A request that can't get a connection only times out, even if the password is wrong. This
+    /// adds the reason.
+    pub(crate) fn explain(&self, error: Error) -> Error {
+        let state = self.state.lock();
+        match state.cause.as_ref().filter(|(at, _)| at.elapsed() < MAX_CAUSE_AGE) {
+            Some((_, cause)) if error.kind == ErrorKind::Unavailable => match cause.kind {
+                ErrorKind::Denied => cause.clone(),
+                _ => Error { text: format!("{}; last cause: {}", error.text, cause.text), ..error },
+            },
+            Some((_, cause)) if error.status == cause.status => cause.clone(),
+            _ => error,
+        }
+    }
+
+    /// The rebalance that waits for an answer.
+    pub(crate) fn pending_rebalance(&self) -> Option<Rebalance> {
+        self.state.lock().rebalance.clone()
+    }
+
+    /// Call it before the answer, because that may cause the next rebalance.
+    pub(crate) fn end_rebalance(&self) {
+        self.state.lock().rebalance = None;
+    }
+
+    /// Declines the pending rebalance and all further ones. Dropping the consumer would otherwise
+    /// wait forever.
+    pub(crate) fn decline_rebalances(&self, consumer: &BaseConsumer<Self>) {
+        self.state.lock().is_closing = true;
+        self.decline_if_closing(consumer);
+    }
+
+    fn decline_if_closing(&self, consumer: &BaseConsumer<Self>) {
+        let State { rebalance, is_closing, .. } = &mut *self.state.lock();
+        let _ = match rebalance.take_if(|_| *is_closing) {
+            Some(Rebalance::Assign(_)) => consumer.incremental_assign(&TopicPartitionList::new()),
+            Some(Rebalance::Revoke(_)) => {
+                consumer.assignment().and_then(|all| consumer.incremental_unassign(&all))
+            }
+            None => Ok(()),
+        };
+    }
+
+    /// `None` unless the client signs in with a token. Blocks.
+    pub(super) fn read_token(&self) -> Option<Result<OAuthToken, String>> {
+        let token = self.token.as_ref()?.resolve().map_err(|error| with_causes(&error));
+        Some(token.map(|token| OAuthToken {
+            token: token.trim().to_owned(),
+            // The client needs one, but doesn't send it.
+            principal_name: "pumphouse".to_owned(),
+            lifetime_ms: millis_to_epoch(SystemTime::now() + TOKEN_LIFETIME),
+        }))
+    }
+}
+
+impl ClientContext for Context {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    /// The host reports an outage once. The client would log each attempt to connect.
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, text: &str) {
+        tracing::debug!(facility, text, "librdkafka logged");
+    }
+
+    fn error(&self, error: KafkaError, reason: &str) {
+        let error = Error { text: reason.to_owned(), ..from_kafka(error) };
+        if !matches!(error.status, Some(Code::AllBrokersDown | Code::PartitionEOF)) {
+            self.state.lock().cause = Some((Instant::now(), error));
+        }
+    }
+
+    fn generate_oauth_token(
+        &self,
+        _: Option<&str>,
+    ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
+        Ok(self.read_token().ok_or("no token is configured")??)
+    }
+}
+
+impl ConsumerContext for Context {
+    /// Only notes the rebalance. Waiting here for the calls of a revoked partition would stop the
+    /// commits of all others.
+    fn rebalance(
+        &self,
+        consumer: &BaseConsumer<Self>,
+        code: RDKafkaRespErr,
+        list: &mut TopicPartitionList,
+    ) {
+        let partitions = list.elements().iter().map(|it| it.partition()).collect();
+        self.state.lock().rebalance = Some(match code {
+            RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => Rebalance::Assign(partitions),
+            _ => Rebalance::Revoke(partitions),
+        });
+        self.decline_if_closing(consumer);
+    }
+}

@@ -1,0 +1,68 @@
+//! What Kafka's error codes mean for the host.
+
+use pumphouse_broker_common::{CallError, ErrorKind};
+use rdkafka::error::KafkaError;
+pub(crate) use rdkafka::error::RDKafkaErrorCode as Code;
+
+pub(crate) type Error = CallError<Code>;
+
+pub(crate) fn from_code(code: impl Into<Code>) -> Error {
+    let code = code.into();
+    // The text is `NAME (Broker: DESCRIPTION)`, or has `Local` if the client made the error.
+    let text = code.to_string();
+    let description = text.split_once(": ").and_then(|(_, rest)| rest.strip_suffix(')'));
+    Error {
+        kind: kind_of(code),
+        text: description.unwrap_or(&text).to_lowercase(),
+        status: Some(code),
+    }
+}
+
+pub(crate) fn from_kafka(error: KafkaError) -> Error {
+    match (error.rdkafka_error_code(), error) {
+        (Some(code), _) | (None, KafkaError::AdminOp(code)) => from_code(code),
+        // Its text would quote the value, which may be a password.
+        (None, KafkaError::ClientConfig(_, _, key, _)) => {
+            Error::new(ErrorKind::Refused, format!("the client refuses the value of {key}"))
+        }
+        (None, KafkaError::ClientCreation(text)) => Error::new(ErrorKind::Refused, text),
+        (None, error) => Error::unavailable(error.to_string()),
+    }
+}
+
+fn kind_of(code: Code) -> ErrorKind {
+    match code {
+        Code::UnknownTopic | Code::UnknownTopicOrPartition | Code::UnknownTopicId => {
+            ErrorKind::Missing
+        }
+        Code::Authentication
+        | Code::SaslAuthenticationFailed
+        | Code::UnsupportedSASLMechanism
+        | Code::SSL
+        | Code::TopicAuthorizationFailed
+        | Code::GroupAuthorizationFailed
+        | Code::ClusterAuthorizationFailed => ErrorKind::Denied,
+        // The group no longer counts us as a member.
+        Code::UnknownMemberId
+        | Code::FencedMemberEpoch
+        | Code::GroupIdNotFound
+        | Code::AssignmentLost
+        | Code::PollExceeded => ErrorKind::Gone,
+        Code::MessageSizeTooLarge
+        | Code::MessageBatchTooLarge
+        | Code::InvalidRecord
+        | Code::OffsetMetadataTooLarge
+        | Code::InvalidTopic
+        | Code::InvalidGroupId
+        | Code::InvalidConfig
+        | Code::InvalidReplicationFactor
+        | Code::InvalidSessionTimeout
+        | Code::InconsistentGroupProtocol
+        | Code::PolicyViolation
+        | Code::UnsupportedVersion
+        | Code::UnsupportedFeature
+        | Code::Fatal => ErrorKind::Refused,
+        Code::QueueFull | Code::ThrottlingQuotaExceeded => ErrorKind::Throttled,
+        _ => ErrorKind::Unavailable,
+    }
+}

@@ -1,0 +1,184 @@
+//! The calls of librdkafka that the crate `rdkafka` lacks, or that would panic there.
+
+#![expect(unsafe_code, reason = "calls a C library")]
+
+use std::collections::BTreeMap;
+use std::ffi::{CStr, CString, c_char, c_void};
+use std::time::Duration;
+use std::{ptr, slice};
+
+use pumphouse_broker_common::{ErrorKind, saturating_i32};
+use rdkafka::client::{NativeClient, OAuthToken};
+use rdkafka::message::BorrowedMessage;
+use rdkafka::types::RDKafkaRespErr::{RD_KAFKA_RESP_ERR__NOENT, RD_KAFKA_RESP_ERR_NO_ERROR};
+use rdkafka::types::{RDKafkaEvent, RDKafkaRespErr};
+use rdkafka::{TopicPartitionList, bindings};
+
+use super::error::{Code, Error, from_code};
+use crate::metadata::Commit;
+
+/// Frees a value of librdkafka when it's dropped.
+struct Owned<T>(*mut T, unsafe extern "C" fn(*mut T));
+
+impl<T> Drop for Owned<T> {
+    fn drop(&mut self) {
+        if !self.0.is_null() {
+            // SAFETY: each `Owned` is made from a new value and the function that frees it.
+            unsafe { self.1(self.0) };
+        }
+    }
+}
+
+/// # Safety
+/// `data` is null, or points to `length` values that don't change during `'a`.
+unsafe fn to_slice<'a, T>(data: *const T, length: usize) -> Option<&'a [T]> {
+    // SAFETY: the caller promises it.
+    (!data.is_null()).then(|| unsafe { slice::from_raw_parts(data, length) })
+}
+
+fn check(code: RDKafkaRespErr) -> Result<(), Error> {
+    if code == RD_KAFKA_RESP_ERR_NO_ERROR { Ok(()) } else { Err(from_code(code)) }
+}
+
+fn to_c_string(text: &str) -> Result<CString, Error> {
+    CString::new(text).map_err(|_| Error::new(ErrorKind::Refused, "a text contains a zero byte"))
+}
+
+/// The headers of a record. `None` if they are damaged.
+///
+/// The crate would hide that, and it panics on a name that isn't UTF-8. Any sender could then stop
+/// the subscription.
+pub(crate) fn headers(record: &BorrowedMessage<'_>) -> Option<Vec<(String, Option<Vec<u8>>)>> {
+    let mut list = ptr::null_mut();
+    // SAFETY: the record is alive, and owns the list.
+    match unsafe { bindings::rd_kafka_message_headers(record.ptr(), &raw mut list) } {
+        RD_KAFKA_RESP_ERR_NO_ERROR => {}
+        RD_KAFKA_RESP_ERR__NOENT => return Some(Vec::new()),
+        _ => return None,
+    }
+
+    let read = |index| {
+        let (mut name, mut value, mut length) = (ptr::null(), ptr::null::<c_void>(), 0);
+        // SAFETY: after a success, `name` ends with a zero, and `value` is null or has `length`
+        // bytes. Both live as long as the record.
+        unsafe {
+            let code = bindings::rd_kafka_header_get_all(
+                list,
+                index,
+                &raw mut name,
+                &raw mut value,
+                &raw mut length,
+            );
+            (code == RD_KAFKA_RESP_ERR_NO_ERROR).then(|| {
+                let name = CStr::from_ptr(name).to_string_lossy().into_owned();
+                (name, to_slice(value.cast::<u8>(), length).map(<[u8]>::to_vec))
+            })
+        }
+    };
+    Some((0..).map_while(read).collect())
+}
+
+/// Signs in with a token. The crate's admin client never asks its context for one.
+pub(super) fn set_token(client: &NativeClient, token: &OAuthToken) -> Result<(), Error> {
+    let (value, principal) = (to_c_string(&token.token)?, to_c_string(&token.principal_name)?);
+    let mut problem: [c_char; 256] = [0; 256];
+
+    // SAFETY: the texts end with a zero and are copied. `problem` has the given length.
+    let code = unsafe {
+        bindings::rd_kafka_oauthbearer_set_token(
+            client.ptr(),
+            value.as_ptr(),
+            token.lifetime_ms,
+            principal.as_ptr(),
+            ptr::null_mut(),
+            0,
+            problem.as_mut_ptr(),
+            problem.len(),
+        )
+    };
+    check(code).map_err(|_| Error::new(ErrorKind::Denied, "the token has invalid characters"))
+}
+
+/// Whether the group has accepted a consumer. With the protocol `consumer`, a member that gets no
+/// partition hears nothing.
+pub(crate) fn has_joined(client: &NativeClient) -> bool {
+    // SAFETY: the client is alive, and the metadata is only read if there is some.
+    unsafe {
+        let metadata = Owned(
+            bindings::rd_kafka_consumer_group_metadata(client.ptr()),
+            bindings::rd_kafka_consumer_group_metadata_destroy,
+        );
+        !metadata.0.is_null()
+            && bindings::rd_kafka_consumer_group_metadata_generation_id(metadata.0) > 0
+    }
+}
+
+/// What a group has committed for these partitions of one topic. Blocks.
+///
+/// The crate can only ask for a consumer's own group, and each consumer has several threads.
+pub(super) fn commits(
+    client: &NativeClient,
+    group: &str,
+    partitions: &TopicPartitionList,
+    timeout: Duration,
+) -> Result<BTreeMap<i32, Commit>, Error> {
+    let group = to_c_string(group)?;
+
+    // SAFETY: the client outlives the queue and the event, and each call copies its arguments. If
+    // the answer comes after the queue is destroyed, the library drops it.
+    let event = unsafe {
+        let queue =
+            Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
+        let mut request = Owned(
+            bindings::rd_kafka_ListConsumerGroupOffsets_new(group.as_ptr(), partitions.ptr()),
+            bindings::rd_kafka_ListConsumerGroupOffsets_destroy,
+        );
+        bindings::rd_kafka_ListConsumerGroupOffsets(
+            client.ptr(),
+            &raw mut request.0,
+            1,
+            ptr::null(),
+            queue.0,
+        );
+        let event = bindings::rd_kafka_queue_poll(queue.0, saturating_i32(timeout.as_millis()));
+        Owned(event, bindings::rd_kafka_event_destroy)
+    };
+    if event.0.is_null() {
+        return Err(Error::timed_out(timeout));
+    }
+    // SAFETY: the queue has only got the answer to our request.
+    unsafe { read_commits(event.0) }
+}
+
+/// # Safety
+/// `event` is the answer to `ListConsumerGroupOffsets`.
+unsafe fn read_commits(event: *mut RDKafkaEvent) -> Result<BTreeMap<i32, Commit>, Error> {
+    let damaged = || from_code(Code::BadMessage);
+
+    // SAFETY: the event owns everything that is read here, and each array has the given length.
+    unsafe {
+        check(bindings::rd_kafka_event_error(event))?;
+        let result = bindings::rd_kafka_event_ListConsumerGroupOffsets_result(event);
+        let mut length = 0;
+        let groups =
+            bindings::rd_kafka_ListConsumerGroupOffsets_result_groups(result, &raw mut length);
+        let group = *to_slice(groups, length).and_then(<[_]>::first).ok_or_else(damaged)?;
+
+        // The code of a null error is "no error".
+        check(bindings::rd_kafka_error_code(bindings::rd_kafka_group_result_error(group)))?;
+        let list =
+            bindings::rd_kafka_group_result_partitions(group).as_ref().ok_or_else(damaged)?;
+
+        let mut commits = BTreeMap::new();
+        for partition in to_slice(list.elems, list.cnt.try_into().unwrap_or(0)).unwrap_or_default()
+        {
+            check(partition.err)?;
+            let metadata = to_slice(partition.metadata.cast::<u8>(), partition.metadata_size);
+            let metadata = String::from_utf8_lossy(metadata.unwrap_or_default()).into_owned();
+            if partition.offset >= 0 {
+                commits.insert(partition.partition, Commit { offset: partition.offset, metadata });
+            }
+        }
+        Ok(commits)
+    }
+}

@@ -1,0 +1,91 @@
+//! Asks about topics and groups. All calls block.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rdkafka::producer::Producer as _;
+
+use super::error::{Code, Error, from_code, from_kafka};
+use super::{Client, Producer, ffi, partition_list};
+use crate::metadata::Commit;
+
+/// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
+const TIMEOUT: Duration = Duration::from_secs(4);
+
+pub(crate) struct Inspector<'a> {
+    client: &'a Client,
+    producer: Arc<Producer>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Partition {
+    pub(crate) number: i32,
+    pub(crate) has_leader: bool,
+}
+
+impl<'a> Inspector<'a> {
+    pub(super) fn new(client: &'a Client, producer: Arc<Producer>) -> Self {
+        Self { client, producer }
+    }
+
+    fn explain(&self, error: Error) -> Error {
+        self.client.explain(&self.producer, error)
+    }
+
+    pub(crate) fn partitions(&self, topic: &str) -> Result<Vec<Partition>, Error> {
+        let metadata = self.producer.inner.client().fetch_metadata(Some(topic), TIMEOUT);
+        let metadata = metadata.map_err(|error| self.explain(from_kafka(error)))?;
+
+        let topic = metadata.topics().first().ok_or_else(|| from_code(Code::UnknownTopic))?;
+        if let Some(code) = topic.error() {
+            return Err(from_code(code));
+        }
+        let partitions = topic.partitions().iter();
+        Ok(partitions
+            .map(|it| Partition { number: it.id(), has_leader: it.leader() >= 0 })
+            .collect())
+    }
+
+    /// The offsets that a partition has.
+    pub(crate) fn offsets(&self, topic: &str, partition: i32) -> Result<Range<i64>, Error> {
+        let offsets = self.producer.inner.client().fetch_watermarks(topic, partition, TIMEOUT);
+        offsets.map(|(start, end)| start..end).map_err(|error| self.explain(from_kafka(error)))
+    }
+
+    /// What a group has committed, by partition.
+    pub(crate) fn commits(
+        &self,
+        group: &str,
+        topic: &str,
+        partitions: impl IntoIterator<Item = i32>,
+    ) -> Result<BTreeMap<i32, Commit>, Error> {
+        let list = partition_list(topic, partitions);
+        let commits =
+            ffi::commits(self.producer.inner.client().native_client(), group, &list, TIMEOUT);
+        commits.map_err(|error| self.explain(error))
+    }
+
+    /// Each partition with its offsets and the group's commit.
+    pub(crate) fn progress(
+        &self,
+        group: &str,
+        topic: &str,
+    ) -> Result<Vec<(i32, Range<i64>, Option<Commit>)>, Error> {
+        let partitions = self.partitions(topic)?;
+        // The commits first, so that none is beyond the end of its partition.
+        let mut commits = self.commits(group, topic, partitions.iter().map(|it| it.number))?;
+        let read = |it: &Partition| {
+            Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))
+        };
+        partitions.iter().map(read).collect()
+    }
+
+    /// The groups that we are allowed to see.
+    pub(crate) fn groups(&self) -> Result<Vec<String>, Error> {
+        let list = self.producer.inner.client().fetch_group_list(None, TIMEOUT);
+        let list = list.map_err(|error| self.explain(from_kafka(error)))?;
+        Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
+    }
+}

@@ -1,0 +1,321 @@
+//! Creates librdkafka's clients for one cluster.
+//!
+//! Each client has several threads, so all sinks of a connection share one [`Producer`], and all
+//! questions about topics and groups go through one [`Inspector`]. A client reads its password and
+//! its certificates when it's created. One that is denied gets replaced, so they can be rotated.
+//!
+//! Most calls of the library block, even dropping a client.
+
+mod context;
+pub(crate) mod error;
+pub(crate) mod ffi;
+mod inspector;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::{ErrorKind, Timeouts};
+use pumphouse_contract::{Clock, with_causes};
+use pumphouse_reader::SecretError;
+use rdkafka::admin::AdminClient;
+use rdkafka::config::FromClientConfigAndContext;
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::producer::{FutureProducer, Producer as _};
+use rdkafka::{ClientConfig, Offset, TopicPartitionList};
+
+pub(crate) use self::context::{Context, Rebalance};
+use self::error::{Error, from_kafka};
+use self::inspector::Inspector;
+use crate::metadata::Commit;
+use crate::settings::{ClientSettings, GroupProtocol, Sasl};
+
+pub(crate) type Consumer = BaseConsumer<Context>;
+
+const COMMON: &[(&str, &str)] = &[
+    ("client.id", "pumphouse"),
+    // Only `provision = "create"` creates a topic (C-13).
+    ("allow.auto.create.topics", "false"),
+    // With the default of 30 s, a publish to a missing topic would only time out.
+    ("topic.metadata.propagation.max.ms", "2000"),
+    // A server that goes silent is otherwise noticed after a minute, which is longer than a session.
+    ("socket.timeout.ms", "10000"),
+    ("socket.connection.setup.timeout.ms", "10000"),
+    ("socket.keepalive.enable", "true"),
+    ("reconnect.backoff.max.ms", "2000"),
+];
+
+const PRODUCER: &[(&str, &str)] = &[
+    // Waits for all replicas, and keeps the order if a leader changes.
+    ("enable.idempotence", "true"),
+    // A key goes to the partition that Java's producers choose.
+    ("partitioner", "murmur2_random"),
+    ("linger.ms", "0"),
+    // The server decides what is too large. It refuses a whole batch, so batches stay small.
+    ("message.max.bytes", "100000000"),
+    ("batch.size", "16384"),
+];
+
+/// Kafka's tools reset a group to the end that includes open transactions. With the other end, such
+/// an offset would look like one of a deleted topic.
+const INSPECTOR: &[(&str, &str)] = &[("isolation.level", "read_uncommitted")];
+
+const CONSUMER: &[(&str, &str)] = &[
+    ("enable.auto.commit", "false"),
+    ("enable.auto.offset.store", "false"),
+    // Any other value would hide that retention has deleted unread records.
+    ("auto.offset.reset", "error"),
+    ("enable.partition.eof", "true"),
+    ("isolation.level", "read_committed"),
+    ("check.crcs", "true"),
+    // A partition that is resumed waits for the fetch in progress.
+    ("fetch.wait.max.ms", "200"),
+    ("fetch.queue.backoff.ms", "10"),
+    ("fetch.max.bytes", "16777216"),
+    ("queued.max.messages.kbytes", "16384"),
+];
+
+pub(crate) struct Client {
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) settings: ClientSettings,
+    producer: Mutex<Option<Arc<Producer>>>,
+    /// A separate client, because an idempotent producer fails if it may not write to any topic.
+    inspector: Mutex<Option<Arc<Producer>>>,
+}
+
+impl Client {
+    pub(crate) fn new(settings: ClientSettings, clock: Arc<dyn Clock>) -> Self {
+        // Keeps OpenSSL from freeing its state at exit, while a client's threads may still use it.
+        openssl_sys::init();
+
+        let timeouts = Timeouts::default();
+        Self { clock, timeouts, settings, producer: Mutex::default(), inspector: Mutex::default() }
+    }
+
+    /// Runs calls that block on another thread.
+    pub(crate) async fn run<T: Send + 'static>(
+        self: &Arc<Self>,
+        calls: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let client = self.clone();
+        let result = tokio::task::spawn_blocking(move || calls(&client)).await;
+        result.map_err(|error| Error::unavailable(error.to_string()))?
+    }
+
+    pub(crate) async fn producer(self: &Arc<Self>) -> Result<Arc<Producer>, Error> {
+        if let Some(producer) = self.producer.try_lock().and_then(|it| it.clone()) {
+            return Ok(producer);
+        }
+        self.run(|client| {
+            let timeout = client.timeouts.publish.as_millis().to_string();
+            client
+                .shared(&client.producer, &[PRODUCER, &[("message.timeout.ms", &timeout)]].concat())
+        })
+        .await
+    }
+
+    /// Blocks.
+    pub(crate) fn inspector(&self) -> Result<Inspector<'_>, Error> {
+        Ok(Inspector::new(self, self.shared(&self.inspector, INSPECTOR)?))
+    }
+
+    fn shared(
+        &self,
+        slot: &Mutex<Option<Arc<Producer>>>,
+        settings: &[(&str, &str)],
+    ) -> Result<Arc<Producer>, Error> {
+        let mut slot = slot.lock();
+        if let Some(producer) = &*slot {
+            return Ok(producer.clone());
+        }
+        let (inner, context): (FutureProducer<Context>, _) = self.create(settings)?;
+        let producer =
+            Producer { _last_owner: DropInBackground::new(inner.clone()), inner, context };
+        Ok(slot.insert(Arc::new(producer)).clone())
+    }
+
+    /// Explains the error of a shared client. Replaces that client if it can't recover.
+    pub(crate) fn explain(&self, producer: &Arc<Producer>, error: Error) -> Error {
+        let fatal = fatal_error(producer.inner.client());
+        let is_fatal = fatal.is_some();
+        let has_timed_out = error.kind == ErrorKind::Unavailable;
+        let error = fatal.unwrap_or_else(|| producer.context.explain(error));
+
+        if is_fatal || (has_timed_out && error.kind == ErrorKind::Denied) {
+            for slot in [&self.producer, &self.inspector] {
+                slot.lock().take_if(|current| Arc::ptr_eq(current, producer));
+            }
+        }
+        error
+    }
+
+    /// A consumer that commits for a group. It joins the group only if it subscribes. Blocks.
+    pub(crate) fn consumer(&self, group: &str) -> Result<Consumer, Error> {
+        let ClientSettings { group_protocol, session_timeout, .. } = self.settings;
+        let session = session_timeout.as_millis().to_string();
+        let heartbeat = (session_timeout.as_millis() / 15).to_string();
+
+        let mut settings = CONSUMER.to_vec();
+        settings.push(("group.id", group));
+        match group_protocol {
+            GroupProtocol::Consumer => settings.push(("group.protocol", "consumer")),
+            GroupProtocol::Classic => settings.extend([
+                ("group.protocol", "classic"),
+                ("partition.assignment.strategy", "cooperative-sticky"),
+                ("session.timeout.ms", &session),
+                ("heartbeat.interval.ms", &heartbeat),
+            ]),
+        }
+        Ok(self.create(&settings)?.0)
+    }
+
+    /// Use it briefly, because nothing renews its token or reads its errors. Blocks.
+    pub(crate) fn admin(&self) -> Result<AdminClient<Context>, Error> {
+        let (admin, context): (AdminClient<Context>, _) = self.create(&[])?;
+        if let Some(token) = context.read_token() {
+            let token = token.map_err(|text| Error::new(ErrorKind::Denied, text))?;
+            ffi::set_token(admin.inner().native_client(), &token)?;
+        }
+        Ok(admin)
+    }
+
+    fn create<T: FromClientConfigAndContext<Context>>(
+        &self,
+        settings: &[(&str, &str)],
+    ) -> Result<(T, Context), Error> {
+        let mut config = self.connection_config()?;
+        for (key, value) in COMMON.iter().chain(settings) {
+            config.set(*key, *value);
+        }
+
+        let context = Context::new(match &self.settings.sasl {
+            Some(Sasl::Token(token)) => Some(token.clone()),
+            _ => None,
+        });
+        Ok((config.create_with_context(context.clone()).map_err(from_kafka)?, context))
+    }
+
+    /// Reads the secrets.
+    fn connection_config(&self) -> Result<ClientConfig, Error> {
+        let ClientSettings { bootstrap_servers, tls, sasl, .. } = &self.settings;
+        let denied = |error: SecretError| Error::new(ErrorKind::Denied, with_causes(&error));
+
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", bootstrap_servers.join(","));
+        config.set(
+            "security.protocol",
+            match (sasl.is_some(), tls.is_some()) {
+                (false, false) => "plaintext",
+                (false, true) => "ssl",
+                (true, false) => "sasl_plaintext",
+                (true, true) => "sasl_ssl",
+            },
+        );
+
+        if let Some(tls) = tls {
+            for (key, path) in [
+                ("ssl.ca.location", &tls.ca_file),
+                ("ssl.certificate.location", &tls.cert_file),
+                ("ssl.key.location", &tls.key_file),
+            ] {
+                if let Some(path) = path {
+                    config.set(key, path);
+                }
+            }
+        }
+
+        match sasl {
+            Some(Sasl::Password { mechanism, username, password }) => {
+                config.set("sasl.mechanism", *mechanism);
+                config.set("sasl.username", username.resolve().map_err(denied)?);
+                config.set("sasl.password", password.resolve().map_err(denied)?);
+            }
+            Some(Sasl::Token(token)) => {
+                token.resolve().map_err(denied)?;
+                config.set("sasl.mechanism", "OAUTHBEARER");
+            }
+            None => {}
+        }
+        Ok(config)
+    }
+}
+
+/// A client with a thread that serves its callbacks.
+pub(crate) struct Producer {
+    pub(crate) inner: FutureProducer<Context>,
+    context: Context,
+    /// Declared after `inner`, so that it's dropped later.
+    _last_owner: DropInBackground,
+}
+
+/// Drops a client on a new thread. That waits for the client's threads, and so for name lookups.
+pub(crate) struct DropInBackground(Option<Box<dyn Send + Sync>>);
+
+impl DropInBackground {
+    pub(crate) fn new(value: impl Send + Sync + 'static) -> Self {
+        Self(Some(Box::new(value)))
+    }
+}
+
+impl Drop for DropInBackground {
+    fn drop(&mut self) {
+        let value = self.0.take();
+        // Without a thread, the value is dropped here.
+        let _ = std::thread::Builder::new().name("kafka-close".to_owned()).spawn(|| drop(value));
+    }
+}
+
+/// Why a client has stopped permanently, if it has.
+pub(crate) fn fatal_error<C: rdkafka::ClientContext>(
+    client: &rdkafka::client::Client<C>,
+) -> Option<Error> {
+    client.fatal_error().map(|(code, text)| Error { text, ..error::from_code(code) })
+}
+
+pub(crate) fn partition_list(
+    topic: &str,
+    partitions: impl IntoIterator<Item = i32>,
+) -> TopicPartitionList {
+    let mut list = TopicPartitionList::new();
+    for partition in partitions {
+        list.add_partition(topic, partition);
+    }
+    list
+}
+
+/// A list of partitions, each with the offset to read first.
+pub(crate) fn position_list(
+    topic: &str,
+    positions: impl IntoIterator<Item = (i32, i64)>,
+) -> Result<TopicPartitionList, Error> {
+    let mut list = TopicPartitionList::new();
+    for (partition, offset) in positions {
+        list.add_partition(topic, partition)
+            .set_offset(Offset::Offset(offset))
+            .map_err(from_kafka)?;
+    }
+    Ok(list)
+}
+
+/// The offset after everything that a consumer has returned or skipped, if there was anything.
+pub(crate) fn position(consumer: &Consumer, topic: &str, partition: i32) -> Option<i64> {
+    match consumer.position().ok()?.find_partition(topic, partition)?.offset() {
+        Offset::Offset(offset) => Some(offset),
+        _ => None,
+    }
+}
+
+/// Waits until Kafka has stored all commits. After an error, it may have stored any of them.
+pub(crate) fn commit(
+    consumer: &Consumer,
+    topic: &str,
+    commits: &[(i32, Commit)],
+) -> Result<(), Error> {
+    let mut list = TopicPartitionList::with_capacity(commits.len());
+    for (partition, Commit { offset, metadata }) in commits {
+        let mut element = list.add_partition(topic, *partition);
+        element.set_offset(Offset::Offset(*offset)).map_err(from_kafka)?;
+        element.set_metadata(metadata);
+    }
+    consumer.commit(&list, CommitMode::Sync).map_err(from_kafka)
+}

@@ -1,0 +1,98 @@
+//! Opens and checks the sources and destinations of one connection.
+
+use std::sync::Arc;
+
+use pumphouse_broker_common::{
+    Connection, Endpoint, OpenError, OpenSource, ProvisionError, SourceConfig, SourceInfo,
+};
+use pumphouse_contract::ports::{BoxFuture, Sink};
+
+use crate::client::Client;
+use crate::dead_letters::Reader;
+use crate::provision::{self, TopicSettings};
+use crate::settings::{Role, SourceSpec, TopicSpec};
+use crate::sink::TopicSink;
+use crate::source::{GroupSource, Memberships};
+
+pub(crate) struct Kafka {
+    pub(crate) client: Arc<Client>,
+    pub(crate) memberships: Arc<Memberships>,
+}
+
+fn source_spec(source: &SourceConfig) -> Result<&SourceSpec, ProvisionError> {
+    match &source.endpoint.settings::<TopicSpec>()?.role {
+        Role::Source(spec) => Ok(spec),
+        _ => Err(ProvisionError::invalid(&source.endpoint.name, "it has no group".to_owned())),
+    }
+}
+
+impl Kafka {
+    async fn provision(&self, endpoint: &Endpoint) -> Result<TopicSettings, ProvisionError> {
+        provision::topic(&self.client, endpoint.settings()?, endpoint.provision).await
+    }
+}
+
+impl Connection for Kafka {
+    fn open_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async {
+            let spec = source_spec(source)?.clone();
+            let TopicSettings { retention, max_message_bytes, .. } =
+                self.provision(&source.endpoint).await?;
+
+            let source = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
+            let info = SourceInfo { retention, max_message_bytes, ..SourceInfo::default() };
+            Ok(OpenSource { source: Arc::new(source), info })
+        })
+    }
+
+    fn open_sink<'a>(
+        &'a self,
+        endpoint: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
+        Box::pin(async {
+            let spec = endpoint.settings::<TopicSpec>()?.clone();
+            let max_bytes = self.provision(endpoint).await?.max_message_bytes;
+            Ok(Arc::new(TopicSink::new(self.client.clone(), spec, max_bytes)) as Arc<dyn Sink>)
+        })
+    }
+
+    fn open_reader<'a>(
+        &'a self,
+        reader: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async {
+            let topic = &reader.endpoint.name;
+            provision::check_exists(&self.client, topic).await?;
+
+            let reader = Reader::open(self.client.clone(), topic.clone()).await;
+            let resource = format!("topic {topic}");
+            let reader = reader
+                .map_err(|error| error.into_provision_error(&resource, "reading its offsets"))?;
+            Ok(OpenSource::new(Arc::new(reader)))
+        })
+    }
+
+    fn validate_source<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
+        self.validate_sink(&source.endpoint)
+    }
+
+    fn validate_sink<'a>(
+        &'a self,
+        sink: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
+        Box::pin(async { provision::validate(&self.client, sink.settings()?).await })
+    }
+
+    fn other_reader<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Option<String>, ProvisionError>> {
+        Box::pin(async { provision::other_group(&self.client, source_spec(source)?).await })
+    }
+}

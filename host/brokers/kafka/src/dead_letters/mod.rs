@@ -1,0 +1,292 @@
+//! Reads a topic with dead letters as if it were a queue.
+//!
+//! Kafka can't delete one record. So a *removal* adds the record to the commit of a dedicated group,
+//! and later readers skip it. If the commit is full, the removal fails. The store then remembers
+//! that the dead letter is resolved, and a later job removes it.
+//!
+//! A reader doesn't join that group, because the store's lock already keeps jobs apart. It delivers
+//! each record once, so it needs no leases.
+
+mod removed;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source,
+};
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Receipt};
+use rdkafka::Message as _;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::KafkaError;
+
+use self::removed::Removed;
+use crate::client::error::{Code, Error, from_kafka};
+use crate::client::{self, Client, Consumer, DropInBackground};
+use crate::settings::dead_letter_group;
+use crate::source::{self, settle_error};
+use crate::wire::Record;
+
+/// Kafka forgets the offsets of a group without members, by default a week after their commit.
+const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
+const POLL_TIME: Duration = Duration::from_millis(100);
+
+const FULL: &str = "Kafka can't delete a record, and the list of removed ones is full until older dead letters are redriven or discarded";
+
+pub(crate) const CAPABILITIES: Capabilities =
+    Capabilities { count_advances: false, ordering: Ordering::None, ..source::CAPABILITIES };
+
+/// Each partition with its removed records and its end. Blocks.
+fn load(client: &Client, topic: &str) -> Result<Vec<(i32, Removed, i64)>, Error> {
+    let progress = client.inspector()?.progress(&dead_letter_group(topic), topic)?;
+    let partitions = progress.into_iter().map(|(number, offsets, commit)| {
+        let saved = Removed::new(commit.as_ref(), offsets.start);
+        // A truncated partition uses its offsets again, for other dead letters.
+        let removed =
+            if saved.end() > offsets.end { Removed::new(None, offsets.start) } else { saved };
+        (number, removed, offsets.end)
+    });
+    Ok(partitions.collect())
+}
+
+/// The number of dead letters that aren't removed. Blocks.
+pub(crate) fn depth(client: &Client, topic: &str) -> Result<u64, Error> {
+    Ok(load(client, topic)?.iter().map(|(_, removed, end)| removed.count_remaining(*end)).sum())
+}
+
+/// Repeats the commits until the task is aborted, so that removed dead letters don't come back.
+///
+/// That may overwrite a job's commit. Then the store still knows the removal, and the next job
+/// repeats it.
+pub(crate) async fn renew_regularly(client: Arc<Client>, topic: String) {
+    loop {
+        tokio::time::sleep(RENEWAL_INTERVAL).await;
+
+        let name = topic.clone();
+        if let Err(Error { text: error, .. }) = client.run(move |it| renew(it, &name)).await {
+            tracing::warn!(topic, error, "list of removed dead letters not renewed");
+        }
+    }
+}
+
+fn renew(client: &Client, topic: &str) -> Result<(), Error> {
+    let group = dead_letter_group(topic);
+    let (inspector, consumer) = (client.inspector()?, client.consumer(&group)?);
+    // Asks for the token, if the client needs one.
+    let _ = consumer.poll(POLL_TIME);
+
+    let partitions = inspector.partitions(topic)?.into_iter().map(|partition| partition.number);
+    let commits = Vec::from_iter(inspector.commits(&group, topic, partitions)?);
+    if commits.is_empty() { Ok(()) } else { client::commit(&consumer, topic, &commits) }
+}
+
+pub(crate) struct Reader {
+    client: Arc<Client>,
+    topic: String,
+    cursor: Arc<Mutex<Cursor>>,
+    /// Declared after `cursor`, so that it's dropped later.
+    _last_owner: DropInBackground,
+}
+
+/// All its methods block.
+struct Cursor {
+    consumer: Consumer,
+    topic: String,
+    partitions: BTreeMap<i32, Partition>,
+    /// Why it can't read any further.
+    failure: Option<Error>,
+}
+
+struct Partition {
+    removed: Removed,
+    /// The offset to read next.
+    position: i64,
+    is_at_end: bool,
+    needs_commit: bool,
+}
+
+impl Partition {
+    /// Counts offsets without a record as removed, such as the markers of transactions. They would
+    /// stay in the depth forever.
+    fn skip_to(&mut self, offset: i64) {
+        if offset > self.position {
+            self.needs_commit |= self.removed.try_insert(self.position..offset);
+            self.position = offset;
+        }
+    }
+}
+
+impl Reader {
+    pub(crate) async fn open(client: Arc<Client>, topic: String) -> Result<Self, Error> {
+        let name = topic.clone();
+        let cursor = Arc::new(Mutex::new(client.run(|it| Cursor::open(it, name)).await?));
+        Ok(Self { client, topic, _last_owner: DropInBackground::new(cursor.clone()), cursor })
+    }
+}
+
+impl Cursor {
+    fn open(client: &Client, topic: String) -> Result<Self, Error> {
+        let mut partitions = BTreeMap::new();
+        for (number, removed, _) in load(client, &topic)? {
+            let position = removed.offset();
+            partitions.insert(
+                number,
+                Partition { removed, position, is_at_end: false, needs_commit: false },
+            );
+        }
+
+        let consumer = client.consumer(&dead_letter_group(&topic))?;
+        let positions = partitions.iter().map(|(number, partition)| (*number, partition.position));
+        consumer.assign(&client::position_list(&topic, positions)?).map_err(from_kafka)?;
+        Ok(Self { consumer, topic, partitions, failure: None })
+    }
+
+    /// Returns nothing only if it has read each partition to its end.
+    fn read(
+        &mut self,
+        max: usize,
+        wait: Duration,
+        timeout: Duration,
+    ) -> Result<Vec<(i32, Record)>, Error> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        let (start, mut records) = (Instant::now(), Vec::new());
+        let mut last_progress = start;
+
+        while records.len() < max {
+            let is_at_end = self.partitions.values().all(|partition| partition.is_at_end);
+            let is_done = !records.is_empty() || (is_at_end && start.elapsed() >= wait);
+            if self.poll(if is_done { Duration::ZERO } else { POLL_TIME }, &mut records)? {
+                last_progress = Instant::now();
+            } else if is_done {
+                break;
+            } else if !is_at_end && last_progress.elapsed() > timeout {
+                return Err(self.consumer.context().explain(Error::timed_out(timeout)));
+            }
+        }
+
+        // A job counts the dead letters again when it has seen all.
+        if records.is_empty() {
+            self.commit()?;
+        }
+        Ok(records)
+    }
+
+    /// Returns whether a partition has made progress.
+    fn poll(&mut self, wait: Duration, records: &mut Vec<(i32, Record)>) -> Result<bool, Error> {
+        match self.consumer.poll(wait) {
+            None => return Ok(false),
+            Some(Ok(record)) => {
+                let (number, offset) = (record.partition(), record.offset());
+                let Some(partition) = self.partitions.get_mut(&number) else { return Ok(false) };
+                partition.skip_to(offset);
+                (partition.position, partition.is_at_end) = (offset + 1, false);
+                if !partition.removed.contains(offset) {
+                    records.push((number, Record::read(&record)));
+                }
+            }
+            Some(Err(KafkaError::PartitionEOF(number))) => {
+                let Some(partition) = self.partitions.get_mut(&number) else { return Ok(false) };
+                partition
+                    .skip_to(client::position(&self.consumer, &self.topic, number).unwrap_or(0));
+                partition.is_at_end = true;
+            }
+            Some(Err(error)) => {
+                let error = from_kafka(error);
+                // After any other error, the client may skip records. They would count as removed.
+                return match error.status {
+                    Some(Code::BrokerTransportFailure | Code::AllBrokersDown | Code::Resolve) => {
+                        Ok(false)
+                    }
+                    _ => Err(self.failure.insert(self.consumer.context().explain(error)).clone()),
+                };
+            }
+        }
+        Ok(true)
+    }
+
+    fn remove(&mut self, receipt: &Receipt) -> Result<(), Error> {
+        let find = || {
+            let text = receipt.as_text();
+            let (number, offset) = text.split_once(':')?;
+            Some((number.parse::<i32>().ok()?, offset.parse::<i64>().ok()?))
+        };
+        let found =
+            find().and_then(|(number, offset)| Some((self.partitions.get_mut(&number)?, offset)));
+        let (partition, offset) =
+            found.ok_or_else(|| Error::new(ErrorKind::Gone, "unknown receipt"))?;
+
+        if !partition.removed.try_insert(offset..offset + 1) {
+            return Err(Error::new(ErrorKind::Refused, FULL));
+        }
+        partition.needs_commit = true;
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<(), Error> {
+        let changed = self.partitions.iter().filter(|(_, partition)| partition.needs_commit);
+        let commits = Vec::from_iter(changed.map(|(number, it)| (*number, it.removed.to_commit())));
+        if !commits.is_empty() {
+            client::commit(&self.consumer, &self.topic, &commits)?;
+        }
+        self.partitions.values_mut().for_each(|partition| partition.needs_commit = false);
+        Ok(())
+    }
+
+    /// A release has nothing to do.
+    fn settle(&mut self, batch: &[Settlement]) -> Vec<Result<(), Error>> {
+        let remove =
+            |it: &Settlement| (it.action == Action::Remove).then(|| self.remove(&it.receipt));
+        let removals = Vec::from_iter(batch.iter().map(remove));
+        let commit = if removals.iter().any(Option::is_some) { self.commit() } else { Ok(()) };
+        removals
+            .into_iter()
+            .map(|it| it.map_or(Ok(()), |removal| removal.and(commit.clone())))
+            .collect()
+    }
+}
+
+impl Source for Reader {
+    fn capabilities(&self) -> &Capabilities {
+        &CAPABILITIES
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(async move {
+            let (cursor, timeout) = (self.cursor.clone(), self.client.timeouts.poll_margin);
+            let records = self
+                .client
+                .run(move |_| cursor.lock().read(request.max, request.wait, timeout))
+                .await;
+            let records = records.map_err(|error| error.into_receive_error(&self.topic))?;
+
+            let lease = Lease::from(self.client.clock.mono(), request.lease);
+            let deliveries = records.into_iter().map(|(partition, record)| {
+                let receipt = format!("{partition}:{}", record.offset).into();
+                record.into_delivery(BrokerCount::Unreported, lease, receipt)
+            });
+            Ok(deliveries.collect())
+        })
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(async move {
+            let (cursor, copy) = (self.cursor.clone(), batch.clone());
+            let results = self.client.run(move |_| Ok(cursor.lock().settle(&copy))).await;
+            let results = results.unwrap_or_else(|error| vec![Err(error); batch.len()]);
+
+            let results = batch.into_iter().zip(results);
+            results.map(|(it, result)| result.map_err(|error| settle_error(it, error))).collect()
+        })
+    }
+
+    fn extend(&self, _: Receipt, _: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+}

@@ -1,0 +1,38 @@
+//! Reads and writes the topics of Apache Kafka, with librdkafka.
+//!
+//! A host uses it through [`KafkaBroker`]:
+//!
+//! ```
+//! use pumphouse_broker_common::Brokers;
+//! use pumphouse_kafka::KafkaBroker;
+//!
+//! let brokers = Brokers::new().with(KafkaBroker);
+//! assert_eq!(brokers.keys(), ["kafka"]);
+//! ```
+//!
+//! Kafka remembers one offset for each partition and group, and a short text next to it: the
+//! *metadata* of the commit. That text turns the log into a queue.
+//!
+//! - A source lists its unsettled records there, each with its count and its delay. It commits
+//!   before it delivers, so the count survives a crash.
+//! - A reader of dead letters lists the records there that were redriven or discarded.
+//!
+//! Each layer uses only the layers after it:
+//!
+//! 1. `broker` reads the configuration, and `connection` opens sources and sinks.
+//! 2. `sink` and `provision`, and then `source` and `dead_letters`, do the work.
+//! 3. `wire` converts records, and `client` connects.
+//! 4. `metadata` is the format of a commit's text, and `settings` has the plain data.
+
+mod broker;
+mod client;
+mod connection;
+mod dead_letters;
+mod metadata;
+mod provision;
+mod settings;
+mod sink;
+mod source;
+mod wire;
+
+pub use crate::broker::KafkaBroker;

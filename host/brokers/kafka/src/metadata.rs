@@ -1,0 +1,89 @@
+//! The text that a commit stores next to its offset: a tag, and numbers in base64.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
+
+/// Kafka's default for `offset.metadata.max.bytes`.
+pub(crate) const MAX_LENGTH: usize = 4_096;
+
+/// What a group has stored for one partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Commit {
+    /// The first offset that the group isn't done with.
+    pub(crate) offset: i64,
+    pub(crate) metadata: String,
+}
+
+pub(crate) struct Writer {
+    offset: i64,
+    bytes: Vec<u8>,
+}
+
+impl Writer {
+    /// The text repeats the offset. Some tools change a commit's offset and keep its text, which
+    /// would then describe other records.
+    pub(crate) fn new(offset: i64) -> Self {
+        let mut writer = Self { offset, bytes: Vec::new() };
+        writer.number(offset.cast_unsigned());
+        writer
+    }
+
+    /// Uses one byte for each seven bits.
+    pub(crate) fn number(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.bytes.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        self.bytes.push(number as u8);
+    }
+
+    /// Writes an offset as its distance from an earlier one.
+    pub(crate) fn offset_after(&mut self, earlier: i64, offset: i64) {
+        self.number(offset.abs_diff(earlier));
+    }
+
+    pub(crate) fn hash(&mut self, hash: u32) {
+        self.bytes.extend(hash.to_be_bytes());
+    }
+
+    pub(crate) fn finish(self, tag: &str) -> Commit {
+        let metadata = format!("{tag}{}", BASE64_STANDARD_NO_PAD.encode(self.bytes));
+        Commit { offset: self.offset, metadata }
+    }
+}
+
+/// Its methods return `None` if the text is damaged.
+pub(crate) struct Reader(std::vec::IntoIter<u8>);
+
+impl Reader {
+    /// `None` unless a [`Writer`] has made the text, with this tag and for this offset.
+    pub(crate) fn new(commit: &Commit, tag: &str) -> Option<Self> {
+        let bytes = BASE64_STANDARD_NO_PAD.decode(commit.metadata.strip_prefix(tag)?).ok()?;
+        let mut reader = Self(bytes.into_iter());
+        (reader.offset_after(0)? == commit.offset).then_some(reader)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.as_slice().is_empty()
+    }
+
+    pub(crate) fn number(&mut self) -> Option<u64> {
+        let mut number = 0;
+        for shift in (0..u64::BITS).step_by(7) {
+            let byte = self.0.next()?;
+            number |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some(number);
+            }
+        }
+        None
+    }
+
+    pub(crate) fn offset_after(&mut self, earlier: i64) -> Option<i64> {
+        earlier.checked_add_unsigned(self.number()?)
+    }
+
+    pub(crate) fn hash(&mut self) -> Option<u32> {
+        (0..4).try_fold(0, |hash, _| Some(hash << 8 | u32::from(self.0.next()?)))
+    }
+}

@@ -1,0 +1,74 @@
+//! What the configuration says, as plain data.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::keys::Tls;
+use pumphouse_reader::{Secret, Setting};
+
+/// OpenTelemetry's `messaging.system`.
+pub(crate) const SYSTEM: &str = "kafka";
+pub(crate) const DEAD_LETTER_GROUP_SUFFIX: &str = ".pumphouse";
+
+/// `[kafka]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ClientSettings {
+    pub(crate) bootstrap_servers: Vec<String>,
+    pub(crate) tls: Option<Tls>,
+    pub(crate) sasl: Option<Sasl>,
+    pub(crate) group_protocol: GroupProtocol,
+    /// A group gives a silent member's partitions to others after this time.
+    pub(crate) session_timeout: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Sasl {
+    Password { mechanism: &'static str, username: Setting, password: Secret },
+    Token(Secret),
+}
+
+/// How the members of a group divide its partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum GroupProtocol {
+    /// Needs Kafka 4. A rebalance stops only the partitions that move.
+    #[default]
+    Consumer,
+    /// No member can commit while a rebalance waits for a dead one.
+    Classic,
+}
+
+/// A consumer group that reads a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct SourceSpec {
+    pub(crate) topic: String,
+    pub(crate) group: String,
+    pub(crate) start: Start,
+}
+
+/// Where a group begins that has no offset in its topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Start {
+    Earliest,
+    Latest,
+}
+
+/// The settings of every endpoint.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TopicSpec {
+    pub(crate) topic: String,
+    pub(crate) role: Role,
+}
+
+/// What a topic is for. That decides what its depth means.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// Handlers publish to it. Its readers are unknown.
+    Events,
+    DeadLetters,
+    Source(SourceSpec),
+}
+
+/// The group whose offsets say which dead letters of a topic are removed. It starts with the
+/// topic's name, so that a permission for a prefix covers both.
+pub(crate) fn dead_letter_group(topic: &str) -> String {
+    format!("{topic}{DEAD_LETTER_GROUP_SUFFIX}")
+}

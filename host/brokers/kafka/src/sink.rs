@@ -1,0 +1,137 @@
+//! Publishes to a topic.
+
+use std::sync::Arc;
+
+use pumphouse_broker_common::with_timeout;
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Outgoing, TextError, text_error};
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::FutureRecord;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::client::error::{Code, Error, from_code, from_kafka};
+use crate::client::{Client, Producer};
+use crate::settings::{Role, SYSTEM, TopicSpec};
+use crate::wire::{Parts, message_id};
+use crate::{dead_letters, source};
+
+const NO_DELAY: &str = "Kafka can't delay messages";
+/// At least what Kafka adds to a record that is alone in its batch, and to each of its headers.
+const BATCH_OVERHEAD: usize = 68;
+const HEADER_OVERHEAD: usize = 2;
+
+pub(crate) struct TopicSink {
+    client: Arc<Client>,
+    spec: TopicSpec,
+    max_message_bytes: Option<usize>,
+    _renewal: Option<AbortOnDropHandle<()>>,
+}
+
+impl TopicSink {
+    pub(crate) fn new(
+        client: Arc<Client>,
+        spec: TopicSpec,
+        max_message_bytes: Option<usize>,
+    ) -> Self {
+        let renewal = (spec.role == Role::DeadLetters).then(|| {
+            let renew = dead_letters::renew_regularly(client.clone(), spec.topic.clone());
+            AbortOnDropHandle::new(tokio::spawn(renew))
+        });
+        Self { client, spec, max_message_bytes, _renewal: renewal }
+    }
+
+    async fn send(&self, producer: &Producer, message: &Outgoing) -> Result<String, Error> {
+        let Parts { key, value, headers } = Parts::new(message);
+        let add = |all: OwnedHeaders, (key, value): &(String, Option<Vec<u8>>)| {
+            all.insert(Header { key, value: value.as_deref() })
+        };
+        let record = FutureRecord::<[u8], [u8]> {
+            topic: &self.spec.topic,
+            partition: None,
+            payload: value.as_deref(),
+            key: key.as_deref(),
+            timestamp: self.client.clock.wall().0.try_into().ok(),
+            headers: Some(headers.iter().fold(OwnedHeaders::new(), add)),
+        };
+
+        let report = producer.inner.send_result(record).map_err(|(error, _)| from_kafka(error))?;
+        let report = report.await.map_err(|_| from_code(Code::BrokerDestroy))?;
+        let stored = report.map_err(|(error, _)| from_kafka(error))?;
+        Ok(message_id(
+            &self.spec.topic,
+            stored.partition,
+            stored.offset,
+            stored.timestamp.to_millis(),
+        ))
+    }
+
+    async fn try_publish(&self, message: &Outgoing) -> Result<String, Error> {
+        let producer = self.client.producer().await?;
+        let result =
+            with_timeout(self.client.timeouts.publish, self.send(&producer, message)).await;
+        result.map_err(|error| self.client.explain(&producer, error))
+    }
+}
+
+/// A compacted topic refuses a record without a key as invalid.
+fn blames_message(code: &Code) -> bool {
+    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge | Code::InvalidRecord)
+}
+
+impl Sink for TopicSink {
+    fn name(&self) -> &str {
+        &self.spec.topic
+    }
+
+    fn system(&self) -> &'static str {
+        SYSTEM
+    }
+
+    fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(async move {
+            if message.delay.is_some() {
+                return Err(PublishError::Refused(self.name().to_owned(), NO_DELAY.to_owned()));
+            }
+
+            self.try_publish(&message).await.map_err(|error| {
+                // An error without a code is about the client, such as a certificate that it refuses.
+                let error = Error { status: error.status.or(Some(Code::Fail)), ..error };
+                let can_shrink = message.rejection.is_some();
+                error.refused_only_if(blames_message).into_publish_error(self.name(), can_shrink)
+            })
+        })
+    }
+
+    fn check(&self, message: &Outgoing) -> Result<(), TextError> {
+        if message.delay.is_some() {
+            return Err(NO_DELAY.into());
+        }
+        let Some(max) = self.max_message_bytes else { return Ok(()) };
+
+        let parts = Parts::new(message);
+        let bytes = BATCH_OVERHEAD + parts.size() + parts.headers.len() * HEADER_OVERHEAD;
+        if bytes > max {
+            return Err(text_error!("the record has {bytes} bytes, but the limit is {max}"));
+        }
+        Ok(())
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(async {
+            let TopicSpec { topic, role } = self.spec.clone();
+            let count = move |client: &Client| match role {
+                Role::Events => Ok(None),
+                Role::DeadLetters => dead_letters::depth(client, &topic).map(Some),
+                Role::Source(spec) => source::depth(client, &spec).map(Some),
+            };
+            match self.client.run(count).await {
+                Ok(messages) => Ok(Depth { messages, oldest_age: None }),
+                Err(error) => Err(error.into_publish_error(self.name(), false)),
+            }
+        })
+    }
+
+    fn max_message_bytes(&self) -> Option<usize> {
+        self.max_message_bytes
+    }
+}

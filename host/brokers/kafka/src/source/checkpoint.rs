@@ -1,0 +1,216 @@
+//! What a source commits for a partition, so that another host can continue its work.
+//!
+//! A *head* is the first unsettled record of its key, or an unsettled record without a key. The
+//! later records of a head's key are its *followers*. Only heads are listed: a follower can't be
+//! settled before its head, so its key and its offset show that it is unsettled.
+
+use std::time::Duration;
+
+use pumphouse_contract::Timestamp;
+
+use crate::metadata::{Commit, Reader, Writer};
+
+/// Even with the largest counts and delays, this many heads fit into a commit.
+pub(super) const MAX_HEADS: usize = 200;
+pub(super) const MAX_DELAY: Duration = Duration::from_hours(12);
+
+const TAG: &str = "pumphouse-1:";
+/// A higher count is stored as this one.
+const MAX_DELIVERIES: u32 = (1 << 20) - 1;
+/// Delays are rounded up to this many milliseconds.
+const DELAY_UNIT: u64 = 100;
+
+/// Stands for an ordering key. Keys with the same hash count as one key, so a collision only makes
+/// them wait for each other.
+pub(super) type KeyHash = u32;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Checkpoint {
+    /// Each record before this offset is settled, unless it's a head or a follower.
+    pub(super) next: i64,
+    /// Ordered by offset.
+    pub(super) heads: Vec<SavedHead>,
+    /// The number of followers before `next`.
+    pub(super) followers: u64,
+    /// When the delays begin.
+    pub(super) written_at: Timestamp,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct SavedHead {
+    pub(super) offset: i64,
+    /// Compaction may delete the head, and then only this identifies its followers.
+    pub(super) key: Option<KeyHash>,
+    /// Includes a delivery that is in progress.
+    pub(super) deliveries: u32,
+    pub(super) delay: Duration,
+}
+
+impl Checkpoint {
+    /// Everything before the offset is settled, and nothing after it.
+    pub(super) fn at(offset: i64) -> Self {
+        Self { next: offset, heads: Vec::new(), followers: 0, written_at: Timestamp(0) }
+    }
+
+    /// The first offset that may be unsettled.
+    pub(super) fn offset(&self) -> i64 {
+        self.heads.first().map_or(self.next, |head| head.offset)
+    }
+
+    /// How many unsettled records a partition with these offsets has. Counts gaps after `next` too.
+    pub(super) fn depth(&self, start: i64, end: i64) -> u64 {
+        let unread = end.saturating_sub(self.next.max(start)).max(0).unsigned_abs();
+        let listed = if start < self.next { self.unsettled() } else { 0 };
+        unread.saturating_add(listed)
+    }
+
+    /// How many unsettled records are gone if the partition now begins at `start`. Omits followers
+    /// if some may be left, and counts gaps after `next` too.
+    pub(super) fn lost_before(&self, start: i64) -> u64 {
+        if start < self.next {
+            return self.heads.iter().filter(|head| head.offset < start).count() as u64;
+        }
+        self.unsettled().saturating_add(start.abs_diff(self.next))
+    }
+
+    fn unsettled(&self) -> u64 {
+        self.followers.saturating_add(self.heads.len() as u64)
+    }
+
+    pub(super) fn to_commit(&self) -> Commit {
+        let mut previous = self.offset();
+        let mut writer = Writer::new(previous);
+        writer.offset_after(previous, self.next);
+        writer.number(self.followers);
+        writer.number(self.written_at.0);
+
+        for SavedHead { offset, key, deliveries, delay } in self.heads.iter().copied() {
+            writer.offset_after(previous, offset);
+            writer
+                .number(u64::from(deliveries.min(MAX_DELIVERIES)) << 1 | u64::from(key.is_some()));
+            writer.number((delay.min(MAX_DELAY).as_millis() as u64).div_ceil(DELAY_UNIT));
+            if let Some(key) = key {
+                writer.hash(key);
+            }
+            previous = offset;
+        }
+        writer.finish(TAG)
+    }
+
+    /// Ignores the metadata of another program. That may repeat records, but never skips one.
+    pub(super) fn from_commit(commit: &Commit) -> Self {
+        Self::read(commit).unwrap_or_else(|| Self::at(commit.offset))
+    }
+
+    fn read(commit: &Commit) -> Option<Self> {
+        let mut reader = Reader::new(commit, TAG)?;
+        let mut checkpoint = Self::at(reader.offset_after(commit.offset)?);
+        checkpoint.followers = reader.number()?;
+        checkpoint.written_at = Timestamp(reader.number()?);
+
+        let mut offset = commit.offset;
+        while !reader.is_empty() {
+            offset = reader.offset_after(offset)?;
+            let (count, delay) = (reader.number()?, reader.number()?);
+            checkpoint.heads.push(SavedHead {
+                offset,
+                key: if count & 1 == 1 { Some(reader.hash()?) } else { None },
+                deliveries: (count >> 1).try_into().ok()?,
+                delay: Duration::from_millis(delay.checked_mul(DELAY_UNIT)?).min(MAX_DELAY),
+            });
+        }
+
+        let is_valid = checkpoint.offset() == commit.offset
+            && checkpoint.heads.len() <= MAX_HEADS
+            && checkpoint.heads.last().is_none_or(|head| head.offset < checkpoint.next);
+        is_valid.then_some(checkpoint)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::metadata::MAX_LENGTH;
+
+    fn checkpoint(first: i64, gaps: impl IntoIterator<Item = (i64, SavedHead)>) -> Checkpoint {
+        let mut checkpoint = Checkpoint::at(first);
+        for (gap, head) in gaps {
+            checkpoint.heads.push(SavedHead { offset: checkpoint.next, ..head });
+            checkpoint.next += gap;
+        }
+        checkpoint
+    }
+
+    const LARGEST: SavedHead =
+        SavedHead { offset: 0, key: Some(u32::MAX), deliveries: u32::MAX, delay: Duration::MAX };
+
+    #[test]
+    fn the_largest_checkpoint_fits_into_a_commit() {
+        let spread = checkpoint(1 << 62, [(1 << 34, LARGEST); MAX_HEADS]);
+        let largest = Checkpoint { followers: u64::MAX, written_at: Timestamp(u64::MAX), ..spread };
+
+        assert!(largest.to_commit().metadata.len() <= MAX_LENGTH);
+    }
+
+    /// Hosts of different versions read each other's commits.
+    #[test]
+    fn the_format_stays_the_same() {
+        let head = SavedHead { key: Some(0x0102_0304), deliveries: 2, ..LARGEST };
+        let head = SavedHead { delay: Duration::from_millis(250), ..head };
+        let saved =
+            Checkpoint { followers: 1, written_at: Timestamp(9), ..checkpoint(7, [(5, head)]) };
+
+        assert_eq!(
+            saved.to_commit(),
+            Commit { offset: 7, metadata: format!("{TAG}BwUBCQAFAwECAwQ") }
+        );
+    }
+
+    #[test]
+    fn a_changed_offset_or_foreign_metadata_lists_nothing() {
+        let commit = checkpoint(7, [(5, LARGEST)]).to_commit();
+        for (offset, metadata) in [(3, &*commit.metadata), (7, ""), (7, "other"), (7, TAG)] {
+            let commit = Commit { offset, metadata: metadata.to_owned() };
+            assert_eq!(Checkpoint::from_commit(&commit), Checkpoint::at(offset), "{metadata}");
+        }
+    }
+
+    #[test]
+    fn depth_and_loss_depend_on_where_the_partition_begins() {
+        let saved = Checkpoint { followers: 3, ..checkpoint(10, [(5, LARGEST); 2]) };
+        for (start, depth, lost) in [(0, 15, 0), (10, 15, 0), (11, 15, 1), (20, 10, 5), (24, 6, 9)]
+        {
+            assert_eq!(
+                (saved.depth(start, 30), saved.lost_before(start)),
+                (depth, lost),
+                "{start}"
+            );
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_commit_keeps_its_checkpoint(
+            first in 0..1_i64 << 60,
+            heads in prop::collection::vec(
+                (1..1_i64 << 30, any::<Option<u32>>(), 0..=MAX_DELIVERIES, 0..43_200_u64),
+                0..=MAX_HEADS,
+            ),
+        ) {
+            let heads = heads.into_iter().map(|(gap, key, deliveries, seconds)| {
+                (gap, SavedHead { offset: 0, key, deliveries, delay: Duration::from_secs(seconds) })
+            });
+            let saved = checkpoint(first, heads);
+            prop_assert_eq!(Checkpoint::from_commit(&saved.to_commit()), saved);
+        }
+
+        #[test]
+        fn damaged_metadata_never_moves_the_offset(numbers in any::<Vec<u8>>()) {
+            let mut writer = Writer::new(7);
+            numbers.into_iter().for_each(|number| writer.number(number.into()));
+            prop_assert_eq!(Checkpoint::from_commit(&writer.finish(TAG)).offset(), 7);
+        }
+    }
+}

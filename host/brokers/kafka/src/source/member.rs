@@ -1,0 +1,472 @@
+//! The thread that is a member of the consumer group. It reads records, commits, and rebalances.
+//!
+//! One thread does all three, so a commit can't overlap a change of the assignment. That matters,
+//! because Kafka accepts any member's commit for any partition. The thread never waits for a
+//! handler, so neither a slow call nor a pause makes it leave the group.
+//!
+//! A confirmed commit proves that we were a member when we sent it. The group then keeps us for a
+//! whole session, and the host relies on two thirds of that.
+//!
+//! Every unusual event has the same cure: a new client joins, and continues from the last commit.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::Mono;
+use rdkafka::Message as _;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::KafkaError;
+use rdkafka::message::BorrowedMessage;
+
+use super::checkpoint::Checkpoint;
+use super::state::{Partition, Shared};
+use super::window::{Now, Window};
+use crate::client::error::{Code, Error, from_kafka};
+use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
+use crate::settings::{GroupProtocol, SourceSpec, Start};
+use crate::wire::Record;
+
+/// How long calls may continue after the group has asked for their partition. Its other keys wait
+/// meanwhile.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
+/// The thread looks at its deadlines this often.
+const TICK: Duration = Duration::from_millis(100);
+/// A commit that is due waits for at most this many records.
+const MAX_READ_AT_ONCE: usize = 500;
+const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// After an error that needs an operator.
+const LONG_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+const REMOVED: &str =
+    "the group has removed this host, which was silent for too long; it joins again";
+
+/// Runs until the source is closed.
+pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: &Receiver<()>) {
+    while let Err(error) = join(client, spec, shared, wakeups) {
+        let delay = if error.kind.is_retryable() { RETRY_DELAY } else { LONG_RETRY_DELAY };
+        shared.update(|state| state.member_error = Some(error));
+
+        let end = client.clock.mono().plus(delay);
+        while client.clock.mono() < end {
+            if shared.stopping.is_cancelled() {
+                return;
+            }
+            let _ = wakeups.recv_timeout(TICK);
+        }
+    }
+}
+
+/// Is a member with one client, and leaves the group at the end.
+fn join(
+    client: &Client,
+    spec: &SourceSpec,
+    shared: &Shared,
+    wakeups: &Receiver<()>,
+) -> Result<(), Error> {
+    let mut consumer = client.consumer(&spec.group)?;
+    let sender = shared.wakeups.clone();
+    consumer.set_nonempty_callback(move || _ = sender.try_send(()));
+    consumer.subscribe(&[&spec.topic]).map_err(from_kafka)?;
+
+    let mut member = Member {
+        client,
+        spec,
+        shared,
+        consumer: &consumer,
+        has_joined: false,
+        leaves_because: None,
+        renew_at: Mono::default(),
+        retry_commit_at: Mono::default(),
+        retry_rebalance_at: Mono::default(),
+    };
+    let result = member.work(wakeups).map_err(|error| member.explain(error));
+
+    // The calls must end before the group can give their partitions to others, and closing may take
+    // a while.
+    shared.update(|state| {
+        state.partitions.clear();
+        state.member_error = result.clone().err();
+    });
+    consumer.context().decline_rebalances(&consumer);
+    result
+}
+
+struct Member<'a> {
+    client: &'a Client,
+    spec: &'a SourceSpec,
+    shared: &'a Shared,
+    consumer: &'a Consumer,
+    has_joined: bool,
+    /// If this is set, the member finishes its calls and leaves.
+    leaves_because: Option<Error>,
+    /// When to commit even if nothing has changed.
+    renew_at: Mono,
+    retry_commit_at: Mono,
+    retry_rebalance_at: Mono,
+}
+
+impl Member<'_> {
+    /// An error means that the member can't keep its partitions.
+    fn work(&mut self, wakeups: &Receiver<()>) -> Result<(), Error> {
+        loop {
+            // The last commit must include everything that was settled before the stop.
+            let is_stopping = self.shared.stopping.is_cancelled();
+            let has_more = self.read()?;
+            self.commit()?;
+            if is_stopping {
+                return Ok(());
+            }
+
+            if let Some(error) = &self.leaves_because {
+                if self.drain(|_| true) {
+                    return Err(error.clone());
+                }
+            } else {
+                self.rebalance()?;
+                self.resume()?;
+            }
+            if !has_more {
+                let _ = wakeups.recv_timeout(TICK);
+            }
+        }
+    }
+
+    fn now(&self) -> Now {
+        Now { mono: self.client.clock.mono(), wall: self.client.clock.wall() }
+    }
+
+    fn explain(&self, error: Error) -> Error {
+        let mut error = match client::fatal_error(self.consumer.client()) {
+            Some(fatal) => fatal,
+            None => self.consumer.context().explain(error),
+        };
+        match error.status {
+            _ if error.kind == ErrorKind::Gone => return Error::unavailable(REMOVED),
+            Some(Code::UnsupportedVersion | Code::UnsupportedFeature)
+                if self.client.settings.group_protocol == GroupProtocol::Consumer =>
+            {
+                error.text += "; for a server before Kafka 4, set `group_protocol = \"classic\"`";
+            }
+            Some(Code::OffsetMetadataTooLarge) => {
+                error.text += "; set the servers' offset.metadata.max.bytes to 4096 or more";
+            }
+            _ => {}
+        }
+        error
+    }
+
+    /// Moves fetched records into their windows. Returns whether there may be more.
+    fn read(&mut self) -> Result<bool, Error> {
+        let (now, mut events) = (self.now(), 0);
+        while events < MAX_READ_AT_ONCE {
+            match self.consumer.poll(Duration::ZERO) {
+                None => break,
+                Some(Ok(record)) => self.insert(&record, now)?,
+                Some(Err(KafkaError::PartitionEOF(partition))) => self.reach_end(partition),
+                Some(Err(error)) => self.handle_error(from_kafka(error))?,
+            }
+            events += 1;
+        }
+
+        if events > 0 {
+            self.shared.changed.notify_waiters();
+        }
+        Ok(events == MAX_READ_AT_ONCE)
+    }
+
+    fn insert(&self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
+        let (number, record) = (record.partition(), Record::read(record));
+        let mut state = self.shared.state.lock();
+        let max_bytes = state.max_window_bytes();
+        let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
+
+        partition.window.insert(record, now);
+        if !partition.window.is_full(max_bytes) {
+            return Ok(());
+        }
+        partition.is_paused = true;
+        drop(state);
+        self.consumer.pause(&partition_list(&self.spec.topic, [number])).map_err(from_kafka)
+    }
+
+    fn reach_end(&self, number: i32) {
+        let end = client::position(self.consumer, &self.spec.topic, number).unwrap_or(0);
+        if let Some(partition) = active(&mut self.shared.state.lock().partitions, number)
+            && partition.window.reach_end(end)
+        {
+            partition.mark_changed();
+        }
+    }
+
+    fn resume(&self) -> Result<(), Error> {
+        let mut state = self.shared.state.lock();
+        let (max_bytes, mut numbers) = (state.max_window_bytes(), Vec::new());
+        for (number, partition) in &mut state.partitions {
+            if partition.is_paused && partition.window.needs_records(max_bytes) {
+                partition.is_paused = false;
+                numbers.push(*number);
+            }
+        }
+        drop(state);
+
+        if numbers.is_empty() {
+            return Ok(());
+        }
+        self.consumer.resume(&partition_list(&self.spec.topic, numbers)).map_err(from_kafka)
+    }
+
+    fn handle_error(&mut self, error: Error) -> Result<(), Error> {
+        let must_leave = match error.status {
+            Some(Code::Fatal) => return Err(error),
+            _ if error.kind == ErrorKind::Gone => return Err(error),
+            // The error doesn't name the partition. Joining again finds it, and reports a loss.
+            Some(Code::AutoOffsetReset | Code::LogTruncation) => true,
+            // The client would skip these records, which would look like a gap between offsets.
+            Some(
+                Code::BadMessage
+                | Code::BadCompression
+                | Code::InvalidMessage
+                | Code::NotImplemented,
+            ) => true,
+            // The client recovers from an outage itself.
+            _ => !error.kind.is_retryable(),
+        };
+
+        if must_leave && self.leaves_because.is_none() {
+            self.leaves_because = Some(error);
+            self.drain(|_| true);
+        }
+        Ok(())
+    }
+
+    /// Commits the windows that have changed, or all if the lease needs a renewal.
+    fn commit(&mut self) -> Result<(), Error> {
+        self.check_membership()?;
+        let now = self.now();
+        if now.mono < self.retry_commit_at {
+            return Ok(());
+        }
+
+        let (is_renewal, mut commits, mut versions) =
+            (now.mono >= self.renew_at, Vec::new(), Vec::new());
+        for (number, partition) in &self.shared.state.lock().partitions {
+            if is_renewal || partition.needs_commit() {
+                commits.push((*number, partition.window.checkpoint(now).to_commit()));
+                versions.push((*number, partition.version()));
+            }
+        }
+        if commits.is_empty() {
+            return Ok(());
+        }
+
+        let result = client::commit(self.consumer, &self.spec.topic, &commits);
+        self.check_membership()?;
+        if let Err(error) = result {
+            self.retry_commit_at = self.client.clock.mono().plus(COMMIT_RETRY_DELAY);
+            return self.tolerate(error);
+        }
+
+        let lease = self.client.settings.session_timeout * 2 / 3;
+        if is_renewal {
+            self.renew_at = now.mono.plus(lease / 3);
+        }
+        let mut state = self.shared.state.lock();
+        (state.owned_until, state.member_error) = (now.mono.plus(lease), None);
+        for (number, version) in versions {
+            state.partitions.get(&number).inspect(|partition| partition.confirm(version));
+        }
+        Ok(())
+    }
+
+    /// An empty group accepts a commit from a client that isn't a member, so success isn't enough.
+    fn check_membership(&self) -> Result<(), Error> {
+        if self.consumer.assignment_lost() { Err(Error::unavailable(REMOVED)) } else { Ok(()) }
+    }
+
+    /// Succeeds if the same request may work later, with this client.
+    fn tolerate(&self, error: Error) -> Result<(), Error> {
+        use Code::{IllegalGeneration, RebalanceInProgress, StaleMemberEpoch};
+        match error.status {
+            Some(RebalanceInProgress | IllegalGeneration | StaleMemberEpoch) => {}
+            _ if error.kind.is_retryable() => {
+                let error = self.consumer.context().explain(error);
+                self.shared.update(|state| state.member_error = Some(error));
+            }
+            _ => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn rebalance(&mut self) -> Result<(), Error> {
+        if self.client.clock.mono() < self.retry_rebalance_at {
+            return Ok(());
+        }
+
+        let failure = match self.consumer.context().pending_rebalance() {
+            _ if !self.has_joined => self.finish_joining().err(),
+            Some(Rebalance::Assign(numbers)) => match self.load(&numbers) {
+                Ok(windows) => return self.assign(windows),
+                Err(error) => Some(error),
+            },
+            Some(Rebalance::Revoke(numbers)) if self.drain(|it| numbers.contains(it)) => {
+                return self.revoke(numbers);
+            }
+            Some(Rebalance::Revoke(_)) | None => None,
+        };
+
+        let Some(error) = failure else { return Ok(()) };
+        self.retry_rebalance_at = self.client.clock.mono().plus(RETRY_DELAY);
+        self.tolerate(error)
+    }
+
+    fn finish_joining(&mut self) -> Result<(), Error> {
+        if !ffi::has_joined(self.consumer.client().native_client()) {
+            return Ok(());
+        }
+        if self.spec.start == Start::Latest {
+            self.start_at_end()?;
+        }
+
+        self.has_joined = true;
+        self.shared.update(|state| (state.has_joined, state.member_error) = (true, None));
+        self.shared.wake_member();
+        Ok(())
+    }
+
+    /// `start = "latest"` applies once, to all partitions. One that is added later is read from its
+    /// beginning, because its first records arrive before the group learns about it.
+    fn start_at_end(&self) -> Result<(), Error> {
+        let SourceSpec { topic, group, .. } = self.spec;
+        let inspector = self.client.inspector()?;
+        let numbers = Vec::from_iter(inspector.partitions(topic)?.iter().map(|it| it.number));
+        if !inspector.commits(group, topic, numbers.iter().copied())?.is_empty() {
+            return Ok(());
+        }
+
+        let mut commits = Vec::new();
+        for number in numbers {
+            commits
+                .push((number, Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit()));
+        }
+        client::commit(self.consumer, topic, &commits)?;
+        tracing::warn!(
+            topic,
+            group,
+            "group has no offsets; it skips the records that the topic has now"
+        );
+        Ok(())
+    }
+
+    /// Stops delivering from some partitions. Returns whether all of them may be given up now.
+    fn drain(&self, is_chosen: impl Fn(&i32) -> bool) -> bool {
+        let (now, mut are_drained) = (self.client.clock.mono(), true);
+        for (number, partition) in &mut self.shared.state.lock().partitions {
+            if is_chosen(number) {
+                partition.drain_deadline.get_or_insert(now.plus(DRAIN_TIMEOUT));
+                are_drained &= partition.is_drained(now);
+            }
+        }
+        are_drained
+    }
+
+    fn revoke(&self, numbers: Vec<i32>) -> Result<(), Error> {
+        let mut state = self.shared.state.lock();
+        state.partitions.retain(|number, _| !numbers.contains(number));
+        // The client doesn't report a session that ends during a rebalance.
+        if !state.partitions.is_empty() && state.owned_until <= self.client.clock.mono() {
+            return Err(Error::unavailable(REMOVED));
+        }
+        drop(state);
+
+        tracing::info!(topic = self.spec.topic, group = self.spec.group, partitions = ?numbers, "partitions revoked");
+        let list = partition_list(&self.spec.topic, numbers);
+        // A pause would still be in effect if the partition came back.
+        self.consumer.resume(&list).map_err(from_kafka)?;
+        self.consumer.context().end_rebalance();
+        self.consumer.incremental_unassign(&list).map_err(from_kafka)
+    }
+
+    fn assign(&self, windows: BTreeMap<i32, (Window, Option<Loss>)>) -> Result<(), Error> {
+        let SourceSpec { topic, group, .. } = self.spec;
+        let positions = windows.iter().map(|(number, (window, _))| (*number, window.position()));
+        let positions = client::position_list(topic, positions)?;
+        self.consumer.context().end_rebalance();
+        self.consumer.incremental_assign(&positions).map_err(from_kafka)?;
+
+        if !windows.is_empty() {
+            tracing::info!(topic, group, partitions = ?windows.keys(), "partitions assigned");
+        }
+        let now = self.client.clock.mono();
+        self.shared.update(|state| {
+            for (number, (window, loss)) in windows {
+                state.partitions.insert(number, Partition::new(window));
+                if let Some(Loss { records, problem }) = loss {
+                    tracing::error!(topic, group, problem, "records lost");
+                    state.lost_records += records;
+                    state.last_loss = Some((now, problem));
+                }
+            }
+        });
+        // Nothing else would wake the thread for the first commit of an empty partition.
+        self.shared.wake_member();
+        Ok(())
+    }
+
+    /// Reads where the previous owners have stopped.
+    fn load(&self, numbers: &[i32]) -> Result<BTreeMap<i32, (Window, Option<Loss>)>, Error> {
+        if numbers.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let inspector = self.client.inspector()?;
+        let commits =
+            inspector.commits(&self.spec.group, &self.spec.topic, numbers.iter().copied())?;
+
+        let load = |&number: &i32| {
+            let offsets = inspector.offsets(&self.spec.topic, number)?;
+            let (start, end) = (offsets.start, offsets.end);
+            let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
+
+            let loss = Loss::of(&saved, number, start, end);
+            let checkpoint = if saved.next > end { Checkpoint::at(start) } else { saved };
+            Ok((number, (Window::new(checkpoint, start), loss)))
+        };
+        numbers.iter().map(load).collect()
+    }
+}
+
+/// A partition that is being given up takes no records, because its next owner reads them.
+fn active(partitions: &mut BTreeMap<i32, Partition>, number: i32) -> Option<&mut Partition> {
+    partitions.get_mut(&number).filter(|partition| partition.drain_deadline.is_none())
+}
+
+/// Records that were gone before the group had settled them.
+struct Loss {
+    records: u64,
+    problem: String,
+}
+
+impl Loss {
+    fn of(saved: &Checkpoint, partition: i32, start: i64, end: i64) -> Option<Self> {
+        if saved.next > end {
+            let problem = format!(
+                "partition {partition} ends at offset {end}, but the group had reached {}: it was truncated or created again, so the host reads it from its beginning",
+                saved.next
+            );
+            let records = saved.heads.iter().filter(|head| head.offset >= end).count() as u64;
+            return Some(Self { records, problem });
+        }
+
+        let records = saved.lost_before(start);
+        (records > 0).then(|| Self {
+            records,
+            problem: format!(
+                "about {records} records of partition {partition}, from offset {} to {}, were deleted before they were handled; raise the topic's retention",
+                saved.offset(),
+                start - 1
+            ),
+        })
+    }
+}

@@ -1,0 +1,106 @@
+//! Starts and stops the member of a consumer group.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak, mpsc};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::member;
+use super::state::Shared;
+use crate::client::Client;
+use crate::client::error::Error;
+use crate::settings::SourceSpec;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL_AFTER_PROBLEM: Duration = Duration::from_secs(1);
+
+/// The memberships of one connection.
+///
+/// A reload opens a new source while the old one finishes its calls. They share a membership. A
+/// second member would take the partitions away, and so abort long calls.
+#[derive(Default)]
+pub(crate) struct Memberships(Mutex<HashMap<SourceSpec, Weak<Membership>>>);
+
+impl Memberships {
+    pub(super) fn get_or_start(
+        &self,
+        client: &Arc<Client>,
+        spec: &SourceSpec,
+    ) -> Result<Arc<Membership>, Error> {
+        let mut all = self.0.lock();
+        if let Some(membership) = all.get(spec).and_then(Weak::upgrade) {
+            return Ok(membership);
+        }
+
+        let membership = Arc::new(Membership::start(client, spec)?);
+        all.retain(|_, other| other.strong_count() > 0);
+        all.insert(spec.clone(), Arc::downgrade(&membership));
+        Ok(membership)
+    }
+}
+
+/// Leaves the group when it's dropped.
+pub(super) struct Membership {
+    pub(super) shared: Arc<Shared>,
+    has_left: CancellationToken,
+}
+
+impl Membership {
+    fn start(client: &Arc<Client>, spec: &SourceSpec) -> Result<Self, Error> {
+        let (sender, wakeups) = mpsc::sync_channel(1);
+        let shared = Arc::new(Shared {
+            state: Mutex::default(),
+            changed: Notify::new(),
+            wakeups: sender,
+            stopping: CancellationToken::new(),
+        });
+        let membership = Self { shared: shared.clone(), has_left: CancellationToken::new() };
+
+        let check = check_regularly(client.clone(), spec.topic.clone(), shared.clone());
+        tokio::spawn(shared.stopping.clone().run_until_cancelled_owned(check));
+
+        let (client, spec, has_left) = (client.clone(), spec.clone(), membership.has_left.clone());
+        let thread = std::thread::Builder::new().name("kafka-member".to_owned()).spawn(move || {
+            let _has_left = has_left.drop_guard();
+            member::run(&client, &spec, &shared, &wakeups);
+        });
+        thread.map_err(|error| Error::unavailable(format!("can't start a thread: {error}")))?;
+        Ok(membership)
+    }
+
+    /// Returns when the group knows, so that other hosts needn't wait for the session's end.
+    pub(super) async fn leave(self) {
+        let has_left = self.has_left.clone();
+        drop(self);
+        has_left.cancelled().await;
+    }
+}
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        self.shared.stopping.cancel();
+        self.shared.wake_member();
+    }
+}
+
+/// A consumer is silent if its topic is missing or a leader is away, and looks like an idle one.
+async fn check_regularly(client: Arc<Client>, topic: String, shared: Arc<Shared>) {
+    loop {
+        let topic = topic.clone();
+        let (partitions, error) =
+            match client.run(move |it| it.inspector()?.partitions(&topic)).await {
+                Ok(partitions) => (partitions, None),
+                Err(error) => (Vec::new(), Some(error)),
+            };
+        let without_leader = partitions.iter().filter(|it| !it.has_leader).map(|it| it.number);
+        let without_leader = Vec::from_iter(without_leader);
+
+        let is_healthy = error.is_none() && without_leader.is_empty();
+        shared.update(|state| (state.topic_error, state.without_leader) = (error, without_leader));
+        sleep(if is_healthy { CHECK_INTERVAL } else { CHECK_INTERVAL_AFTER_PROBLEM }).await;
+    }
+}

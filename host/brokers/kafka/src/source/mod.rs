@@ -1,0 +1,315 @@
+//! Receives from a topic, as a member of a consumer group.
+//!
+//! The source keeps each partition's unsettled records in a *window*, and leases them as a queue
+//! would. A receive or a settlement returns when Kafka has stored the window's *checkpoint*.
+//!
+//! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member.rs` talks to Kafka, and
+//! `state.rs` connects it with this file.
+
+mod checkpoint;
+mod member;
+mod membership;
+mod state;
+mod window;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::ports::{
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source,
+};
+use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Mono, Receipt};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use self::checkpoint::{Checkpoint, MAX_DELAY};
+use self::membership::Membership;
+pub(crate) use self::membership::Memberships;
+use self::state::{Handle, Shared, State, Taken, Ticket};
+use crate::client::Client;
+use crate::client::error::Error;
+use crate::settings::{SYSTEM, SourceSpec, Start};
+
+/// Shorter than the pump's timeouts. A receive that the pump drops can't take back its counts.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(4_500);
+
+pub(crate) const CAPABILITIES: Capabilities = Capabilities {
+    system: SYSTEM,
+    receive_batch: 64,
+    settle_batch: 256,
+    settle_linger: Duration::ZERO,
+    receive_linger: Duration::ZERO,
+    max_wait: Duration::from_secs(20),
+    max_delay: MAX_DELAY,
+    delay_counts_from_receive: false,
+    max_lease: Duration::MAX,
+    extends_lease: true,
+    // A host may die between the commit and the call.
+    counter: Counter::Approximate,
+    count_advances: true,
+    ordering: Ordering::Key,
+    batch_may_share_key: false,
+};
+
+/// The number of records that a group hasn't settled. Blocks.
+pub(crate) fn depth(client: &Client, spec: &SourceSpec) -> Result<u64, Error> {
+    let progress = client.inspector()?.progress(&spec.group, &spec.topic)?;
+    if spec.start == Start::Latest && progress.iter().all(|(_, _, commit)| commit.is_none()) {
+        return Ok(0);
+    }
+
+    let depths = progress.iter().map(|(_, offsets, commit)| {
+        let checkpoint = commit.as_ref().map_or(Checkpoint::at(0), Checkpoint::from_commit);
+        checkpoint.depth(offsets.start, offsets.end)
+    });
+    Ok(depths.fold(0, u64::saturating_add))
+}
+
+pub(crate) struct GroupSource {
+    client: Arc<Client>,
+    spec: SourceSpec,
+    memberships: Arc<Memberships>,
+    /// Starts with the first receive. A member that doesn't receive would keep its partitions from
+    /// other hosts.
+    membership: Mutex<Option<Arc<Membership>>>,
+    is_paused: watch::Sender<bool>,
+}
+
+impl GroupSource {
+    pub(crate) fn new(
+        client: Arc<Client>,
+        spec: SourceSpec,
+        memberships: Arc<Memberships>,
+    ) -> Self {
+        Self {
+            client,
+            spec,
+            memberships,
+            membership: Mutex::default(),
+            is_paused: watch::Sender::new(false),
+        }
+    }
+
+    fn shared(&self) -> Option<Arc<Shared>> {
+        self.membership.lock().as_ref().map(|membership| membership.shared.clone())
+    }
+
+    fn with_state<T>(&self, work: impl FnOnce(&mut State) -> T) -> Option<T> {
+        Some(work(&mut self.shared()?.state.lock()))
+    }
+
+    /// `None` if the source is paused or closed before it has joined.
+    fn join(&self) -> Result<Option<Arc<Shared>>, Error> {
+        let mut membership = self.membership.lock();
+        if membership.is_none() && !*self.is_paused.borrow() {
+            *membership = Some(self.memberships.get_or_start(&self.client, &self.spec)?);
+        }
+        Ok(membership.as_ref().map(|membership| membership.shared.clone()))
+    }
+
+    async fn try_receive(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, Error> {
+        let wait_end = Instant::now() + request.wait;
+        let deadline = wait_end + REQUEST_TIMEOUT;
+        let Some(shared) = self.join()? else { return Ok(Vec::new()) };
+        let mut is_paused = self.is_paused.subscribe();
+
+        loop {
+            let changed = shared.changed.notified(); // before the test, so that none is missed
+            let lease = Lease::from(self.client.clock.mono(), request.lease);
+            let taken = shared.state.lock().take(request.max, lease.received, lease.until);
+            if !taken.is_empty() {
+                return deliver(&shared, taken, lease, deadline).await;
+            }
+
+            let (has_joined, next_available) = {
+                let state = shared.state.lock();
+                state.error().map_or(Ok((state.has_joined, state.next_available())), Err)?
+            };
+            // The host is ready after its first receive. With `start = "latest"`, records that are
+            // published before it has joined are skipped.
+            let end = if has_joined { wait_end } else { deadline };
+            if Instant::now() >= end {
+                let joining = || Error::unavailable("the group hasn't accepted this host yet");
+                return has_joined.then(Vec::new).ok_or_else(joining);
+            }
+
+            let due = next_available
+                .map(|at| Instant::now() + at.since(lease.received).min(request.wait));
+            tokio::select! {
+                biased;
+                _ = is_paused.wait_for(|is_paused| *is_paused) => return Ok(Vec::new()),
+                () = changed => {}
+                () = sleep_until(due.map_or(end, |due| due.min(end))) => {}
+            }
+        }
+    }
+}
+
+/// Returns the records whose counts Kafka stores in time, and puts the others back.
+async fn deliver(
+    shared: &Shared,
+    taken: Vec<Taken>,
+    lease: Lease,
+    deadline: Instant,
+) -> Result<Vec<Delivery>, Error> {
+    shared.wake_member();
+
+    let (mut deliveries, mut failure) = (Vec::new(), None);
+    for Taken { records, ticket } in taken {
+        if let Err(error) = confirm(shared, ticket, deadline).await {
+            shared.update(|state| {
+                for (handle, _) in records {
+                    if let Some(partition) = state.partition_of(handle) {
+                        partition.window.put_back(handle.delivery);
+                    }
+                }
+            });
+            failure = failure.or((error.kind != ErrorKind::Gone).then_some(error));
+            continue;
+        }
+
+        deliveries.extend(records.into_iter().map(|(handle, record)| {
+            let count = BrokerCount::Approximate(Count(handle.delivery.number - 1));
+            record.into_delivery(count, lease, handle.to_receipt())
+        }));
+    }
+    failure.filter(|_| deliveries.is_empty()).map_or(Ok(deliveries), Err)
+}
+
+async fn confirm(shared: &Shared, ticket: Ticket, deadline: Instant) -> Result<(), Error> {
+    match timeout_at(deadline, ticket.wait()).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(given_up()),
+        Err(_) => {
+            let silence = || Error::unavailable("a commit wasn't confirmed in time");
+            Err(shared.state.lock().error().unwrap_or_else(silence))
+        }
+    }
+}
+
+/// Changes the window. That stays in effect if its commit fails, and the next commit includes it.
+fn begin_settling(state: &mut State, settlement: &Settlement, now: Mono) -> Result<Ticket, Error> {
+    let handle = Handle::from_receipt(&settlement.receipt).ok_or_else(given_up)?;
+    let partition = state.partition_of(handle).ok_or_else(given_up)?;
+    if partition.window.is_superseded(handle.delivery) {
+        return Err(Error::new(ErrorKind::Gone, "its lease has ended, and it was delivered again"));
+    }
+
+    match settlement.action {
+        Action::Remove => partition.window.remove(handle.delivery),
+        Action::Release(delay) => partition.window.release(handle.delivery, now.plus(delay)),
+    }
+    Ok(partition.mark_changed())
+}
+
+fn given_up() -> Error {
+    Error::new(ErrorKind::Gone, "this host no longer has its partition")
+}
+
+pub(crate) fn settle_error(settlement: Settlement, error: Error) -> SettleError {
+    SettleError { settlement, failure: error.kind.settle_failure(), text: error.text }
+}
+
+impl Source for GroupSource {
+    fn capabilities(&self) -> &Capabilities {
+        &CAPABILITIES
+    }
+
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(async move {
+            let result = self.try_receive(request).await;
+            result.map_err(|error| error.into_receive_error(&self.spec.topic))
+        })
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        Box::pin(async move {
+            let Some(shared) = self.shared() else {
+                return batch.into_iter().map(|it| Err(settle_error(it, given_up()))).collect();
+            };
+            let (now, deadline) = (self.client.clock.mono(), Instant::now() + REQUEST_TIMEOUT);
+
+            let mut tickets = Vec::new();
+            shared.update(|state| {
+                tickets.extend(batch.iter().map(|it| begin_settling(state, it, now)))
+            });
+            shared.wake_member();
+
+            let mut results = Vec::new();
+            for (settlement, ticket) in batch.into_iter().zip(tickets) {
+                let result = async { confirm(&shared, ticket?, deadline).await }.await;
+                results.push(result.map_err(|error| settle_error(settlement, error)));
+            }
+            results
+        })
+    }
+
+    /// Needs no request. The member's commits keep the partition.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        let until = self.client.clock.mono().plus(lease);
+        let extend = |state: &mut State| {
+            let handle = Handle::from_receipt(&receipt)?;
+            state.partition_of(handle)?.window.extend(handle.delivery, until).then_some(())
+        };
+
+        let result = self.with_state(extend).flatten().ok_or_else(|| {
+            let extension = Settlement { receipt, action: Action::Release(lease) };
+            settle_error(extension, Error::new(ErrorKind::Gone, "its lease has ended"))
+        });
+        Box::pin(std::future::ready(result))
+    }
+
+    /// Reads the clock itself. After a freeze, the member may not have noticed yet that its
+    /// partitions are gone, and a call would overtake those of the new owner.
+    fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        let ownership = move |state: &mut State| {
+            let time_left = state.owned_until.since(self.client.clock.mono());
+            let partition = state.partition_of(Handle::from_receipt(receipt)?)?;
+            (!time_left.is_zero()).then(|| (partition.given_up.clone(), time_left))
+        };
+        Box::pin(async move {
+            while let Some((given_up, time_left)) = self.with_state(ownership).flatten() {
+                given_up.run_until_cancelled(sleep(time_left)).await;
+            }
+        })
+    }
+
+    fn interrupt(&self) {
+        self.set_paused(true);
+    }
+
+    /// The member stays in its group, and keeps its windows.
+    fn set_paused(&self, is_paused: bool) {
+        self.is_paused.send_replace(is_paused);
+    }
+
+    fn buffered(&self) -> usize {
+        let count =
+            |state: &mut State| state.partitions.values().map(|it| it.window.backlog()).sum();
+        self.with_state(count).unwrap_or(0)
+    }
+
+    fn lost(&self) -> u64 {
+        self.with_state(|state| state.lost_records).unwrap_or(0)
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.with_state(|state| state.problem(self.client.clock.mono()))?
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            self.set_paused(true);
+            let membership = self.membership.lock().take();
+            if let Some(last) = membership.and_then(Arc::into_inner) {
+                last.leave().await;
+            }
+        })
+    }
+}

@@ -1,0 +1,293 @@
+//! The unsettled records of one partition. There is no I/O and no clock here.
+//!
+//! A record that was read waits in the *backlog* until a receive reaches it. It then becomes a head
+//! and is delivered, or it follows the head of its key. `checkpoint.rs` defines these words.
+//!
+//! A new window first *restores* the previous owner's. It reads the partition again from the first
+//! head, keeps the heads and their followers, and skips the rest.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::time::Duration;
+
+use pumphouse_contract::store::IdHash;
+use pumphouse_contract::{Mono, Timestamp};
+
+use super::checkpoint::{Checkpoint, KeyHash, MAX_HEADS, SavedHead};
+use crate::wire::Record;
+
+pub(super) const MAX_RECORDS: usize = 10_000;
+/// For all partitions of a source together.
+pub(super) const MAX_BYTES: usize = 64 << 20;
+
+/// Both clocks. Delays use the monotonic one, but another host knows only the wall clock.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Now {
+    pub(super) mono: Mono,
+    pub(super) wall: Timestamp,
+}
+
+/// One delivery of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct DeliveryId {
+    pub(super) offset: i64,
+    /// 1 for the first.
+    pub(super) number: u32,
+}
+
+pub(super) struct Window {
+    /// The offset to read next.
+    position: i64,
+    restoring: Option<Restoring>,
+    backlog: VecDeque<Record>,
+    /// By offset.
+    heads: BTreeMap<i64, Head>,
+    /// Has an entry for the key of each head.
+    followers: HashMap<KeyHash, VecDeque<Record>>,
+    /// The number and the size of all records.
+    records: usize,
+    bytes: usize,
+}
+
+struct Head {
+    record: Record,
+    key: Option<KeyHash>,
+    deliveries: u32,
+    /// When its lease or its delay ends.
+    available_at: Mono,
+    /// Whether `available_at` is the end of a lease.
+    is_leased: bool,
+}
+
+struct Restoring {
+    checkpoint: Checkpoint,
+    /// The offset of each key's head.
+    first_of_key: HashMap<KeyHash, i64>,
+}
+
+fn key_of(record: &Record) -> Option<KeyHash> {
+    record.message.ordering_key.as_deref().map(|key| IdHash::of(key).0 as KeyHash)
+}
+
+impl Window {
+    /// The partition must then be read from [`Self::position`]. `start` is its oldest offset.
+    pub(super) fn new(checkpoint: Checkpoint, start: i64) -> Self {
+        let position = checkpoint.offset().max(start);
+        let first_of_key = checkpoint.heads.iter().filter_map(|it| Some((it.key?, it.offset)));
+        let restoring = Restoring { first_of_key: first_of_key.collect(), checkpoint };
+        Self {
+            position,
+            restoring: (position < restoring.checkpoint.next).then_some(restoring),
+            backlog: VecDeque::new(),
+            heads: BTreeMap::new(),
+            followers: HashMap::new(),
+            records: 0,
+            bytes: 0,
+        }
+    }
+
+    pub(super) fn position(&self) -> i64 {
+        self.position
+    }
+
+    /// Adds the next record of the partition.
+    pub(super) fn insert(&mut self, record: Record, now: Now) {
+        if record.offset < self.position {
+            return;
+        }
+        self.position = record.offset + 1;
+
+        let Some(restoring) = self.restoring.take() else { return self.push_backlog(record) };
+        let Checkpoint { next, heads, written_at, .. } = &restoring.checkpoint;
+        let key = key_of(&record);
+        let saved = heads.binary_search_by_key(&record.offset, |head| head.offset);
+        let saved = saved.ok().and_then(|index| heads.get(index));
+
+        // No window of ours gets this large, or has a head with another key. So the checkpoint is
+        // wrong, and it's safe to count the remaining records as unsettled.
+        let is_wrong = self.records > 2 * MAX_RECORDS
+            || self.bytes > 4 * MAX_BYTES
+            || saved.is_some_and(|saved| saved.key != key);
+        if is_wrong || record.offset >= *next {
+            return self.push_backlog(record);
+        }
+
+        let head_offset = key.and_then(|key| restoring.first_of_key.get(&key));
+        if saved.is_some() || head_offset.is_some_and(|offset| *offset < record.offset) {
+            self.add_size(&record);
+            if let (Some(head), Some(saved)) = (self.admit(record, key), saved) {
+                let delay = saved.delay.saturating_sub(now.wall.since(*written_at));
+                (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
+            }
+        }
+        self.restoring = (self.position < *next).then_some(restoring);
+    }
+
+    /// Notes that the partition has no more records for now. It may end with offsets that aren't
+    /// records, such as the marker of a transaction. Returns whether that changes the checkpoint.
+    pub(super) fn reach_end(&mut self, end: i64) -> bool {
+        let has_changed = self.restoring.take().is_some() || end > self.position;
+        self.position = self.position.max(end);
+        has_changed
+    }
+
+    fn push_backlog(&mut self, record: Record) {
+        self.add_size(&record);
+        self.backlog.push_back(record);
+    }
+
+    fn add_size(&mut self, record: &Record) {
+        self.records += 1;
+        self.bytes += record.size();
+    }
+
+    /// Returns the record's head, unless it becomes a follower.
+    fn admit(&mut self, record: Record, key: Option<KeyHash>) -> Option<&mut Head> {
+        match key.map(|key| self.followers.entry(key)) {
+            Some(Entry::Occupied(mut followers)) => {
+                followers.get_mut().push_back(record);
+                return None;
+            }
+            Some(Entry::Vacant(followers)) => _ = followers.insert(VecDeque::new()),
+            None => {}
+        }
+        Some(self.add_head(record, key))
+    }
+
+    fn add_head(&mut self, record: Record, key: Option<KeyHash>) -> &mut Head {
+        let available_at = Mono::default();
+        let entry = self.heads.entry(record.offset);
+        entry.or_insert(Head { record, key, deliveries: 0, available_at, is_leased: false })
+    }
+
+    /// Leases up to `max` records, and counts their deliveries. Returns at most one of each key.
+    pub(super) fn take(&mut self, max: usize, now: Mono, until: Mono) -> Vec<(DeliveryId, Record)> {
+        // A head that is settled now would take its unread followers out of the checkpoint.
+        if self.restoring.is_some() {
+            return Vec::new();
+        }
+        let lease = |head: &mut Head| {
+            head.deliveries = head.deliveries.saturating_add(1);
+            (head.available_at, head.is_leased) = (until, true);
+            (
+                DeliveryId { offset: head.record.offset, number: head.deliveries },
+                head.record.clone(),
+            )
+        };
+
+        let available = self.heads.values_mut().filter(|head| head.available_at <= now);
+        let mut taken: Vec<_> = available.take(max).map(lease).collect();
+        while taken.len() < max && self.heads.len() < MAX_HEADS {
+            let Some(record) = self.backlog.pop_front() else { break };
+            let key = key_of(&record);
+            taken.extend(self.admit(record, key).map(lease));
+        }
+        taken
+    }
+
+    /// Undoes [`Self::take`] for a record that nobody has seen. Otherwise an outage would use up
+    /// its deliveries.
+    pub(super) fn put_back(&mut self, id: DeliveryId) {
+        if let Some(head) = self.head_of(id) {
+            head.deliveries -= 1;
+            (head.available_at, head.is_leased) = (Mono::default(), false);
+        }
+    }
+
+    /// Whether the record was delivered again since. Only then is it too late to settle it. A
+    /// settlement that has already taken effect may be repeated, because its commit can fail.
+    pub(super) fn is_superseded(&self, id: DeliveryId) -> bool {
+        self.heads.get(&id.offset).is_some_and(|head| head.deliveries != id.number)
+    }
+
+    pub(super) fn remove(&mut self, id: DeliveryId) {
+        let is_current = self.head_of(id).is_some();
+        let head = is_current.then(|| self.heads.remove(&id.offset)).flatten();
+        let Some(Head { record, key, .. }) = head else { return };
+        self.records -= 1;
+        self.bytes -= record.size();
+
+        let Some(key) = key else { return };
+        match self.followers.get_mut(&key).and_then(VecDeque::pop_front) {
+            Some(follower) => _ = self.add_head(follower, Some(key)),
+            None => _ = self.followers.remove(&key),
+        }
+    }
+
+    pub(super) fn release(&mut self, id: DeliveryId, due: Mono) {
+        if let Some(head) = self.head_of(id).filter(|head| head.is_leased) {
+            (head.available_at, head.is_leased) = (due, false);
+        }
+    }
+
+    /// Returns false if the delivery is over.
+    pub(super) fn extend(&mut self, id: DeliveryId, until: Mono) -> bool {
+        let head = self.head_of(id).filter(|head| head.is_leased);
+        head.map(|head| head.available_at = until).is_some()
+    }
+
+    fn head_of(&mut self, id: DeliveryId) -> Option<&mut Head> {
+        self.heads.get_mut(&id.offset).filter(|head| head.deliveries == id.number)
+    }
+
+    /// When the next lease or delay ends.
+    pub(super) fn next_available(&self) -> Option<Mono> {
+        self.heads.values().map(|head| head.available_at).min().filter(|_| self.restoring.is_none())
+    }
+
+    pub(super) fn has_leases(&self, now: Mono) -> bool {
+        self.heads.values().any(|head| head.is_leased && head.available_at > now)
+    }
+
+    /// The number of records that no receive has reached yet.
+    pub(super) fn backlog(&self) -> usize {
+        self.backlog.len()
+    }
+
+    /// Whether reading must stop. A restore needs all its records, so it goes on.
+    pub(super) fn is_full(&self, max_bytes: usize) -> bool {
+        self.restoring.is_none() && (self.records >= MAX_RECORDS || self.bytes >= max_bytes)
+    }
+
+    /// Whether to read again after the window was full. Not immediately, because each pause drops
+    /// what the client has fetched ahead.
+    pub(super) fn needs_records(&self, max_bytes: usize) -> bool {
+        let is_half_empty = self.records <= MAX_RECORDS / 2 && self.bytes <= max_bytes / 2;
+        is_half_empty || (self.backlog.is_empty() && !self.is_full(max_bytes))
+    }
+
+    /// Whether records of other keys wait, because deferred records and their followers use up the
+    /// window.
+    pub(super) fn is_blocked(&self, max_bytes: usize) -> bool {
+        let has_no_room = if self.backlog.is_empty() {
+            self.is_full(max_bytes)
+        } else {
+            self.heads.len() >= MAX_HEADS
+        };
+        has_no_room && self.heads.values().any(|head| head.deliveries > u32::from(head.is_leased))
+    }
+
+    pub(super) fn checkpoint(&self, now: Now) -> Checkpoint {
+        if let Some(Restoring { checkpoint, .. }) = &self.restoring {
+            return checkpoint.clone();
+        }
+
+        // The next owner needn't wait for a lease. It gets the partition only after our calls end.
+        let save = |head: &Head| SavedHead {
+            offset: head.record.offset,
+            key: head.key,
+            deliveries: head.deliveries,
+            delay: if head.is_leased { Duration::ZERO } else { head.available_at.since(now.mono) },
+        };
+        Checkpoint {
+            next: self.backlog.front().map_or(self.position, |record| record.offset),
+            heads: self.heads.values().map(save).collect(),
+            followers: (self.records - self.backlog.len() - self.heads.len()) as u64,
+            written_at: now.wall,
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "window_tests.rs"]
+mod tests;

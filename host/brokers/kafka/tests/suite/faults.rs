@@ -1,0 +1,118 @@
+//! Outages, and records that Kafka deletes.
+
+use std::time::Duration;
+
+use pumphouse_contract::Count;
+use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
+use pumphouse_test_brokers::Kafka;
+use pumphouse_test_support::{ack, body, count, eventually_some, keyed, outgoing, release, settle};
+use serde_json::json;
+
+use crate::common::{Setup, assert_idle, assert_says, next, poll, server, take, wait_for_error};
+
+#[tokio::test]
+async fn retention_that_overtakes_the_group_is_reported() {
+    let setup = Setup::with_partitions(1).await;
+    setup.send(&[("a", "0"), ("b", "1"), ("c", "2"), ("d", "3"), ("e", "4")]).await;
+    let source = setup.source().await;
+    ack(&*source, &take(&*source, 2).await[1]).await;
+    source.close().await;
+
+    server().await.run(json!({ "do": "trim", "topic": setup.topic, "before": 4 })).await.unwrap();
+    let source = setup.source().await;
+    assert_eq!(body(&next(&*source).await), "4");
+    assert_eq!(source.lost(), 3);
+    assert_says(&source.problem().unwrap(), "about 3 records of partition 0, from offset 0 to 3");
+}
+
+#[tokio::test]
+async fn retention_that_overtakes_a_running_host_is_reported() {
+    let (setup, proxy) = Setup::with_partitions(1).await.with_proxy().await;
+    let source = setup.source().await;
+    setup.send(&[("", "0")]).await;
+    ack(&*source, &next(&*source).await).await;
+
+    proxy.network().take_down().await;
+    setup.send(&[("", "1"), ("", "2"), ("", "3")]).await;
+    server().await.run(json!({ "do": "trim", "topic": setup.topic, "before": 3 })).await.unwrap();
+    proxy.network().restore().await;
+
+    assert_eq!((body(&next(&*source).await), source.lost()), ("3", 2));
+}
+
+#[tokio::test]
+async fn a_topic_that_is_created_again_is_read_from_its_beginning_with_new_ids() {
+    let setup = Setup::with_partitions(1).await;
+    let old = setup.send(&[("", "old")]).await;
+    let source = setup.source().await;
+    ack(&*source, &next(&*source).await).await;
+
+    server().await.run(json!({ "do": "delete", "topic": setup.topic })).await.unwrap();
+    assert!(matches!(wait_for_error(&*source, "does not exist").await, ReceiveError::Missing(..)));
+
+    server().await.create_topic(&setup.topic, 1, json!({})).await.unwrap();
+    setup.send(&[("", "new")]).await;
+    let delivery = next(&*source).await;
+    assert_eq!(body(&delivery), "new");
+    assert_ne!(delivery.message.id, old[0]);
+}
+
+#[tokio::test]
+async fn an_outage_delivers_nothing_and_uses_up_no_deliveries() {
+    let (setup, proxy) = Setup::with_partitions(1).await.with_proxy().await;
+    setup.send(&[("a", "waits"), ("b", "settled late")]).await;
+    let source = setup.source().await;
+    let deliveries = take(&*source, 2).await;
+    release(&*source, &deliveries[0], Duration::ZERO).await;
+
+    proxy.network().take_down().await;
+    let (polled, settled) =
+        tokio::join!(poll(&*source, 1), settle(&*source, &deliveries[1], Action::Remove));
+    assert!(matches!(polled, Err(ReceiveError::Unavailable(..))), "{polled:?}");
+    assert_eq!(settled.unwrap_err().failure, SettleFailure::Retry);
+
+    // The commit of the failed receive may still arrive, and the session may have ended.
+    proxy.network().restore().await;
+    let again = next(&*source).await;
+    assert_eq!(body(&again), "waits");
+    assert!([Count(1), Count(2)].contains(&count(&again)));
+}
+
+#[tokio::test]
+async fn a_host_waits_for_a_server_that_is_away_at_its_start() {
+    let (setup, proxy) = Setup::with_partitions(1).await.with_proxy().await;
+    proxy.network().take_down().await;
+    let host = Setup { provision: "assume", ..setup.clone() }.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+
+    let (_, published) =
+        tokio::join!(wait_for_error(&*source, &proxy.address()), sink.publish(outgoing("a")));
+    assert!(matches!(published, Err(PublishError::Unavailable(..))), "{published:?}");
+
+    proxy.network().restore().await;
+    eventually_some("a publish", async || sink.publish(outgoing("a")).await.ok()).await;
+    assert_eq!(body(&next(&*source).await), "a");
+}
+
+#[tokio::test]
+async fn s_6_order_and_counts_survive_the_death_of_a_leader() {
+    let mut cluster = Kafka::start_cluster(3).await.unwrap();
+    let setup = Setup::new(&cluster);
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+    assert_idle(&*source).await;
+    let publish = async |text| {
+        eventually_some(text, async || sink.publish(keyed(text, "k")).await.ok()).await
+    };
+    publish("before").await;
+    release(&*source, &next(&*source).await, Duration::ZERO).await;
+
+    let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
+    cluster.kill(leader);
+    publish("after").await;
+
+    let again = next(&*source).await;
+    assert!(body(&again) == "before" && count(&again) >= Count(1), "{again:?}");
+    ack(&*source, &again).await;
+    assert_eq!(body(&next(&*source).await), "after");
+}

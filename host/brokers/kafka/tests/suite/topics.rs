@@ -1,0 +1,120 @@
+//! Missing topics, their creation, and their limits.
+
+use std::time::Duration;
+
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::PublishError;
+use pumphouse_test_brokers::unique;
+use pumphouse_test_support::{body, eventually_some, outgoing, reject_message};
+use serde_json::json;
+
+use crate::common::{
+    PROTOCOLS, Setup, assert_idle, assert_says, next, open, server, wait_for_error,
+};
+
+#[tokio::test]
+async fn only_create_creates_a_topic() {
+    let setup = Setup::new(server().await);
+    let validating = Setup { provision: "validate", ..setup.clone() }.connect().await;
+    assert_says(&validating.try_source().await.err().unwrap(), "does not exist: create it");
+
+    let info = setup.connect().await.try_source().await.unwrap().info;
+    assert_eq!(info.retention, Some(Duration::from_hours(7 * 24)));
+    validating.source().await;
+}
+
+#[tokio::test]
+async fn c_13_a_missing_topic_is_reported_until_it_exists() {
+    let test = async |protocol| {
+        let setup = Setup { provision: "assume", protocol, ..Setup::new(server().await) };
+        let host = setup.connect().await;
+        let (source, sink) = (host.source().await, host.sink().await);
+        wait_for_error(&*source, "does not exist").await;
+        let error = sink.publish(outgoing("lost")).await.unwrap_err();
+        assert!(matches!(error, PublishError::Missing(..)), "{error}");
+
+        server().await.create_topic(&setup.topic, 1, json!({})).await.unwrap();
+        eventually_some("a publish", async || sink.publish(outgoing("a")).await.ok()).await;
+        assert_eq!(body(&next(&*source).await), "a");
+    };
+    tokio::join!(test(PROTOCOLS[0]), test(PROTOCOLS[1]));
+}
+
+#[tokio::test]
+async fn a_compacted_topic_takes_no_dead_letters_and_no_record_without_a_key() {
+    let setup = Setup::new(server().await);
+    for suffix in ["dead", "events"] {
+        let topic = format!("{}-{suffix}", setup.topic);
+        server()
+            .await
+            .create_topic(&topic, 1, json!({ "cleanup.policy": "compact" }))
+            .await
+            .unwrap();
+    }
+    let host = setup.connect().await;
+
+    assert_says(&host.dead_letter_sink().await.err().unwrap(), "it is compacted");
+    let result = host.event_sink().await.unwrap().publish(outgoing("a")).await;
+    assert!(matches!(result, Err(PublishError::Refused(..))), "{result:?}");
+}
+
+#[tokio::test]
+async fn a_record_that_is_too_large_is_refused_alone() {
+    let setup = Setup::new(server().await);
+    let settings = json!({ "max.message.bytes": "20000" });
+    server().await.create_topic(&format!("{}-events", setup.topic), 1, settings).await.unwrap();
+    let sink = setup.connect().await.event_sink().await.unwrap();
+
+    let [fits, too_large] = [19_900, 20_000].map(|bytes| outgoing(&"x".repeat(bytes)));
+    assert!(sink.check(&fits).is_ok());
+    assert_says(&sink.check(&too_large).unwrap_err(), "the limit is 20000");
+
+    let message =
+        pumphouse_contract::Message { body: too_large.body.clone(), ..Default::default() };
+    let copy: Outgoing = reject_message(&message, Default::default(), "why");
+    let results = tokio::join!(
+        sink.publish(outgoing("small")),
+        sink.publish(too_large),
+        sink.publish(copy),
+        sink.publish(fits)
+    );
+    assert!(
+        matches!(
+            results,
+            (Ok(_), Err(PublishError::Refused(..)), Err(PublishError::CopyRefused(..)), Ok(_))
+        ),
+        "{results:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_record_larger_than_a_fetch_arrives() {
+    let setup = Setup::new(server().await);
+    server()
+        .await
+        .create_topic(&setup.topic, 1, json!({ "max.message.bytes": "9000000" }))
+        .await
+        .unwrap();
+    let (host, large) = (setup.connect().await, "x".repeat(5 << 20));
+
+    host.sink().await.publish(outgoing(&large)).await.unwrap();
+    assert!(body(&next(&*host.source().await).await) == large);
+}
+
+#[tokio::test]
+async fn d_1_another_group_with_offsets_is_another_reader() {
+    let setup = Setup::with_partitions(1).await;
+    let host = setup.connect().await;
+    assert_idle(&*host.source().await).await;
+    let other_reader = async || {
+        let find = async || Ok(host.connection.other_reader(&host.subscription.source).await?);
+        open(find).await.unwrap()
+    };
+    assert_eq!(other_reader().await, None);
+
+    let group = unique("other");
+    let reset =
+        format!("--reset-offsets --to-earliest --execute --topic {} --group {group}", setup.topic);
+    server().await.tool(&format!("consumer.group.ConsumerGroupCommand {reset}"), "").await.unwrap();
+    assert_eq!(other_reader().await, Some(format!("group {group}")));
+}
