@@ -63,6 +63,15 @@ services:
     ports:
       - "127.0.0.1:5672:5672"
 
+  # Apache Kafka: one node, which advertises localhost:9092.
+  #
+  #   docker compose up -d kafka
+  #   pumphouse run -c examples/kafka.toml
+  kafka:
+    image: apache/kafka:4.4.0
+    ports:
+      - "127.0.0.1:9092:9092"
+
   # PostgreSQL, for hosts that share their state, and for the queues of examples/pgmq.toml. The tests
   # use the version that your system has. With `store = { env = "DATABASE_URL" }` in `[host]`:
   #

@@ -14,6 +14,7 @@ mod deploy;
 mod effects;
 mod fairness;
 mod guests;
+mod kafka;
 mod machine;
 mod many;
 mod measure;
@@ -121,6 +122,7 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Rocketmq => rocketmq::run(options),
         Group::Pgmq => pgmq::run(options),
         Group::Rabbitmq => rabbitmq::run(options),
+        Group::Kafka => kafka::run(options),
         Group::Store => store::run(options),
         Group::Deploy => deploy::run(options),
         Group::Effects => effects::run(options),

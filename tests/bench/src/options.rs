@@ -1,5 +1,5 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|pgmq|rabbitmq|store|deploy|effects] [OPTION...]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka|store|deploy|effects] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
@@ -23,13 +23,14 @@ pub(crate) enum Group {
     Rocketmq,
     Pgmq,
     Rabbitmq,
+    Kafka,
     Store,
     Deploy,
     Effects,
 }
 
 impl Group {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
@@ -41,6 +42,7 @@ impl Group {
         Self::Rocketmq,
         Self::Pgmq,
         Self::Rabbitmq,
+        Self::Kafka,
         Self::Store,
         Self::Deploy,
         Self::Effects,
@@ -59,6 +61,7 @@ impl Group {
             Self::Rocketmq => "rocketmq",
             Self::Pgmq => "pgmq",
             Self::Rabbitmq => "rabbitmq",
+            Self::Kafka => "kafka",
             Self::Store => "store",
             Self::Deploy => "deploy",
             Self::Effects => "effects",

@@ -2,6 +2,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.*;
 import java.net.*;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.*;
@@ -72,7 +73,7 @@ public class Node {
                 yield admin.deleteRecords(Map.of(new TopicPartition(topic, 0), before)).all().get();
             }
             case "send" -> send(topic, request);
-            case "read" -> read(topic);
+            case "read" -> read(topic, group);
             case "lag" -> lag(topic, group);
             case "members" -> admin.describeConsumerGroups(List.of(group)).all().get().get(group).members().stream()
                 .map(member -> member.consumerId()).toList();
@@ -169,14 +170,32 @@ public class Node {
         return ids;
     }
 
-    static List<Object> read(String topic) throws Exception {
+    /** Whether a host's list of removed dead letters has an offset. */
+    static boolean isRemoved(OffsetAndMetadata commit, long offset) {
+        if (commit == null) return false;
+        var bytes = ByteBuffer.wrap(Base64.getDecoder().decode(commit.metadata().split(":")[1]));
+
+        // The numbers are the lengths of runs. Removed runs and others alternate.
+        boolean isRemoved = true;
+        for (long end = 0; bytes.hasRemaining(); isRemoved = !isRemoved) {
+            for (int shift = 0, next = -1; next < 0; shift += 7) end += ((next = bytes.get()) & 0x7fL) << shift;
+            if (offset < end) return isRemoved;
+        }
+        return false;
+    }
+
+    /** Omits the dead letters that the group lists as removed, unless its name is empty. */
+    static List<Object> read(String topic, String group) throws Exception {
         var ends = ends(topic);
+        Map<TopicPartition, OffsetAndMetadata> commits =
+            group.isEmpty() ? Map.of() : admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get();
         var records = new ArrayList<Object>();
         Map<String, Object> settings = Map.of("bootstrap.servers", servers, "auto.offset.reset", "earliest", "fetch.max.wait.ms", 20);
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.assign(ends.keySet());
             while (ends.entrySet().stream().anyMatch(end -> consumer.position(end.getKey()) < end.getValue())) {
                 for (var record : consumer.poll(Duration.ofMillis(100))) {
+                    if (isRemoved(commits.get(new TopicPartition(topic, record.partition())), record.offset())) continue;
                     var json = JSON.createObjectNode().put("key", record.key()).put("value", record.value());
                     var headers = json.putObject("headers");
                     record.headers().forEach(it -> headers.put(it.key(), it.value() == null ? null : new String(it.value(), StandardCharsets.UTF_8)));

@@ -97,6 +97,7 @@ fn minimal_config(path: &str) -> String {
         _ if path.contains("pubsub.") => &["pubsub.subscription"],
         _ if path.contains("rocketmq.") => &["rocketmq.topic", "rocketmq.group"],
         _ if path.contains("rabbitmq.") => &["rabbitmq.queue"],
+        _ if path.contains("kafka.") => &["kafka.topic", "kafka.group"],
         _ if path.contains("pgmq.") => &["pgmq.queue"],
         _ => &["embedded.queue"],
     };
@@ -109,6 +110,10 @@ fn minimal_config(path: &str) -> String {
     }
     if path.contains("rabbitmq.") {
         text += "rabbitmq.addresses = [\"mq:5672\"]\n";
+    }
+    if path.contains("kafka.") {
+        text += "kafka.bootstrap_servers = [\"kafka:9092\"]\n";
+        text += "subscriptions.NAME.source.kafka.start = \"earliest\"\n";
     }
     if path.contains("pgmq.") {
         text += "pgmq.url.env = \"URL\"\n";

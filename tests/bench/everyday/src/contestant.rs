@@ -55,7 +55,7 @@ impl Contestant {
         let name = name.to_lowercase();
 
         let mut command;
-        if runner != Runner::Worker {
+        if !runner.is_worker() {
             let config = setup.folder.join(format!("{name}.toml"));
             fs::write(&config, configuration(setup, servers, entrant, &queues)?)?;
             command = Command::new(&setup.pumphouse);
@@ -63,12 +63,13 @@ impl Contestant {
         } else {
             command = setup.worker(handler, load.broker)?;
             command.arg(servers.broker_endpoint()).args(&queues).arg(load.concurrency.to_string());
+            command.args((runner == Runner::OrderedWorker).then_some("ordered"));
         }
 
         // The user's proxy or AWS profile must not apply.
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.envs(variables(servers)).envs(SECRETS).env("BROKER_URL", servers.broker_endpoint());
-        if runner == Runner::Worker {
+        if runner.is_worker() {
             let names = ["NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"];
             command.envs(names.map(|name| (name, &setup.certificate.certificate)));
         }
@@ -207,12 +208,13 @@ grants.secrets = {{ {secrets} }}
 grants.http = [{{ host = {service:?}, methods = ["POST", "PUT"], private = true }}]
 
 [subscriptions.{queue}]
-source = {{ {broker}.queue = "{queue}" }}
+source = {source}
 handler = "tenant{index}/orders"
 concurrency = {concurrency}
 max_deliveries = 10
 "#,
             concurrency = load.concurrency,
+            source = load.broker.source(queue),
             service = servers.service_endpoint(),
         )?;
     }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use pumphouse_test_brokers::Kafka;
+
 /// A project in the folder `handlers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Handler {
@@ -28,6 +30,14 @@ pub(crate) enum Runner {
     WithoutIsolation,
     /// The program in the folder `workers` for the handler's language.
     Worker,
+    /// The same for Kafka, with one call at a time for each partition.
+    OrderedWorker,
+}
+
+impl Runner {
+    pub(crate) fn is_worker(self) -> bool {
+        matches!(self, Self::Worker | Self::OrderedWorker)
+    }
 }
 
 /// Where the orders come from. Each broker has a script in the folder `servers`.
@@ -36,6 +46,7 @@ pub(crate) enum Broker {
     Sqs,
     Pgmq,
     Rabbitmq,
+    Kafka,
 }
 
 impl Broker {
@@ -45,6 +56,7 @@ impl Broker {
             Self::Sqs => "sqs",
             Self::Pgmq => "pgmq",
             Self::Rabbitmq => "rabbitmq",
+            Self::Kafka => "kafka",
         }
     }
 
@@ -54,6 +66,19 @@ impl Broker {
             Self::Sqs => format!("endpoint = {endpoint:?}"),
             Self::Pgmq => r#"url.env = "BROKER_URL""#.to_owned(),
             Self::Rabbitmq => format!("addresses = [{endpoint:?}]"),
+            Self::Kafka => {
+                format!("bootstrap_servers = [{endpoint:?}]\n{}", Kafka::SESSION_TIMEOUT)
+            }
+        }
+    }
+
+    /// The value of a subscription's `source`.
+    pub(crate) fn source(self, queue: &str) -> String {
+        match self {
+            Self::Kafka => format!(
+                "{{ kafka = {{ topic = {queue:?}, group = {queue:?}, start = \"earliest\" }} }}"
+            ),
+            other => format!("{{ {}.queue = {queue:?} }}", other.key()),
         }
     }
 
@@ -73,6 +98,7 @@ pub(crate) struct Load {
 
 pub(crate) const FAST: Load = Load { broker: Broker::Sqs, delay_millis: 20, concurrency: 50 };
 const SLOW: Load = Load { delay_millis: 500, concurrency: 400, ..FAST };
+const KAFKA: Load = Load { broker: Broker::Kafka, ..FAST };
 
 impl Load {
     /// The messages per second if nothing but the service took time.
@@ -98,6 +124,7 @@ impl fmt::Display for Entrant {
             (Runner::WithoutIsolation, true) => "without isolation, Python",
             (Runner::Worker, false) => "Node worker",
             (Runner::Worker, true) => "Python worker",
+            (Runner::OrderedWorker, _) => "Node worker that keeps order",
         };
         write!(f, "{runner}, {}, {} ms", self.handler.client, self.load.delay_millis)?;
         match self.load.broker {
@@ -140,7 +167,7 @@ pub(crate) struct Row {
 impl Row {
     pub(crate) fn groups(&self) -> &'static [&'static str] {
         match self.test {
-            Test::Throughput { theirs, .. } if theirs.runner == Runner::Worker => &["everyday"],
+            Test::Throughput { theirs, .. } if theirs.runner.is_worker() => &["everyday"],
             Test::Throughput { .. } | Test::Embedded | Test::FirstMessage => &["isolation"],
             Test::Starting => &["everyday-long"],
             Test::Tenants => &["everyday-long", "isolation"],
@@ -214,6 +241,20 @@ pub(crate) static ROWS: [Row; 15] = [
             Load { broker: Broker::Rabbitmq, ..FAST },
             Target::Ratio(1.0),
         ),
+    },
+    Row {
+        name: "js-kafka-ordered",
+        label: "JavaScript with `fetch`, from Kafka, against a worker that keeps order",
+        test: Test::Throughput {
+            ours: Entrant { runner: Runner::Pumphouse, handler: JS_FETCH, load: KAFKA },
+            theirs: Entrant { runner: Runner::OrderedWorker, handler: JS_FETCH, load: KAFKA },
+            target: Target::Ratio(5.0),
+        },
+    },
+    Row {
+        name: "js-kafka",
+        label: "JavaScript with `fetch`, from Kafka, against a worker without order",
+        test: versus(JS_FETCH, JS_FETCH, KAFKA, Target::Ratio(1.0)),
     },
     Row {
         name: "starting",

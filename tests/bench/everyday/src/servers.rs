@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use pumphouse_broker_common::{Provision, Timeouts};
 use pumphouse_pgmq::Pgmq;
 use pumphouse_pump::SystemClock;
-use pumphouse_test_brokers::{Postgres, RabbitMq};
+use pumphouse_test_brokers::{Kafka, Postgres, RabbitMq};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -134,6 +134,7 @@ fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
         Broker::Sqs => return Server::start(setup, kind.key(), &[setup.fauxqs.as_os_str()]),
         Broker::Pgmq => Runtime::new()?.block_on(start_postgres())?,
         Broker::Rabbitmq => Runtime::new()?.block_on(start_rabbitmq())?,
+        Broker::Kafka => Runtime::new()?.block_on(start_kafka())?,
     };
 
     // The script uses the worker's client.
@@ -159,6 +160,12 @@ async fn start_postgres() -> Result<(Vec<String>, Box<dyn Any>)> {
 async fn start_rabbitmq() -> Result<(Vec<String>, Box<dyn Any>)> {
     let server = RabbitMq::start().await?;
     Ok((vec![server.address(), server.control_socket().display().to_string()], Box::new(server)))
+}
+
+/// Returns the address and the control address of a server, and the server.
+async fn start_kafka() -> Result<(Vec<String>, Box<dyn Any>)> {
+    let server = Kafka::start().await?;
+    Ok((vec![server.address(), server.control_address()], Box::new(server)))
 }
 
 /// A script that takes commands on its standard input.

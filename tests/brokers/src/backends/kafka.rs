@@ -171,6 +171,12 @@ impl Kafka {
         self.first(|node| &node.tls)
     }
 
+    /// The address behind [`Self::call`], for programs in other languages.
+    #[must_use]
+    pub fn control_address(&self) -> String {
+        self.first(|node| &node.control)
+    }
+
     fn first(&self, port: fn(&Node) -> &Port) -> String {
         self.nodes.first().map(port).map(address).unwrap_or_default()
     }

@@ -36,6 +36,7 @@ fn brokers() -> Brokers {
         .with(pumphouse_rocketmq::RocketmqBroker::default())
         .with(pumphouse_pgmq::PgmqBroker)
         .with(pumphouse_rabbitmq::RabbitmqBroker::default())
+        .with(pumphouse_kafka::KafkaBroker)
 }
 
 #[test]

@@ -12,6 +12,8 @@
 #![recursion_limit = "512"]
 
 mod embedded;
+#[cfg(feature = "kafka")]
+mod kafka;
 #[cfg(feature = "pgmq")]
 mod pgmq;
 #[cfg(feature = "pubsub")]
@@ -53,6 +55,8 @@ const BROKERS: &[Broker] = &[
     Broker { name: "pgmq", configurations: pgmq::CONFIGURATIONS, add: pgmq::add },
     #[cfg(feature = "rabbitmq")]
     Broker { name: "rabbitmq", configurations: rabbitmq::CONFIGURATIONS, add: rabbitmq::add },
+    #[cfg(feature = "kafka")]
+    Broker { name: "kafka", configurations: kafka::CONFIGURATIONS, add: kafka::add },
     Broker { name: "embedded", configurations: embedded::CONFIGURATIONS, add: embedded::add },
 ];
 
@@ -64,7 +68,8 @@ fn main() -> Result<ExitCode> {
         feature = "pubsub",
         feature = "rocketmq",
         feature = "pgmq",
-        feature = "rabbitmq"
+        feature = "rabbitmq",
+        feature = "kafka"
     ));
 
     let mut suite = Suite::new();

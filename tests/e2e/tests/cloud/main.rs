@@ -13,6 +13,7 @@
 
 mod common;
 mod hosts;
+mod kafka;
 mod lambda;
 mod lifecycle;
 mod pgmq;
@@ -57,6 +58,17 @@ fn main() -> std::process::ExitCode {
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged
             ),
+            // Its own suite has the silent connections, and one of its other tests kills a host.
+            tests_on!(
+                kafka::Kafka,
+                dead_letters_are_found_and_redriven_without_an_index,
+                the_host_waits_for_an_unavailable_broker,
+                a_shutdown_releases_unfinished_messages,
+                validate_waits_until_the_queues_exist,
+                publish_works_without_a_host,
+                a_tenants_test_message_reaches_its_handler,
+                message_bodies_are_never_logged
+            ),
             hosts::TESTS,
             versions::TESTS,
             rocketmq::TESTS,
@@ -64,6 +76,7 @@ fn main() -> std::process::ExitCode {
             sqs::TESTS,
             pgmq::TESTS,
             rabbitmq::TESTS,
+            kafka::TESTS,
             lambda::TESTS,
             tls::TESTS,
             postgres_sign_in::TESTS,

@@ -22,8 +22,10 @@ pub(crate) struct Features {
     pub(crate) is_ordered: bool,
     /// Only on Pub/Sub.
     pub(crate) uses_stream: bool,
-    /// Only on RabbitMQ.
-    pub(crate) has_classic_queues: bool,
+    /// Classic queues on RabbitMQ, or the classic protocol for groups on Kafka.
+    pub(crate) is_classic: bool,
+    /// Only on Kafka.
+    pub(crate) has_three_servers: bool,
     pub(crate) key: DedupKey,
     pub(crate) has_short_ttl: bool,
     pub(crate) handlers: &'static [&'static str],
@@ -68,6 +70,7 @@ impl Features {
     pub(crate) fn choose(random: &mut StdRng) -> Self {
         let broker = one_of(random, &brokers::ALL);
         let (is_sqs, is_rabbitmq) = (broker.name == "sqs", broker.name == "rabbitmq");
+        let is_kafka = broker.name == "kafka";
 
         let hosts = if broker.name == "embedded" { 1 } else { random.random_range(1..=3) };
         let shares_store = random.random_bool(if hosts == 1 { 0.3 } else { 0.85 });
@@ -89,7 +92,8 @@ impl Features {
             shares_store,
             is_ordered: random.random_bool(0.35) && !is_rabbitmq,
             uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
-            has_classic_queues: is_rabbitmq && random.random_bool(0.4),
+            is_classic: (is_rabbitmq || is_kafka) && random.random_bool(0.4),
+            has_three_servers: is_kafka && random.random_bool(0.2),
             key,
             has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
@@ -149,7 +153,8 @@ impl Features {
             (self.shares_store, "shared-store"),
             (self.is_ordered, "ordered"),
             (self.uses_stream, "stream"),
-            (self.has_classic_queues, "classic"),
+            (self.is_classic, "classic"),
+            (self.has_three_servers, "three-servers"),
             (self.has_short_ttl, "short-ttl"),
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),

@@ -38,13 +38,14 @@ use run::Run;
 
 /// `cargo xtask test` runs the first seed that has each of these combinations. A broker that isn't
 /// listed gets one run with any features.
-const FIXED_RUNS: [&str; 10] = [
+const FIXED_RUNS: [&str; 11] = [
     "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
     "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
     "rocketmq,isolation,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
     "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
     "rabbitmq,isolation,hosts=2,no-classic,handlers=2,publishes,crash-broker,kill",
+    "kafka,isolation,hosts=3,no-classic,no-three-servers,ordered,publishes,kill,long-freeze,redrive",
     "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role,test-messages",
     "embedded,isolation,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
     "embedded,isolation,database,no-manual-transactions,publishes,kill-worker,freeze-worker,long-freeze-worker",

@@ -203,7 +203,7 @@ fn shared_code_names_no_cloud_broker() {
     for path in crates.iter().flat_map(|name| files_in(&host.join(name).join("src"))) {
         let text = std::fs::read_to_string(&path).unwrap().to_lowercase();
         for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
-            let names = ["sqs", "pubsub", "pub/sub", "rocketmq", "rabbitmq", "pgmq"];
+            let names = ["sqs", "pubsub", "pub/sub", "rocketmq", "rabbitmq", "pgmq", "kafka"];
             assert!(!names.iter().any(|name| line.contains(name)), "{}: {line}", path.display());
         }
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::with_causes;
 use pumphouse_reader::Secret;
-use rdkafka::client::OAuthToken;
+use rdkafka::client::{NativeClient, OAuthToken};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::KafkaError;
@@ -16,6 +16,7 @@ use rdkafka::util::millis_to_epoch;
 use rdkafka::{ClientContext, TopicPartitionList};
 
 use super::error::{Code, Error, from_kafka};
+use super::ffi;
 
 /// The client reads its token again before this time is over. So we needn't know when the token
 /// expires, which may be sooner than it claims.
@@ -92,8 +93,14 @@ impl Context {
         };
     }
 
-    /// `None` unless the client signs in with a token. Blocks.
-    pub(super) fn read_token(&self) -> Option<Result<OAuthToken, String>> {
+    /// For a client that nobody polls, and that therefore never asks for a token. Blocks.
+    pub(crate) fn renew_token(&self, client: &NativeClient) -> Result<(), Error> {
+        let Some(token) = self.read_token() else { return Ok(()) };
+        ffi::set_token(client, &token.map_err(|text| Error::new(ErrorKind::Denied, text))?)
+    }
+
+    /// `None` unless the client signs in with a token.
+    fn read_token(&self) -> Option<Result<OAuthToken, String>> {
         let token = self.token.as_ref()?.resolve().map_err(|error| with_causes(&error));
         Some(token.map(|token| OAuthToken {
             token: token.trim().to_owned(),

@@ -32,9 +32,10 @@ pub(crate) fn from_kafka(error: KafkaError) -> Error {
 
 fn kind_of(code: Code) -> ErrorKind {
     match code {
-        Code::UnknownTopic | Code::UnknownTopicOrPartition | Code::UnknownTopicId => {
-            ErrorKind::Missing
-        }
+        Code::UnknownTopic
+        | Code::UnknownPartition
+        | Code::UnknownTopicOrPartition
+        | Code::UnknownTopicId => ErrorKind::Missing,
         Code::Authentication
         | Code::SaslAuthenticationFailed
         | Code::UnsupportedSASLMechanism

@@ -172,10 +172,7 @@ impl Client {
     /// Use it briefly, because nothing renews its token or reads its errors. Blocks.
     pub(crate) fn admin(&self) -> Result<AdminClient<Context>, Error> {
         let (admin, context): (AdminClient<Context>, _) = self.create(&[])?;
-        if let Some(token) = context.read_token() {
-            let token = token.map_err(|text| Error::new(ErrorKind::Denied, text))?;
-            ffi::set_token(admin.inner().native_client(), &token)?;
-        }
+        context.renew_token(admin.inner().native_client())?;
         Ok(admin)
     }
 

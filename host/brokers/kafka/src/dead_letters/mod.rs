@@ -27,6 +27,7 @@ use rdkafka::error::KafkaError;
 use self::removed::Removed;
 use crate::client::error::{Code, Error, from_kafka};
 use crate::client::{self, Client, Consumer, DropInBackground};
+use crate::metadata::Commit;
 use crate::settings::dead_letter_group;
 use crate::source::{self, settle_error};
 use crate::wire::Record;
@@ -74,14 +75,16 @@ pub(crate) async fn renew_regularly(client: Arc<Client>, topic: String) {
 }
 
 fn renew(client: &Client, topic: &str) -> Result<(), Error> {
-    let group = dead_letter_group(topic);
-    let (inspector, consumer) = (client.inspector()?, client.consumer(&group)?);
-    // Asks for the token, if the client needs one.
-    let _ = consumer.poll(POLL_TIME);
-
+    let (inspector, group) = (client.inspector()?, dead_letter_group(topic));
     let partitions = inspector.partitions(topic)?.into_iter().map(|partition| partition.number);
     let commits = Vec::from_iter(inspector.commits(&group, topic, partitions)?);
-    if commits.is_empty() { Ok(()) } else { client::commit(&consumer, topic, &commits) }
+    if commits.is_empty() { Ok(()) } else { commit(&client.consumer(&group)?, topic, &commits) }
+}
+
+/// Nobody polls the consumer during a long redrive.
+fn commit(consumer: &Consumer, topic: &str, commits: &[(i32, Commit)]) -> Result<(), Error> {
+    consumer.context().renew_token(consumer.client().native_client())?;
+    client::commit(consumer, topic, commits)
 }
 
 pub(crate) struct Reader {
@@ -230,7 +233,7 @@ impl Cursor {
         let changed = self.partitions.iter().filter(|(_, partition)| partition.needs_commit);
         let commits = Vec::from_iter(changed.map(|(number, it)| (*number, it.removed.to_commit())));
         if !commits.is_empty() {
-            client::commit(&self.consumer, &self.topic, &commits)?;
+            commit(&self.consumer, &self.topic, &commits)?;
         }
         self.partitions.values_mut().for_each(|partition| partition.needs_commit = false);
         Ok(())

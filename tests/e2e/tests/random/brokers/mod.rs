@@ -1,6 +1,7 @@
 //! The brokers. Hosts reach one through proxies, and the test reaches it directly.
 
 mod embedded;
+mod kafka;
 mod pgmq;
 mod pubsub;
 mod rabbitmq;
@@ -17,7 +18,7 @@ use crate::features::Features;
 use crate::sender::Message;
 
 /// SQS appears twice, because some features exist only there.
-pub(crate) const ALL: [&BrokerKind; 7] = [
+pub(crate) const ALL: [&BrokerKind; 8] = [
     &embedded::KIND,
     &sqs::KIND,
     &sqs::KIND,
@@ -25,6 +26,7 @@ pub(crate) const ALL: [&BrokerKind; 7] = [
     &rocketmq::KIND,
     &pgmq::KIND,
     &rabbitmq::KIND,
+    &kafka::KIND,
 ];
 
 /// The text of the error with which a broker refuses an event.

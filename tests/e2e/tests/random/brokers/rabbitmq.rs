@@ -33,7 +33,7 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
         [(); 2].map(|()| block_on(TcpProxy::start(&server.address())).unwrap());
 
     // If the host accepts it, the orders' queue has a limit that would drop messages.
-    let is_classic = features.has_classic_queues;
+    let is_classic = features.is_classic;
     if !is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_)) {
         let arguments = json!({ "x-delivery-limit": DELIVERY_LIMIT });
         block_on(server.create_queue(Queue::Orders.name(), &arguments)).unwrap();

@@ -119,7 +119,7 @@ fn has_network(features: &Features) -> bool {
 }
 
 fn can_crash_broker(features: &Features) -> bool {
-    features.is_on("pgmq") || features.is_on("rabbitmq")
+    features.is_on("pgmq") || features.is_on("rabbitmq") || features.is_on("kafka")
 }
 
 fn can_refuse_events(features: &Features) -> bool {

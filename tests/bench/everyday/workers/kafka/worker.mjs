@@ -1,0 +1,27 @@
+// Runs a Lambda function with KafkaJS. It handles each batch concurrently, unless it must keep the order.
+// Usage: node worker.mjs HANDLER_FOLDER ADDRESS TOPIC CONCURRENCY [ordered]
+import { Kafka } from "kafkajs";
+
+const PARTITIONS = 6;
+
+const [folder, address, topic, concurrency, mode] = process.argv.slice(2);
+const { handler } = await import(`${folder}/index.mjs`);
+const consumer = new Kafka({ brokers: [address] }).consumer({ groupId: topic, maxWaitTimeInMs: 100 });
+
+const handle = (message) => handler({ Records: [{ messageId: message.offset, body: message.value.toString() }] });
+
+// Each partition has its share of the concurrency.
+async function eachBatch({ batch }) {
+  const messages = batch.messages.values();
+  const work = async () => {
+    for (const message of messages) await handle(message);
+  };
+  await Promise.all(Array.from({ length: Math.ceil(concurrency / PARTITIONS) }, work));
+}
+
+await consumer.connect();
+await consumer.subscribe({ topic, fromBeginning: true });
+await consumer.run({
+  partitionsConsumedConcurrently: PARTITIONS,
+  ...(mode === "ordered" ? { eachMessage: ({ message }) => handle(message) } : { eachBatch }),
+});

@@ -1,0 +1,211 @@
+//! Runs the host with Kafka. The test sends and reads with Java's clients.
+
+use std::sync::LazyLock;
+
+use pumphouse_e2e::script::{done_after, sequence};
+use pumphouse_e2e::{Host, TIMEOUT};
+use pumphouse_test_brokers::{self as servers, KafkaRecord, Network, TcpProxy, unique};
+use serde_json::{Value, json};
+
+use crate::common::{
+    Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, new_env,
+    read_example, start_example, wait_for_example_orders,
+};
+use crate::lifecycle::assert_no_redrive_to_other_readers;
+
+pumphouse_e2e::tests! {
+    one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill,
+    a_loss_is_in_the_status_the_log_and_the_metrics,
+    d_1_no_redrive_through_a_topic_that_another_group_reads,
+    the_example_works,
+}
+
+static SERVER: LazyLock<servers::Kafka> =
+    LazyLock::new(|| block_on(servers::Kafka::start()).unwrap());
+
+pub(crate) struct Kafka {
+    topic: String,
+    proxy: TcpProxy,
+}
+
+impl Broker for Kafka {
+    const NAME: &str = "Kafka";
+    const SOURCES: &[&str] = &["orders"];
+
+    fn new() -> Self {
+        Self { topic: unique("orders"), proxy: block_on(SERVER.proxies()).unwrap().remove(0) }
+    }
+
+    fn section(&self) -> String {
+        let (address, session) = (self.proxy.address(), servers::Kafka::SESSION_TIMEOUT);
+        format!("[kafka]\nbootstrap_servers = [\"{address}\"]\nprovision = \"create\"\n{session}\n")
+    }
+
+    fn subscription_keys(&self, _: &str) -> String {
+        format!(
+            "{}\ndead_letter.kafka.topic = \"{}-dead\"",
+            self.source_key(&self.topic),
+            self.topic
+        )
+    }
+
+    fn queue(&self, _: &str) -> String {
+        self.topic.clone()
+    }
+
+    fn send(&self, _: &str, key: &str, body: &Value) -> String {
+        send(&self.topic, [(key, body.clone())]).remove(0)
+    }
+
+    fn network(&self) -> &Network {
+        self.proxy.network()
+    }
+
+    /// A receive is no request here, so this counts the group's members.
+    fn open_receives(&self) -> u64 {
+        let members = SERVER.call::<Vec<String>>(json!({ "do": "members", "group": self.topic }));
+        block_on(members).map_or(0, |members| members.len() as u64)
+    }
+
+    fn stop_and_assert_empty(&self, host: Host) {
+        let lag = || block_on(SERVER.lag(&self.topic, &self.topic)).unwrap();
+        host.wait_until(TIMEOUT, "no lag", || lag() == 0);
+        assert_eq!(host.stop(), 0);
+    }
+}
+
+impl Kafka {
+    fn source_key(&self, group: &str) -> String {
+        format!(
+            "source.kafka = {{ topic = \"{}\", group = \"{group}\", start = \"earliest\" }}",
+            self.topic
+        )
+    }
+
+    fn with_topic() -> Self {
+        let kafka = Self::new();
+        block_on(SERVER.create_topic(&kafka.topic, 1, json!({}))).unwrap();
+        kafka
+    }
+}
+
+/// Returns the records' ids.
+fn send(topic: &str, records: impl IntoIterator<Item = (impl AsRef<str>, Value)>) -> Vec<String> {
+    let record = |(key, body): (_, Value)| KafkaRecord::new(AsRef::as_ref(&key), &body.to_string());
+    block_on(SERVER.send(topic, &Vec::from_iter(records.into_iter().map(record)))).unwrap()
+}
+
+/// The headers of a topic's only record.
+fn read_headers(topic: &str) -> Value {
+    let [record] = &*block_on(SERVER.read(topic)).unwrap() else { panic!("not one record") };
+    json!(record.headers)
+}
+
+fn one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill() {
+    const KEYS: usize = 100;
+    const BAD: usize = KEYS + 7;
+    const BUDGET: u32 = 4;
+
+    // The long delay lets the kill come between its deliveries.
+    let kafka = Kafka::with_topic();
+    let defer = |ms: u64| json!({ "do": "defer", "ms": ms });
+    let bad = sequence(&[defer(0), defer(8_000), defer(0), defer(0)]);
+    let body = |number| if number == BAD { bad.clone() } else { done_after(20) };
+    let ids = send(&kafka.topic, (0..10 * KEYS).map(|it| ((it % KEYS).to_string(), body(it))));
+
+    let config = kafka.config("10s", &format!("concurrency = 50\nmax_deliveries = {BUDGET}"));
+    let env = new_env("", &config);
+    let host = env.start();
+    let mut most_in_flight = 0.0_f64;
+    host.sample_until(TIMEOUT, "the second deferral, and work on other keys", || {
+        most_in_flight = most_in_flight.max(host.metrics().sum("pumphouse_inflight", &[]));
+        env.delivery_counts(&ids[BAD]).len() > 1 && env.done_ids().len() > 4 * KEYS
+    });
+    assert!(most_in_flight >= 25.0, "only {most_in_flight} records were in progress");
+    host.kill();
+
+    let host = env.start();
+    let mut good = ids.clone();
+    good.remove(BAD);
+    host.wait_until_done(RECOVERY_TIMEOUT, &good);
+
+    // A kill may repeat a call, but never one before the last of its key.
+    let mut last_of_key = [0; KEYS];
+    for call in env.calls() {
+        let number = ids.iter().position(|id| *id == call.id).unwrap();
+        let last = std::mem::replace(&mut last_of_key[number % KEYS], number);
+        assert!(
+            last <= number && number <= last.max(number % KEYS) + KEYS,
+            "{number} after {last}"
+        );
+    }
+    let counts = env.delivery_counts(&ids[BAD]);
+    assert!(counts.is_sorted_by(|a, b| a < b) && counts.len() <= BUDGET as usize, "{counts:?}");
+    assert_eq!(read_headers(&format!("{}-dead", kafka.topic))["originalMessageId"], ids[BAD]);
+
+    let fixed = env.path("fixed.json");
+    std::fs::write(&fixed, done_after(0).to_string()).unwrap();
+    let redrive =
+        env.dead_letters(&["redrive", &ids[BAD], "--with-body", fixed.to_str().unwrap()]).ok();
+    assert!(redrive.stdout.ends_with("1 handled\n"), "{redrive:?}");
+    assert_eq!(env.dead_letters(&["--scan"]).ok().stdout, "no dead letters found\n");
+    kafka.stop_and_assert_empty(host);
+}
+
+fn a_loss_is_in_the_status_the_log_and_the_metrics() {
+    let kafka = Kafka::with_topic();
+    let env = kafka.env();
+    let host = env.start();
+    kafka.assert_receiving(&host);
+    kafka.stop_and_assert_empty(host);
+
+    let ids = send(&kafka.topic, ["a", "b", "c"].map(|key| (key, done_after(0))));
+    block_on(SERVER.run(json!({ "do": "trim", "topic": kafka.topic, "before": 3 }))).unwrap();
+    let host = env.spawn();
+    host.wait_until_done(TIMEOUT, &ids[2..]);
+
+    host.wait_for_metric("pumphouse_lost_messages_total", &[("subscription", "orders")], 2);
+    assert_eq!(host.wait_for_line("records lost").field("level"), "ERROR");
+    let problem = host.status_of("subscriptions", "orders")["problem"].to_string();
+    assert!(problem.contains("deleted before they were handled"), "{problem}");
+}
+
+fn d_1_no_redrive_through_a_topic_that_another_group_reads() {
+    let kafka = Kafka::new();
+    assert_no_redrive_to_other_readers(
+        &kafka,
+        &kafka.source_key(&format!("{}-other", kafka.topic)),
+    );
+}
+
+fn the_example_works() {
+    let env = new_env("", "");
+    let host = start_example(
+        &env,
+        &read_example("kafka.toml").replace("127.0.0.1:9092", &SERVER.address()),
+    );
+
+    let ids = send("orders", example_orders());
+    wait_for_example_orders(&host, "orders");
+    assert_example_copies(
+        &ids,
+        &read_headers("orders-dead-letter"),
+        &read_headers("orders-invalid"),
+    );
+
+    let mut discard = env.pumphouse(&[
+        "dead-letters",
+        "-c",
+        "examples/example.toml",
+        "discard",
+        &ids[2],
+        "--yes",
+    ]);
+    let output = pumphouse_e2e::run(&mut discard, "").ok();
+    assert!(output.stdout.contains("erases it only when its retention ends"), "{output:?}");
+
+    assert_eq!(host.stop(), 0);
+    for line in env.lines() {
+        assert_ne!(line.field("level"), "ERROR", "{}", line.text);
+    }
+}

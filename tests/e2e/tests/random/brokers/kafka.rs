@@ -1,0 +1,124 @@
+//! Kafka. Each run has its own servers, because it crashes one. The test uses Java's clients.
+
+use parking_lot::Mutex;
+use pumphouse_e2e::TestEnv;
+use pumphouse_test_brokers::{Kafka, KafkaRecord, Network, TcpProxy};
+use serde_json::json;
+
+use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
+use crate::common::block_on;
+use crate::features::Features;
+use crate::sender::{KEY_HEADER, Message};
+
+pub(super) const KIND: BrokerKind = BrokerKind { name: "kafka", connect };
+
+/// Fewer than the hosts of some runs, so that a host may have none.
+const PARTITIONS: u32 = 2;
+/// Parts of the requests that commit, and that publish an event.
+const COMMIT: &[u8] = b"pumphouse-1:";
+const PUBLISH: &[u8] = b"idempotency-key";
+
+struct Topics {
+    /// The test locks it for each request, and so waits during a crash.
+    cluster: Mutex<Kafka>,
+    protocol: &'static str,
+    /// One for each server. An outage hits only the first.
+    proxies: Vec<TcpProxy>,
+    events_proxies: Vec<TcpProxy>,
+}
+
+fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
+    let cluster =
+        block_on(Kafka::start_cluster(if features.has_three_servers { 3 } else { 1 })).unwrap();
+    let [proxies, events_proxies] = [(); 2].map(|()| block_on(cluster.proxies()).unwrap());
+    for source in features.sources() {
+        block_on(cluster.create_topic(source.name(), PARTITIONS, json!({}))).unwrap();
+    }
+
+    let protocol = if features.is_classic { "classic" } else { "consumer" };
+    Box::new(Topics { cluster: Mutex::new(cluster), protocol, proxies, events_proxies })
+}
+
+impl Broker for Topics {
+    fn section(&self) -> String {
+        let keys = |proxies: &[TcpProxy]| {
+            let servers = Vec::from_iter(proxies.iter().map(TcpProxy::address));
+            format!(
+                "bootstrap_servers = {servers:?}\nprovision = 'create'\ngroup_protocol = '{}'\n{}",
+                self.protocol,
+                Kafka::SESSION_TIMEOUT
+            )
+        };
+        let (main, events) = (keys(&self.proxies), keys(&self.events_proxies));
+        format!("[kafka]\n{main}\n[kafka.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn source(&self, queue: Queue) -> String {
+        format!(
+            "source.kafka = {{ topic = '{0}', group = '{0}', start = 'earliest' }}",
+            queue.name()
+        )
+    }
+
+    fn destination(&self, queue: Queue) -> String {
+        let name = queue.name();
+        match queue {
+            Queue::Events => {
+                format!("kafka = {{ connection = '{EVENTS_CONNECTION}', topic = '{name}' }}")
+            }
+            _ => format!("kafka.topic = '{name}'"),
+        }
+    }
+
+    fn send(&self, queue: Queue, messages: &[Message]) -> usize {
+        let records = Vec::from_iter(messages.iter().map(|message| KafkaRecord {
+            key: message.ordering_key.clone(),
+            value: Some(message.text()),
+            headers: [(KEY_HEADER.to_owned(), Some(message.key.to_string()))].into(),
+        }));
+        block_on(self.cluster.lock().send(queue.name(), &records)).unwrap().len()
+    }
+
+    /// Too high while a record is deferred, but 0 exactly if all are settled.
+    fn depth(&self, queue: Queue) -> usize {
+        block_on(self.cluster.lock().lag(queue.name(), queue.name())).unwrap() as usize
+    }
+
+    fn read(&self, queue: Queue) -> Vec<Stored> {
+        let topic = queue.name();
+        let request =
+            json!({ "do": "read", "topic": topic, "group": format!("{topic}.pumphouse") });
+        let records: Vec<KafkaRecord> = block_on(self.cluster.lock().call(request)).unwrap();
+        let to_stored = |it: &KafkaRecord| {
+            Stored::new(it.value.as_ref().unwrap().as_bytes(), it.text_headers())
+        };
+        records.iter().map(to_stored).collect()
+    }
+
+    fn network(&self, queue: Queue) -> &Network {
+        if queue == Queue::Events {
+            self.events_proxies[0].network()
+        } else {
+            self.proxies[0].network()
+        }
+    }
+
+    fn lose_answers(&self) {
+        self.proxies.iter().for_each(|proxy| proxy.lose_answers(COMMIT, 3));
+        self.events_proxies.iter().for_each(|proxy| proxy.lose_answers(PUBLISH, 3));
+    }
+
+    fn repair(&self) {
+        self.proxies.iter().chain(&self.events_proxies).for_each(TcpProxy::clear_rules);
+    }
+
+    /// Kills the leader of the orders' first partition.
+    fn crash(&self, while_down: &mut dyn FnMut()) {
+        let mut cluster = self.cluster.lock();
+        let leader =
+            block_on(cluster.call(json!({ "do": "leader", "topic": Queue::Orders.name() })));
+        cluster.kill(leader.unwrap());
+        while_down();
+        block_on(cluster.restart()).unwrap();
+    }
+}
