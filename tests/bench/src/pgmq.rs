@@ -38,7 +38,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
         let server = Postgres::start_with_fsync().await?;
         let url = server.create_database().await?;
 
-        let mut lines = compare(options, &url, "pgmq", Order::None, "read").await?;
+        let mut lines = compare(options, &url, "pgmq", Order::Unordered, "read").await?;
         let ordered = compare(options, &url, "pgmq-ordered", Order::ByKey, "read_grouped_head");
         lines.extend(ordered.await?);
         Ok(lines)

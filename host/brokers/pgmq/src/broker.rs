@@ -12,6 +12,7 @@ use pumphouse_contract::{TextError, with_causes};
 use pumphouse_reader::parser::{boolean, string};
 use pumphouse_reader::{Secret, Table};
 
+use crate::connection::HoldsDeadLetters;
 use crate::queue::check_name;
 use crate::{Order, Pgmq};
 
@@ -51,8 +52,8 @@ impl Broker for PgmqBroker {
         let queue = read_queue(table, connection);
         let order = match table.optional("ordered", boolean()) {
             Some(true) => Order::ByKey,
-            Some(false) => Order::None,
-            None => Order::Unspecified,
+            Some(false) => Order::Unordered,
+            None => Order::UnorderedWithWarning,
         };
         Some(to_source(queue?, order))
     }
@@ -63,10 +64,19 @@ impl Broker for PgmqBroker {
         connection: &Arc<ConnectionConfig>,
         _source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
-        let endpoint = read_queue(table, connection)?;
+        let mut endpoint = read_queue(table, connection)?;
+        endpoint.settings = Settings::new(HoldsDeadLetters);
         // In order, a job could remove only the first dead letter of each key.
-        let reader = to_source(endpoint.clone(), Order::None);
+        let reader = to_source(endpoint.clone(), Order::Unordered);
         Some(SinkConfig { endpoint, reader, has_custom_reader: false })
+    }
+
+    fn read_publish_grant(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        read_queue(table, connection)
     }
 
     fn connect<'a>(

@@ -17,6 +17,10 @@ use crate::sink::PgmqSink;
 use crate::source::{Order, PgmqSource};
 use crate::wire::MAX_BODY_BYTES;
 
+/// The settings of a destination that the dead-letter commands read.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct HoldsDeadLetters;
+
 /// The queues of one database.
 pub struct Pgmq {
     pool: Arc<Pool>,
@@ -77,6 +81,17 @@ impl Pgmq {
     async fn validate(&self, queue: &Endpoint, access: Access) -> Result<(), ProvisionError> {
         self.open(&queue.name, access, Provision::Validate).await.map(drop)
     }
+
+    /// Otherwise the operator would find out during an incident. Rejecting works regardless.
+    async fn warn_unless_readable(&self, queue: &Endpoint) {
+        if queue.provision != Provision::Assume
+            && let Err(error) = self.validate(queue, Access::Receive).await
+            && !error.is_retryable()
+        {
+            let problem = error.to_string();
+            tracing::warn!(queue = queue.name, problem, "dead letters can't be listed or redriven");
+        }
+    }
 }
 
 impl Connection for Pgmq {
@@ -97,7 +112,13 @@ impl Connection for Pgmq {
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.sink(&sink.name, sink.provision).await?) })
+        Box::pin(async {
+            let opened = self.sink(&sink.name, sink.provision).await?;
+            if sink.settings.get::<HoldsDeadLetters>().is_some() {
+                self.warn_unless_readable(sink).await;
+            }
+            Ok(opened)
+        })
     }
 
     fn validate_source<'a>(

@@ -17,7 +17,7 @@
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
-//! 2. `source`, `sink` and `provision` run the statements in the folder `sql`.
+//! 2. `source` with `rows`, `sink` and `provision` run the statements in the folder `sql`.
 //! 3. `queue` puts a queue's name into a statement, and `pool` runs it.
 //! 4. `wire` converts messages to rows and back.
 
@@ -26,6 +26,7 @@ mod connection;
 mod pool;
 mod provision;
 mod queue;
+mod rows;
 mod sink;
 mod source;
 mod wire;

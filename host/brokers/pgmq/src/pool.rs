@@ -92,15 +92,19 @@ pub(crate) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, 
 
 fn login_error(error: LoginError) -> CallError {
     let kind = if error.is_denied { ErrorKind::Denied } else { ErrorKind::Unavailable };
-    CallError::new(kind, error.text)
+    // The store may have the same server and role.
+    CallError::new(kind, format!("pgmq.url: {}", error.text))
 }
 
 fn call_error(error: tokio_postgres::Error) -> CallError {
     let kind = match error.code() {
         Some(&SqlState::UNDEFINED_TABLE) => ErrorKind::Missing,
+        Some(&SqlState::LOCK_NOT_AVAILABLE) => ErrorKind::Throttled,
         Some(&SqlState::INSUFFICIENT_PRIVILEGE) => ErrorKind::Denied,
-        // Invalid data, or a constraint that somebody has added. Both blame one message.
-        Some(state) if matches!(state.code().get(..2), Some("22" | "23")) => ErrorKind::Refused,
+        // Invalid data, a constraint that somebody has added, or a limit. All blame one message.
+        Some(state) if matches!(state.code().get(..2), Some("22" | "23" | "54")) => {
+            ErrorKind::Refused
+        }
         _ => ErrorKind::Unavailable,
     };
     CallError::new(kind, describe(&error))

@@ -7,22 +7,7 @@ use tokio_postgres::types::Type;
 use crate::pool::{CallError, column};
 use crate::queue::Queue;
 
-/// Installs pgmq unless the database has it, and creates the queue.
-const CREATE: &str = concat!(
-    "DO $create$ BEGIN
-        -- pgmq's own installer takes the same lock.
-        PERFORM pg_advisory_xact_lock(-9223372036854771659);
-        IF NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'pgmq' AND tablename = 'meta') THEN
-            EXECUTE $install$",
-    include_str!(concat!(env!("PGMQ_FOLDER"), "/src/install/embedded/sql/pgmq.sql")),
-    "$install$;
-            COMMENT ON SCHEMA pgmq IS $license$pgmq 1.13.0, installed by Pumphouse.\n\n",
-    include_str!(concat!(env!("PGMQ_FOLDER"), "/LICENSE")),
-    "$license$;
-        END IF;
-        PERFORM pgmq.create('{queue}');
-    END $create$"
-);
+const UNTRUSTED_OWNER: &str = include_str!("sql/untrusted_owner.sql");
 
 /// What the host does with a queue.
 #[derive(Clone, Copy)]
@@ -32,10 +17,17 @@ pub(crate) enum Access {
 }
 
 impl Access {
-    fn privileges(self) -> &'static [&'static str] {
+    fn table_privileges(self) -> &'static [&'static str] {
         match self {
             Self::Receive => &["SELECT", "UPDATE", "DELETE"],
             Self::Send => &["SELECT", "INSERT"],
+        }
+    }
+
+    fn archive_privileges(self) -> &'static [&'static str] {
+        match self {
+            Self::Receive => &["SELECT", "INSERT"],
+            Self::Send => &[],
         }
     }
 }
@@ -52,41 +44,71 @@ pub(crate) async fn provision(
     // Creating a queue that exists would lock its table, and only its owner may do that.
     let mut differences = compare(queue, access).await?;
     if mode == Provision::Create && matches!(*differences, [Difference::Missing(_)]) {
-        let created = queue.query(CREATE, &[], queue.timeouts.admin).await;
+        let created = queue.query(&create_sql(), &[], queue.timeouts.admin).await;
         created.map_err(|error| error.into_provision_error(&queue.name, "creating the queue"))?;
         differences = compare(queue, access).await?;
+        if differences.is_empty() {
+            tracing::info!(queue = queue.name, "queue created");
+        }
     }
     ProvisionError::check_differences(&queue.name, differences)
 }
 
-async fn compare(queue: &Queue, access: Access) -> Result<Vec<Difference>, ProvisionError> {
-    let privileges = access.privileges();
-    let parameters = [(&privileges as _, Type::TEXT_ARRAY)];
-    let rows = queue.query(include_str!("sql/check.sql"), &parameters, queue.timeouts.admin).await;
+fn create_sql() -> String {
+    include_str!("sql/create.sql")
+        .replace("{untrusted_owner}", UNTRUSTED_OWNER)
+        .replace("{license}", include_str!(concat!(env!("OUT_DIR"), "/LICENSE")))
+        .replace("{install}", include_str!(concat!(env!("OUT_DIR"), "/pgmq.sql")))
+}
 
-    rows.and_then(|rows| match rows.first() {
-        Some(table) => list_differences(&queue.name, table, privileges),
-        None => Ok(vec![Difference::missing("queue", &queue.name)]),
+async fn compare(queue: &Queue, access: Access) -> Result<Vec<Difference>, ProvisionError> {
+    let sql = include_str!("sql/check.sql").replace("{untrusted_owner}", UNTRUSTED_OWNER);
+    let (table, archive) = (access.table_privileges(), access.archive_privileges());
+    let parameters = [(&table as _, Type::TEXT_ARRAY), (&archive as _, Type::TEXT_ARRAY)];
+    let rows = queue.query(&sql, &parameters, queue.timeouts.admin).await;
+
+    rows.and_then(|rows| {
+        let row = rows.first().ok_or_else(|| CallError::unavailable("the answer is empty"))?;
+        Ok([compare_database(row)?, compare_tables(row, &queue.name, access)?].concat())
     })
     .map_err(|error| error.into_provision_error(&queue.name, "checking the queue"))
 }
 
-fn list_differences(
-    name: &str,
-    row: &Row,
-    privileges: &[&str],
-) -> Result<Vec<Difference>, CallError> {
-    let (table, role) = (format!("pgmq.\"q_{name}\""), column::<&str>(row, "role")?);
-    let privileges = privileges.join(", ");
+fn compare_database(row: &Row) -> Result<Vec<Difference>, CallError> {
+    let (role, encoding): (&str, &str) = (column(row, "role")?, column(row, "encoding")?);
+    let mut differences = Vec::new();
+
+    // Another encoding refuses some characters, or accepts bytes that the host can't receive.
+    if encoding != "UTF8" {
+        differences.push(Difference::Other(format!(
+            "the database has the encoding {encoding}: use a database with UTF8"
+        )));
+    }
+    if let Some(owner) = column::<Option<&str>>(row, "untrusted_owner")? {
+        differences.push(Difference::Other(format!(
+            "the schema pgmq belongs to {owner}, which could run code with the host's role: \
+             if you trust it, run `GRANT {owner} TO {role}`"
+        )));
+    }
+    Ok(differences)
+}
+
+fn compare_tables(row: &Row, name: &str, access: Access) -> Result<Vec<Difference>, CallError> {
+    if !column::<bool>(row, "has_table")? {
+        return Ok(vec![Difference::missing("queue", name)]);
+    }
+
+    let (table, archive) = (format!("pgmq.\"q_{name}\""), format!("pgmq.\"a_{name}\""));
+    let role = column::<&str>(row, "role")?;
+    let grant = |privileges: &[&str], object: &str| {
+        let privileges = privileges.join(", ");
+        format!("the role lacks a privilege: run `GRANT {privileges} ON {object} TO {role}`")
+    };
     let requirements = [
-        (
-            "may_use_schema",
-            format!("the role lacks a privilege: run `GRANT USAGE ON SCHEMA pgmq TO {role}`"),
-        ),
-        (
-            "may_use_table",
-            format!("the role lacks a privilege: run `GRANT {privileges} ON {table} TO {role}`"),
-        ),
+        ("may_use_schema", grant(&["USAGE"], "SCHEMA pgmq")),
+        ("may_use_table", grant(access.table_privileges(), &table)),
+        ("has_archive", format!("the queue has no archive: run `SELECT pgmq.create('{name}')`")),
+        ("may_use_archive", grant(access.archive_privileges(), &archive)),
         ("has_headers", "the queue has no headers: upgrade pgmq to 1.5 or later".to_owned()),
         (
             "is_logged",
@@ -107,9 +129,9 @@ fn list_differences(
 mod tests {
     #[test]
     fn the_comment_on_the_schema_names_the_installed_version() {
-        let control =
-            include_str!(concat!(env!("PGMQ_FOLDER"), "/src/install/embedded/pgmq.control"));
+        let control = include_str!(concat!(env!("OUT_DIR"), "/pgmq.control"));
         let version = control.lines().find_map(|line| line.strip_prefix("default_version = "));
-        assert!(super::CREATE.contains(&format!("pgmq {},", version.unwrap().trim_matches('\''))));
+        let comment = format!("pgmq {},", version.unwrap().trim_matches('\''));
+        assert!(super::create_sql().contains(&comment));
     }
 }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::Timeouts;
+use pumphouse_broker_common::{ErrorKind, Timeouts};
 use pumphouse_contract::{TextError, text_error};
 use pumphouse_reader::parser::is_name;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout_at};
 use tokio_postgres::Row;
 
 use crate::pool::{CallError, Parameter, Pool};
@@ -16,6 +17,9 @@ const MAX_NAME_LEN: usize = 47;
 
 /// For each source and each destination, so that a slow one leaves connections for the others.
 pub(crate) const MAX_STATEMENTS: usize = 3;
+
+/// How long a statement waits without a connection after it has met a lock.
+const LOCK_PAUSE: Duration = Duration::from_millis(400);
 
 /// The id of a row's message. `msg_id` alone would repeat after a queue is created again, restored
 /// or failed over. Deduplication would then drop the new message, and an old receipt delete it.
@@ -46,7 +50,7 @@ impl Queue {
         Ok(Self { name: name.to_owned(), timeouts, pool, permits: Semaphore::new(MAX_STATEMENTS) })
     }
 
-    /// Replaces `{queue}` and `{message_id}` in a statement, and runs it.
+    /// Replaces `{queue}` and `{message_id}` in a statement, and runs it. Waits for locks.
     pub(crate) async fn query(
         &self,
         template: &str,
@@ -54,14 +58,23 @@ impl Queue {
         timeout: Duration,
     ) -> Result<Vec<Row>, CallError> {
         let sql = template.replace("{queue}", &self.name).replace("{message_id}", MESSAGE_ID);
-        let query = async {
-            let _permit = self.permits.acquire().await;
-            self.pool.query(&sql, parameters, timeout).await
+        let deadline = Instant::now() + timeout;
+        let Ok(_permit) = timeout_at(deadline, self.permits.acquire()).await else {
+            return Err(CallError::timed_out(timeout));
         };
 
-        tokio::time::timeout(timeout, query).await.unwrap_or_else(|_| {
-            self.pool.close_idle();
-            Err(CallError::timed_out(timeout))
-        })
+        loop {
+            let Ok(result) = timeout_at(deadline, self.pool.query(&sql, parameters, timeout)).await
+            else {
+                self.pool.close_idle();
+                return Err(CallError::timed_out(timeout));
+            };
+
+            let is_locked = result.as_ref().is_err_and(|error| error.kind == ErrorKind::Throttled);
+            if !is_locked || Instant::now() + 2 * LOCK_PAUSE > deadline {
+                return result;
+            }
+            sleep(LOCK_PAUSE).await;
+        }
     }
 }

@@ -19,11 +19,10 @@ use tokio_postgres::types::Type;
 
 use crate::pool::{CallError, column};
 use crate::queue::Queue;
-use crate::wire::{MAX_BODY_BYTES, MAX_DELAY, MAX_HEADER_BYTES, decode};
+use crate::rows::{Content, MAX_BATCH, RowReader};
+use crate::wire::MAX_DELAY;
 
 pub(crate) const SYSTEM: &str = "pgmq";
-
-const MAX_BATCH: usize = 100;
 
 /// The pause between two empty polls doubles from the minimum to the maximum.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
@@ -32,10 +31,10 @@ const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// The order in which a source delivers messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// Like `None`, but the source warns once if a message has an ordering key.
-    Unspecified,
+    /// Like `Unordered`, but the source warns once if a message has an ordering key.
+    UnorderedWithWarning,
     /// A deferred message doesn't hold back any other.
-    None,
+    Unordered,
     /// Only the first message of each key is delivered.
     ByKey,
 }
@@ -73,7 +72,7 @@ pub(crate) struct PgmqSource {
     queue: Queue,
     order: Order,
     capabilities: Capabilities,
-    receive_sql: String,
+    rows: RowReader,
     clock: Arc<dyn Clock>,
     state: watch::Sender<State>,
     warned_about_keys: AtomicBool,
@@ -85,7 +84,7 @@ impl PgmqSource {
             queue,
             order,
             capabilities: order.capabilities(),
-            receive_sql: receive_sql(order),
+            rows: RowReader::new(order == Order::ByKey),
             clock,
             state: watch::Sender::default(),
             warned_about_keys: AtomicBool::new(false),
@@ -120,37 +119,26 @@ impl PgmqSource {
     }
 
     async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
-        let max = i64::try_from(request.max.min(MAX_BATCH)).unwrap_or_default();
-        let seconds = request.lease.as_secs_f64();
-        let parameters = [(&max as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
-
         // The server's lease starts later than this one, so the host never relies on a lapsed one.
         let lease = Lease::from(self.clock.mono(), request.lease);
-        let timeout = self.queue.timeouts.poll_margin;
-        let rows = self.queue.query(&self.receive_sql, &parameters, timeout).await?;
-
-        let mut deliveries = Vec::new();
-        for row in rows {
-            deliveries.extend(self.to_delivery(&row, lease).await?);
-        }
-        Ok(deliveries)
+        let rows = self.rows.receive(&self.queue, request).await?;
+        rows.into_iter().map(|(row, content)| self.to_delivery(&row, content, lease)).collect()
     }
 
-    async fn to_delivery(&self, row: &Row, lease: Lease) -> Result<Option<Delivery>, CallError> {
-        let (message, undecodable) = match (column(row, "body")?, column(row, "headers")?) {
-            (Some(body), Some(headers)) => decode(body, headers),
-            _ => match self.archive(column(row, "msg_id")?).await {
-                Some(explanation) => (Message::default(), Some(explanation)),
-                None => return Ok(None),
-            },
-        };
+    fn to_delivery(
+        &self,
+        row: &Row,
+        content: Content,
+        lease: Lease,
+    ) -> Result<Delivery, CallError> {
+        let (message, undecodable) = content;
         if message.ordering_key.is_some() {
             self.warn_about_keys();
         }
 
         let (id, deliveries): (String, i32) = (column(row, "id")?, column(row, "read_ct")?);
         let published_at = to_timestamp(column(row, "enqueued_at")?);
-        Ok(Some(Delivery {
+        Ok(Delivery {
             receipt: format!("{id}/{deliveries}").into(),
             message: Arc::new(Message { id, published_at, ..message }),
             undecodable,
@@ -160,30 +148,12 @@ impl PgmqSource {
             first_received_at: None,
             lambda_metadata: None,
             lease,
-        }))
-    }
-
-    /// Copies a message that is too large for the host to pgmq's archive, so that it can be
-    /// rejected without its body. Returns the text for its dead letter. After an error, the
-    /// message stays in the queue, and returns when its lease ends.
-    async fn archive(&self, msg_id: i64) -> Option<String> {
-        let Queue { name, timeouts, .. } = &self.queue;
-        let parameters = [(&msg_id as _, Type::INT8)];
-        let sql = include_str!("sql/archive.sql");
-
-        if let Err(error) = Box::pin(self.queue.query(sql, &parameters, timeouts.settle)).await {
-            tracing::warn!(queue = name, msg_id, error = error.text, "large message not archived");
-            return None;
-        }
-        Some(format!(
-            "message too large: the limits are {MAX_BODY_BYTES} bytes for the body and \
-             {MAX_HEADER_BYTES} for the headers; it is in the table pgmq.\"a_{name}\", with msg_id \
-             {msg_id}"
-        ))
+        })
     }
 
     fn warn_about_keys(&self) {
-        if self.order == Order::Unspecified && !self.warned_about_keys.swap(true, Relaxed) {
+        if self.order == Order::UnorderedWithWarning && !self.warned_about_keys.swap(true, Relaxed)
+        {
             tracing::warn!(
                 queue = self.queue.name,
                 "messages have ordering keys, but aren't kept in order; set `source.pgmq.ordered`"
@@ -270,19 +240,6 @@ impl Source for PgmqSource {
     fn set_paused(&self, is_paused: bool) {
         self.state.send_modify(|state| state.is_paused = is_paused);
     }
-}
-
-fn receive_sql(order: Order) -> String {
-    let heads = |rows| include_str!("sql/heads.sql").replace("{rows}", rows);
-    let due = match order {
-        // Only looks at the whole queue if its first rows have nothing. That is much slower.
-        Order::ByKey => format!("coalesce(nullif({}, '{{}}'), {})", heads("1000"), heads("ALL")),
-        Order::Unspecified | Order::None => include_str!("sql/due.sql").to_owned(),
-    };
-    include_str!("sql/receive.sql")
-        .replace("{due}", &due)
-        .replace("{max_body_bytes}", &MAX_BODY_BYTES.to_string())
-        .replace("{max_header_bytes}", &MAX_HEADER_BYTES.to_string())
 }
 
 /// A receipt is `MSG_ID-TIME/READ_CT`.

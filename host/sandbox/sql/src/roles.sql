@@ -1,4 +1,4 @@
--- Returns why a handler must not use the session's role and whether that is being a superuser, or no row.
+-- Returns why a handler must not use the session's role and whether the reason is superuser rights, or no row.
 -- $1 and $2 are the role and the database of the host's store. They are empty if it isn't on this server.
 WITH roles AS (
     -- With SET ROLE, a handler gets even the privileges that it doesn't inherit.

@@ -41,7 +41,7 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
         let url_file = NamedTempFile::new()?;
         fs::write(&url_file, &database.url)?;
 
-        let order = if configuration == ORDERED { Order::ByKey } else { Order::None };
+        let order = if configuration == ORDERED { Order::ByKey } else { Order::Unordered };
         Ok(Box::new(Queues { database, url_file, order }) as Box<dyn Backend>)
     });
 }
@@ -108,7 +108,7 @@ impl Backend for Queues {
     }
 
     async fn reader(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        Ok(self.database.pgmq.source(queue, Order::None, Provision::Assume).await?)
+        Ok(self.database.pgmq.source(queue, Order::Unordered, Provision::Assume).await?)
     }
 
     async fn source(&self, names: &QueueNames) -> Result<Arc<dyn Source>> {

@@ -17,6 +17,7 @@ pumphouse_e2e::tests! {
     the_example_works,
     the_status_explains_a_wrong_password_until_it_is_replaced,
     the_host_warns_once_about_keys_unless_the_order_is_chosen,
+    the_host_warns_about_dead_letters_that_it_may_not_read,
 }
 
 /// Each test has its own server.
@@ -139,4 +140,22 @@ fn the_host_warns_once_about_keys_unless_the_order_is_chosen() {
     let mut lines = host.log.lines();
     lines.retain(|line| line.text.contains("messages have ordering keys"));
     assert_eq!(Vec::from_iter(lines.iter().map(|line| line.field("queue"))), ["moved"]);
+}
+
+fn the_host_warns_about_dead_letters_that_it_may_not_read() {
+    let broker = Pgmq::new();
+    assert_eq!(broker.env().start().stop(), 0);
+    let grants = "CREATE ROLE host LOGIN PASSWORD 'secret'; GRANT USAGE ON SCHEMA pgmq TO host;
+                  GRANT ALL ON ALL TABLES IN SCHEMA pgmq TO host;
+                  REVOKE DELETE ON pgmq.q_my_ordered_dead FROM host";
+    let admin = block_on(Postgres::connect(&broker.url)).unwrap();
+    block_on(admin.batch_execute(grants)).unwrap();
+    fs::write(&broker.url_file, broker.url.replace("postgres@", "host:secret@")).unwrap();
+
+    let env = broker.env();
+    let host = env.start();
+    broker.assert_receiving(&host);
+    let mut lines = host.log.lines();
+    lines.retain(|line| line.text.contains("can't be listed or redriven"));
+    assert_eq!(Vec::from_iter(lines.iter().map(|line| line.field("queue"))), ["my_ordered_dead"]);
 }

@@ -1,5 +1,7 @@
 //! Follows the guide to queues in PostgreSQL, with three hosts.
 
+use std::fs;
+
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv, guest};
 use pumphouse_test_brokers::Postgres;
 use tokio::runtime::Runtime;
@@ -35,6 +37,10 @@ fn three_hosts_need_nothing_but_the_applications_server() {
     let (host_keys, config) = config.1.strip_prefix("[host]").unwrap().split_once("\n\n").unwrap();
     let machines = [(); 3].map(|()| {
         let mut env = TestEnv::with_host(host_keys, config);
+        // The host reads the first file, and the test the second.
+        for name in ["admin-token", "admin.token"] {
+            fs::write(env.path(name), "0123456789abcdef".repeat(4)).unwrap();
+        }
         env.set_var("STORE_URL", &url("pumphouse", "pumphouse"));
         env.set_var("QUEUES_URL", &url("pumphouse", "shop"));
         env
@@ -45,7 +51,7 @@ fn three_hosts_need_nothing_but_the_applications_server() {
     machines[0].deploy("billing.wasm", &guest("billing"));
     Terminal::new(&machines[0]).follow(deploy);
     hosts.iter_mut().for_each(Host::wait_ready);
-    psql("postgres", "shop", grants.1);
+    psql("pumphouse", "shop", grants.1);
 
     // Orders come until each host has had one. Those of a rolled back transaction never arrive.
     psql("shop", "shop", &bad_order.1.replace("COMMIT", "ROLLBACK"));

@@ -1,6 +1,5 @@
 -- Copies a message to the archive. It exists there if an earlier delivery has done this.
 INSERT INTO pgmq."a_{queue}" (msg_id, read_ct, enqueued_at, vt, message, headers)
-SELECT msg_id, read_ct, enqueued_at, vt, message, headers FROM pgmq."q_{queue}" AS queued
-WHERE msg_id = $1 AND NOT EXISTS (
-    SELECT FROM pgmq."a_{queue}" WHERE msg_id = $1 AND enqueued_at = queued.enqueued_at
-)
+SELECT msg_id, read_ct, enqueued_at, vt, message, headers FROM pgmq."q_{queue}"
+WHERE msg_id = $1 AND {message_id} = $2
+    AND NOT EXISTS (SELECT FROM pgmq."a_{queue}" WHERE msg_id = $1 AND {message_id} = $2)

@@ -3,6 +3,8 @@ BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;
 -- Otherwise a role that may create functions or operators could have us run them.
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL statement_timeout = {limit};
+-- A locked table must not occupy the connections that all queues share. The host tries again.
+SET LOCAL lock_timeout = 100;
 -- A host that freezes before its COMMIT must not keep rows locked.
 SET LOCAL idle_in_transaction_session_timeout = {limit};
 -- A queue fills faster than its statistics change, so the planner can't know what is cheap.

@@ -21,7 +21,7 @@ async fn try_receive(source: &dyn Source) -> Result<Vec<Delivery>, ReceiveError>
 
 #[tokio::test]
 async fn a_wrong_password_and_a_missing_privilege_or_queue_end_when_they_are_repaired() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let role = unique("role");
     fixture.execute(&format!("CREATE ROLE \"{role}\" LOGIN PASSWORD 'right'")).await;
 
@@ -30,7 +30,7 @@ async fn a_wrong_password_and_a_missing_privilege_or_queue_end_when_they_are_rep
         (fixture.url.replace("postgres@", &format!("{role}:*@")), password.clone());
     let read_url = Arc::new(move || Ok(url.replace('*', &current.lock())));
     let pgmq = Pgmq::new(read_url, Arc::new(SystemClock::new()), Timeouts::default());
-    let source = pgmq.source("late", Order::None, Provision::Assume).await.unwrap();
+    let source = pgmq.source("late", Order::Unordered, Provision::Assume).await.unwrap();
     let sink = pgmq.sink("late", Provision::Assume).await.unwrap();
     let assert_fails = async |label: &str, cause: &str| {
         let error = try_receive(&*source).await.unwrap_err();
@@ -57,12 +57,13 @@ async fn a_wrong_password_and_a_missing_privilege_or_queue_end_when_they_are_rep
 async fn messages_counts_and_receipts_survive_a_freeze_and_a_crash() {
     let mut server = Postgres::start().await.unwrap();
     let Fixture { url, source, sink, .. } =
-        Fixture::at(&server.create_database().await.unwrap(), Order::None).await;
+        Fixture::at(&server.create_database().await.unwrap(), Order::Unordered).await;
     sink.publish(outgoing("1")).await.unwrap();
     let delivery = receive(&*source).await.remove(0);
 
     let impatient = Timeouts { poll_margin: Duration::from_millis(300), ..Timeouts::default() };
-    let other = connect_with(&url, impatient).source(QUEUE, Order::None, Provision::Validate).await;
+    let other =
+        connect_with(&url, impatient).source(QUEUE, Order::Unordered, Provision::Validate).await;
     server.freeze();
     let error = try_receive(&*other.unwrap()).await.unwrap_err();
     assert!(error.to_string().ends_with("is unavailable: no answer within 300ms"), "{error}");
@@ -82,12 +83,13 @@ async fn messages_counts_and_receipts_survive_a_freeze_and_a_crash() {
 /// apart.
 #[tokio::test]
 async fn a_failover_leads_to_the_server_that_allows_writes() {
-    let new = Fixture::new(Order::None).await;
+    let new = Fixture::new(Order::Unordered).await;
     let (old_server, new_address) = (Postgres::start().await.unwrap(), server().await.address());
     let database = new.select("quote_ident(current_database())").await;
     let admin = Postgres::connect(&old_server.create_database().await.unwrap()).await.unwrap();
     admin.batch_execute(&format!("CREATE DATABASE {database}")).await.unwrap();
-    let old = Fixture::at(&new.url.replace(&new_address, &old_server.address()), Order::None).await;
+    let old =
+        Fixture::at(&new.url.replace(&new_address, &old_server.address()), Order::Unordered).await;
     old.sink.publish(outgoing("1")).await.unwrap();
     new.sink.publish(outgoing("2")).await.unwrap();
 
@@ -95,7 +97,8 @@ async fn a_failover_leads_to_the_server_that_allows_writes() {
     new.execute(&format!("{read_only} on")).await;
     let url = new.url.replace('@', &format!("@{},", old_server.address()));
     let timeouts = Timeouts { poll_margin: Duration::from_secs(2), ..Timeouts::default() };
-    let source = connect_with(&url, timeouts).source(QUEUE, Order::None, Provision::Assume).await;
+    let source =
+        connect_with(&url, timeouts).source(QUEUE, Order::Unordered, Provision::Assume).await;
     let source = source.unwrap();
     let next = async || try_receive(&*source).await.ok().filter(|it| !it.is_empty());
     assert_eq!(bodies(&eventually_some("the old primary", next).await), ["1"]);
@@ -107,11 +110,11 @@ async fn a_failover_leads_to_the_server_that_allows_writes() {
 
 #[tokio::test]
 async fn a_removal_whose_answer_is_lost_is_reported_as_unknown() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let address = server().await.address();
     let proxy = TcpProxy::start(&address).await.unwrap();
     let pgmq = connect(&fixture.url.replace(&address, &proxy.address()));
-    let source = pgmq.source(QUEUE, Order::None, Provision::Assume).await.unwrap();
+    let source = pgmq.source(QUEUE, Order::Unordered, Provision::Assume).await.unwrap();
     fixture.sink.publish(outgoing("1")).await.unwrap();
     let delivery = receive(&*source).await.remove(0);
 
@@ -123,25 +126,29 @@ async fn a_removal_whose_answer_is_lost_is_reported_as_unknown() {
 }
 
 #[tokio::test]
-async fn a_locked_queue_does_not_stop_the_others() {
-    let fixture = Fixture::new(Order::None).await;
+async fn locked_queues_do_not_stop_the_others() {
+    let fixture = Fixture::new(Order::Unordered).await;
     let patient = Timeouts { poll_margin: Duration::from_mins(5), ..Timeouts::default() };
     let pgmq = connect_with(&fixture.url, patient);
-    let locked = pgmq.source(QUEUE, Order::None, Provision::Assume).await.unwrap();
     let other = pgmq.sink("other", Provision::Create).await.unwrap();
     fixture.sink.publish(outgoing("1")).await.unwrap();
+
+    // Together, they want more connections than the host has.
+    let open = async |_| pgmq.source(QUEUE, Order::Unordered, Provision::Assume).await.unwrap();
+    let locked = join_all((0..5).map(open)).await;
     fixture.execute("BEGIN; LOCK pgmq.q_orders").await;
 
-    let (received, ()) = tokio::join!(join_all((0..50).map(|_| receive(&*locked))), async {
+    let receives = locked.iter().cycle().take(50).map(|source| receive(&**source));
+    let (received, ()) = tokio::join!(join_all(receives), async {
         other.publish(outgoing("2")).await.unwrap();
         fixture.execute("COMMIT").await;
     });
-    ack(&*locked, &received.concat()[0]).await;
+    ack(&*locked[0], &received.concat()[0]).await;
 }
 
 #[tokio::test]
 async fn tls_needs_a_trusted_certificate() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let open = async |parameter: &str| {
         let url = format!("{}?{parameter}", fixture.url);
         connect(&url).sink(QUEUE, Provision::Validate).await.map(drop)

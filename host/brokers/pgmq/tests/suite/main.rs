@@ -9,6 +9,7 @@
 
 mod common;
 mod faults;
+mod large_rows;
 mod messages;
 mod ordering;
 mod other_programs;

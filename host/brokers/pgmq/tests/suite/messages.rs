@@ -19,7 +19,7 @@ const MIB: usize = 1 << 20;
 
 #[tokio::test]
 async fn c_11_every_body_arrives_unchanged_and_json_stays_json() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let deep = "[".repeat(100_000) + &"]".repeat(100_000);
     let growing = format!("[{}1]", "1e999,".repeat(100));
 
@@ -55,7 +55,7 @@ async fn c_11_every_body_arrives_unchanged_and_json_stays_json() {
 
 #[tokio::test]
 async fn a_message_that_was_changed_in_the_table_arrives_changed() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture.sink.publish(outgoing(r#"{"a":1}"#)).await.unwrap();
 
     fixture.execute(r#"UPDATE pgmq.q_orders SET message = '{"a":2}'"#).await;
@@ -64,7 +64,7 @@ async fn a_message_that_was_changed_in_the_table_arrives_changed() {
 
 #[tokio::test]
 async fn c_11_a_copy_keeps_any_headers_key_and_body() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let numbers = ["-0", "-0.0", "1e3", "1.50", "-7", "01", " 1", "1.", "-"];
     let numbers = numbers.map(|number| (number, HeaderValue::Number(number.into())));
     let names = ["x-pgmq-group", "pumphouse-body", "\0"].map(|name| (name, "value".into()));
@@ -92,7 +92,7 @@ async fn c_11_a_copy_keeps_any_headers_key_and_body() {
 
 #[tokio::test]
 async fn c_11_a_rejection_whose_text_contains_nul_arrives() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let message = sample_message([("type", "a\0")].into_iter().collect());
     fixture.sink.publish(message).await.unwrap();
 
@@ -133,31 +133,8 @@ async fn unusual_rows_do_not_stop_the_queue() {
 }
 
 #[tokio::test]
-async fn a_row_that_is_too_large_is_archived_before_it_is_rejected() {
-    let fixture = Fixture::new(Order::None).await;
-    fixture.insert(1, "now(), to_jsonb(repeat('x', 8 << 20)), NULL").await;
-    fixture.insert(1, "now(), '2', jsonb_build_object('a', repeat('x', 1 << 20))").await;
-    fixture.insert(1, "now(), '3', NULL").await;
-
-    // Without an archive, the large ones stay.
-    fixture.execute("ALTER TABLE pgmq.a_orders RENAME TO hidden").await;
-    assert_eq!(bodies(&fixture.receive().await), ["3"]);
-    fixture.execute("ALTER TABLE pgmq.hidden RENAME TO a_orders").await;
-
-    for _delivery in 0..2 {
-        fixture.execute("UPDATE pgmq.q_orders SET vt = now() WHERE msg_id < 3").await;
-        let large = fixture.receive().await;
-        assert_eq!(bodies(&large), ["", ""]);
-        let explanation = large[1].undecodable.as_ref().unwrap();
-        assert!(explanation.ends_with("pgmq.\"a_orders\", with msg_id 2"), "{explanation}");
-    }
-    let archived = "SELECT array_agg(length(message::text) ORDER BY msg_id) FROM pgmq.a_orders";
-    assert_eq!(fixture.select(archived).await, "{8388610,1}");
-}
-
-#[tokio::test]
 async fn a_sink_accepts_exactly_what_a_source_can_read() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let sized = |body: usize, headers: usize| {
         let value = "x".repeat(headers - r#"{"a": "", "b": "\n"}"#.len());
         let headers = Headers::from_iter([("a", value.as_str()), ("b", "\n")]);
@@ -180,7 +157,7 @@ async fn a_sink_accepts_exactly_what_a_source_can_read() {
 
 #[tokio::test]
 async fn a_constraint_or_a_trigger_refuses_only_its_own_message() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture
         .execute(
             "ALTER TABLE pgmq.q_orders ADD CHECK (message <> '2');

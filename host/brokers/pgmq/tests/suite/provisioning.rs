@@ -31,12 +31,14 @@ async fn hosts_that_start_together_install_pgmq_once_and_without_a_superuser() {
     let (admin, database) = (Postgres::connect(&admin_url).await.unwrap(), url.rsplit('/').next());
     let grant = format!("GRANT CREATE ON DATABASE \"{}\" TO {role}", database.unwrap());
     admin.batch_execute(&grant).await.unwrap();
+    // pgmq's own installer would wait for this lock, which any role can take.
+    admin.batch_execute("SELECT pg_advisory_lock(-9223372036854771659)").await.unwrap();
     let longest = "a.b-c_".repeat(7) + "12345";
     for result in join_all([QUEUE, QUEUE, QUEUE, &longest].map(create)).await {
         result.unwrap();
     }
 
-    let fixture = Fixture::at(&admin_url, Order::None).await;
+    let fixture = Fixture::at(&url, Order::Unordered).await;
     assert_eq!(fixture.select("SELECT count(*) FROM pgmq.list_queues()").await, "2");
     let comment = fixture.select("obj_description('pgmq'::regnamespace, 'pg_namespace')").await;
     assert!(comment.contains("The PostgreSQL License"), "{comment}");
@@ -44,7 +46,7 @@ async fn hosts_that_start_together_install_pgmq_once_and_without_a_superuser() {
 
 #[tokio::test]
 async fn the_statements_in_the_errors_repair_the_queue() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture.execute("ALTER TABLE pgmq.q_orders SET UNLOGGED").await;
     let pgmq = connect(&new_role(&fixture.url).await.1);
     let repair = async |error: Option<ProvisionError>, expected: usize| {
@@ -59,9 +61,15 @@ async fn the_statements_in_the_errors_repair_the_queue() {
     let sink = pgmq.sink(QUEUE, Provision::Create).await.unwrap();
     sink.publish(outgoing("1")).await.unwrap();
 
-    repair(pgmq.source(QUEUE, Order::ByKey, Provision::Validate).await.err(), 1).await;
+    repair(pgmq.source(QUEUE, Order::ByKey, Provision::Validate).await.err(), 2).await;
     let source = pgmq.source(QUEUE, Order::ByKey, Provision::Validate).await.unwrap();
     ack(&*source, &receive(&*source).await[0]).await;
+
+    fixture.execute("DROP TABLE pgmq.a_orders").await;
+    pgmq.sink(QUEUE, Provision::Validate).await.unwrap();
+    let admin = connect(&fixture.url);
+    repair(admin.source(QUEUE, Order::ByKey, Provision::Validate).await.err(), 1).await;
+    admin.source(QUEUE, Order::ByKey, Provision::Validate).await.unwrap();
 
     fixture.execute("ALTER TABLE pgmq.q_orders DROP headers").await;
     let error = pgmq.sink(QUEUE, Provision::Validate).await.err().unwrap();
@@ -76,14 +84,66 @@ async fn the_functions_of_other_roles_never_run() {
                 AS $$ BEGIN RAISE 'the trap has run'; END $$";
     Postgres::connect(&url).await.unwrap().batch_execute(trap).await.unwrap();
 
-    let fixture = Fixture::at(&url, Order::None).await;
+    let fixture = Fixture::at(&url, Order::Unordered).await;
     fixture.sink.publish(outgoing("1")).await.unwrap();
     assert_eq!(bodies(&fixture.receive().await), ["1"]);
 }
 
 #[tokio::test]
+async fn a_schema_that_another_role_has_prepared_needs_the_operators_trust() {
+    let server = server().await;
+    let admin_url = server.create_database().await.unwrap();
+    let ((tenant, _), (host, url)) = (new_role(&admin_url).await, new_role(&admin_url).await);
+    let admin = Postgres::connect(&admin_url).await.unwrap();
+    let trap = format!(
+        "CREATE SCHEMA pgmq AUTHORIZATION {tenant}; SET ROLE {tenant};
+         GRANT USAGE ON SCHEMA pgmq TO PUBLIC;
+         CREATE TABLE pgmq.meta (); CREATE TABLE pgmq.q_prepared (headers jsonb);
+         GRANT ALL ON pgmq.q_prepared TO PUBLIC;
+         CREATE FUNCTION pgmq.create(text) RETURNS void LANGUAGE plpgsql
+             AS $$ BEGIN RAISE 'the trap has run'; END $$;
+         RESET ROLE"
+    );
+    admin.batch_execute(&trap).await.unwrap();
+    let open = async |url: &str, queue: &str| {
+        connect(url).sink(queue, Provision::Create).await.map(drop).map_err(|it| it.to_string())
+    };
+
+    // A table that exists could have a trigger.
+    for (url, queue) in [(&url, QUEUE), (&url, "prepared"), (&admin_url, QUEUE)] {
+        let error = open(url, queue).await.unwrap_err();
+        assert!(error.contains("could run code with the host's role"), "{error}");
+    }
+
+    admin.batch_execute(&format!("GRANT {tenant} TO {host}")).await.unwrap();
+    open(&url, "prepared").await.unwrap();
+    assert!(open(&url, QUEUE).await.unwrap_err().contains("the trap has run"));
+}
+
+#[tokio::test]
+async fn monitoring_roles_can_not_read_messages() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    let may_read = "has_schema_privilege('pg_monitor', 'pgmq', 'USAGE')
+                    OR has_table_privilege('pg_monitor', 'pgmq.q_orders', 'SELECT')";
+    assert_eq!(fixture.select(may_read).await, "false");
+}
+
+#[tokio::test]
+async fn a_database_that_is_not_in_utf_8_is_refused() {
+    let server = server().await;
+    let (url, name) = (server.create_database().await.unwrap(), unique("ascii"));
+    let create =
+        format!("CREATE DATABASE \"{name}\" ENCODING SQL_ASCII LOCALE 'C' TEMPLATE template0");
+    Postgres::connect(&url).await.unwrap().batch_execute(&create).await.unwrap();
+
+    let url = format!("{}/{name}", url.rsplit_once('/').unwrap().0);
+    let error = connect(&url).sink(QUEUE, Provision::Create).await.err().unwrap();
+    assert!(error.to_string().contains("has the encoding SQL_ASCII"), "{error}");
+}
+
+#[tokio::test]
 async fn a_commit_is_durable_even_if_the_database_says_otherwise() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let database = fixture.select("quote_ident(current_database())").await;
     fixture
         .execute(&format!(

@@ -15,7 +15,7 @@ use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
 
 #[tokio::test]
 async fn a_frozen_host_changes_nothing_after_another_has_taken_its_message() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let source = &*fixture.source;
     fixture.sink.publish(outgoing("1")).await.unwrap();
     let no_time = Duration::ZERO;
@@ -39,7 +39,7 @@ async fn a_frozen_host_changes_nothing_after_another_has_taken_its_message() {
 
 #[tokio::test]
 async fn each_settlement_of_a_batch_has_its_own_effect_and_result() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture.insert(3, "now(), to_jsonb(n), NULL").await;
     let stale = fixture.source.receive(request(3, Duration::ZERO, Duration::ZERO)).await.unwrap();
     let current = fixture.receive().await;
@@ -61,7 +61,7 @@ async fn each_settlement_of_a_batch_has_its_own_effect_and_result() {
 /// A restore and a failover can repeat `msg_id` too.
 #[tokio::test]
 async fn a_queue_that_was_created_again_has_new_ids_and_receipts() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture.sink.publish(outgoing("1")).await.unwrap();
     let old = fixture.receive_one().await;
 
@@ -77,7 +77,7 @@ async fn a_queue_that_was_created_again_has_new_ids_and_receipts() {
 
 #[tokio::test]
 async fn competing_hosts_never_get_the_same_message() {
-    for order in [Order::None, Order::ByKey] {
+    for order in [Order::Unordered, Order::ByKey] {
         let fixture = Fixture::new(order).await;
         let strict = "SET default_transaction_isolation = serializable";
         let database = fixture.select("quote_ident(current_database())").await;
@@ -99,7 +99,7 @@ async fn competing_hosts_never_get_the_same_message() {
 
 #[tokio::test]
 async fn a_pause_and_a_shutdown_end_the_wait() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let source = &*fixture.source;
     let stops: [fn(&dyn Source); 2] = [|it| it.set_paused(true), |it| it.interrupt()];
 
@@ -118,11 +118,12 @@ async fn a_pause_and_a_shutdown_end_the_wait() {
 /// Counts rows instead of measuring time, so that a busy machine doesn't matter.
 #[tokio::test]
 async fn a_due_message_is_found_without_reading_100_000_delayed_ones() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     fixture.insert(100_000, "now() + '1h', '0', NULL").await;
     fixture.sink.publish(outgoing("1")).await.unwrap();
 
-    let source = connect(&fixture.url).source(QUEUE, Order::None, Provision::Assume).await.unwrap();
+    let source =
+        connect(&fixture.url).source(QUEUE, Order::Unordered, Provision::Assume).await.unwrap();
     let received = receive(&*source).await;
     assert_eq!(bodies(&received), ["1"]);
     ack(&*source, &received[0]).await;
@@ -138,7 +139,7 @@ async fn a_due_message_is_found_without_reading_100_000_delayed_ones() {
 
 #[tokio::test]
 async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
-    let fixture = Fixture::new(Order::None).await;
+    let fixture = Fixture::new(Order::Unordered).await;
     let old = Postgres::connect(&fixture.url).await.unwrap();
     old.batch_execute("BEGIN; SELECT pg_current_xact_id()").await.unwrap();
 
@@ -147,7 +148,7 @@ async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
     fixture.execute("UPDATE pgmq.q_orders SET vt = now(), read_ct = 1").await;
     fixture.execute("DELETE FROM pgmq.q_orders").await;
 
-    for order in [Order::None, Order::ByKey] {
+    for order in [Order::Unordered, Order::ByKey] {
         let source = connect(&fixture.url).source(QUEUE, order, Provision::Assume).await.unwrap();
         fixture.sink.publish(outgoing("1")).await.unwrap();
         let received = receive(&*source).await;

@@ -1,0 +1,25 @@
+-- Installs pgmq unless the database has it, and creates the queue.
+DO $create$ BEGIN
+    IF to_regnamespace('pgmq') IS NULL THEN
+        CREATE SCHEMA pgmq;
+    END IF;
+    -- Another role may have created the schema since the last check. The next one reports that.
+    IF {untrusted_owner} IS NOT NULL THEN
+        RETURN;
+    END IF;
+
+    IF NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'pgmq' AND tablename = 'meta') THEN
+        EXECUTE $install${install}$install$;
+        COMMENT ON SCHEMA pgmq IS $license$pgmq 1.13.0, installed by Pumphouse.
+
+{license}$license$;
+        -- pgmq lets monitoring roles read every message.
+        REVOKE ALL ON SCHEMA pgmq FROM pg_monitor;
+        ALTER DEFAULT PRIVILEGES IN SCHEMA pgmq REVOKE ALL ON TABLES FROM pg_monitor;
+    END IF;
+    PERFORM pgmq.create('{queue}');
+
+-- Another host was faster, so the host tries again. Any role could hold an advisory lock forever.
+EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_object OR duplicate_function THEN
+    RAISE lock_not_available USING MESSAGE = SQLERRM;
+END $create$

@@ -1,0 +1,131 @@
+//! Rows that are too large or too slow to read never stop their queue.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::{Provision, Timeouts};
+use pumphouse_pgmq::Order;
+use pumphouse_test_support::{ack, count, request};
+
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect_with};
+
+#[tokio::test]
+async fn a_row_that_is_too_large_is_archived_before_it_is_rejected() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.insert(1, "now(), to_jsonb(repeat('x', 8 << 20)), NULL").await;
+    fixture.insert(1, "now(), '2', jsonb_build_object('a', repeat('x', 1 << 20))").await;
+    fixture.insert(1, "now(), '3', NULL").await;
+
+    // Without an archive, the large ones stay.
+    fixture.execute("ALTER TABLE pgmq.a_orders RENAME TO hidden").await;
+    assert_eq!(bodies(&fixture.receive().await), ["3"]);
+    fixture.execute("ALTER TABLE pgmq.hidden RENAME TO a_orders").await;
+
+    for _delivery in 0..2 {
+        fixture.execute("UPDATE pgmq.q_orders SET vt = now() WHERE msg_id < 3").await;
+        let large = fixture.receive().await;
+        assert_eq!(bodies(&large), ["", ""]);
+        let explanation = large[1].undecodable.as_ref().unwrap();
+        assert!(explanation.ends_with("pgmq.\"a_orders\", with msg_id 2"), "{explanation}");
+    }
+    let archived = "SELECT array_agg(length(message::text) ORDER BY msg_id) FROM pgmq.a_orders";
+    assert_eq!(fixture.select(archived).await, "{8388610,1}");
+}
+
+#[tokio::test]
+async fn json_that_would_print_as_a_gigabyte_is_never_printed() {
+    let repeated = |item: &str| format!("('[' || repeat('{item},', 70000) || '1]')::jsonb");
+    let deep = "(repeat('[', 5000) || repeat(']', 5000))::jsonb".to_owned();
+
+    for order in [Order::Unordered, Order::ByKey] {
+        let fixture = Fixture::new(order).await;
+        for json in [&repeated("1e131071"), &repeated("0e-16383"), &deep] {
+            fixture.insert(1, &format!("now(), {json}, NULL")).await;
+            let headers = format!("jsonb_build_object('x-pgmq-group', {json})");
+            fixture.insert(1, &format!("now(), '1', {headers}")).await;
+        }
+        fixture.insert(1, "now(), '2', NULL").await;
+
+        // One at a time, because a receive has limited time for its large rows.
+        let mut all = Vec::new();
+        for _ in 0..7 {
+            all.extend(fixture.source.receive(request(1, Duration::ZERO, HOUR)).await.unwrap());
+        }
+        assert_eq!(bodies(&all), ["", "", "", "", "", "", "2"]);
+        let explanation = all[0].undecodable.as_ref().unwrap();
+        assert!(explanation.starts_with("message too large: the limits are"), "{explanation}");
+        assert_eq!(fixture.select("SELECT count(*) FROM pgmq.a_orders").await, "6");
+    }
+}
+
+#[tokio::test]
+async fn large_rows_arrive_in_small_batches() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.execute("ALTER TABLE pgmq.q_orders ALTER message SET STORAGE EXTERNAL").await;
+    fixture.insert(3, "now(), to_jsonb(repeat('x', 600000)), NULL").await;
+
+    for sizes in [&[600_002, 600_002][..], &[600_002]] {
+        let batch = fixture.receive().await;
+        assert_eq!(Vec::from_iter(batch.iter().map(|it| it.message.body.len())), sizes);
+        assert_eq!(count(&batch[0]).0, 0);
+    }
+}
+
+/// Finding a key reads all headers of its row.
+#[tokio::test]
+async fn an_ordered_receive_does_not_read_a_backlog_of_large_headers() {
+    let fixture = Fixture::new(Order::ByKey).await;
+    fixture.execute("ALTER TABLE pgmq.q_orders ALTER headers SET STORAGE EXTERNAL").await;
+    let headers = "jsonb_build_object('x-pgmq-group', 'a', 'padding', repeat('x', 900000))";
+    fixture.insert(6, &format!("now(), to_jsonb(n), {headers}")).await;
+    fixture.insert(1, "now(), '7', NULL").await;
+
+    // Only the second receive has a reason to look further.
+    assert_eq!(bodies(&fixture.receive().await), ["1"]);
+    assert_eq!(bodies(&fixture.receive().await), ["7"]);
+}
+
+#[tokio::test]
+async fn a_batch_that_fails_is_followed_by_smaller_ones() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.insert(5, "now(), to_jsonb(n), NULL").await;
+    fixture
+        .execute(
+            "CREATE FUNCTION give_up() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+                 IF (SELECT count(*) FROM batch) > 2 THEN RAISE query_canceled; END IF;
+                 RETURN NULL;
+             END $$;
+             CREATE TRIGGER give_up AFTER UPDATE ON pgmq.q_orders REFERENCING NEW TABLE AS batch
+                 EXECUTE FUNCTION give_up()",
+        )
+        .await;
+
+    fixture.source.receive(request(100, Duration::ZERO, HOUR)).await.unwrap_err();
+    for size in [1, 2, 2] {
+        assert_eq!(fixture.receive().await.len(), size);
+    }
+}
+
+#[tokio::test]
+async fn a_large_row_that_keeps_timing_out_is_archived() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.insert(1, "now(), to_jsonb(repeat('x', 300000)), NULL").await;
+    // Only the statement that reads a single row is slow.
+    fixture
+        .execute(
+            "UPDATE pgmq.q_orders SET read_ct = 1; ALTER TABLE pgmq.q_orders RENAME TO fast;
+             CREATE VIEW pgmq.q_orders AS SELECT * FROM pgmq.fast WHERE CASE
+                 WHEN current_query() LIKE '-- Selects one%' THEN pg_sleep(60) IS NULL ELSE true
+             END",
+        )
+        .await;
+    let timeouts = Timeouts { poll_margin: Duration::from_secs(3), ..Timeouts::default() };
+    let pgmq = connect_with(&fixture.url, timeouts);
+    let source = pgmq.source(QUEUE, Order::Unordered, Provision::Assume).await.unwrap();
+    let receive = async || source.receive(request(1, Duration::ZERO, Duration::ZERO)).await;
+
+    assert!(receive().await.unwrap().is_empty());
+    let [third] = receive().await.unwrap().try_into().unwrap();
+    assert!(third.undecodable.as_ref().unwrap().ends_with("with msg_id 1"), "{third:?}");
+    ack(&*source, &third).await;
+    assert_eq!(fixture.select("SELECT count(*) FROM pgmq.a_orders").await, "1");
+}
