@@ -1,15 +1,17 @@
 //! The state that outlasts a reload. The old and the new pump share it while they overlap.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Mono;
 use pumphouse_contract::outcome::Counts;
 
+use crate::lanes::Lanes;
 use crate::limits::hold::Hold;
 use crate::limits::shared::SharedLimit;
+use crate::progress::Progress;
 use crate::record::activity::ActivityRecorder;
 use crate::record::stall::StallDetector;
 
@@ -17,6 +19,10 @@ use crate::record::stall::StallDetector;
 pub(crate) struct Carryover {
     pub(crate) hold: Hold,
     pub(crate) stalls: StallDetector,
+    /// By ordering key.
+    pub(crate) lanes: Lanes,
+    /// The progress of the pumps that reloads have replaced. A long call can outlast several.
+    retired: Mutex<Vec<Weak<Progress>>>,
     /// By handler. Handlers that a reload has removed stay, so that the totals never decrease.
     activities: Mutex<BTreeMap<Arc<str>, Arc<ActivityRecorder>>>,
     /// By handler: the subscription's `concurrency`, or `max_connections` if that is lower.
@@ -24,6 +30,17 @@ pub(crate) struct Carryover {
 }
 
 impl Carryover {
+    pub(crate) fn add_retired(&self, progress: &Arc<Progress>) {
+        let mut retired = self.retired.lock();
+        retired.retain(|earlier| earlier.strong_count() > 0);
+        retired.push(Arc::downgrade(progress));
+    }
+
+    /// The number of messages that replaced pumps still have.
+    pub(crate) fn retired_in_flight(&self) -> usize {
+        self.retired.lock().iter().filter_map(Weak::upgrade).map(|it| it.in_flight()).sum()
+    }
+
     pub(crate) fn activity_of(&self, handler: &Arc<str>) -> Arc<ActivityRecorder> {
         self.activities.lock().entry(handler.clone()).or_default().clone()
     }

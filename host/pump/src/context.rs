@@ -11,7 +11,7 @@ use tokio_util::task::TaskTracker;
 use crate::binding::Binding;
 use crate::carryover::Carryover;
 use crate::health::Health;
-use crate::lanes::{Lanes, Place};
+use crate::lanes::Place;
 use crate::leases::{LeaseSettings, LeaseTable};
 use crate::limits::Limits;
 use crate::limits::hold::Hold;
@@ -33,7 +33,6 @@ pub(crate) struct Context {
     pub(crate) unmatched: Recorder,
     pub(crate) leases: Arc<LeaseTable>,
     pub(crate) limits: Arc<Limits>,
-    lanes: Lanes,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
@@ -49,7 +48,7 @@ impl Context {
     pub(crate) fn new(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));
-        let health = Arc::new(Health::new(subscription.name.clone()));
+        let health = Arc::new(Health::new(subscription.name.clone(), subscription.clock.mono()));
         let progress = Arc::new(Progress::default());
         let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));
 
@@ -64,7 +63,6 @@ impl Context {
             recorder,
             subscription,
             limits,
-            lanes: Lanes::default(),
             receives: Receives::default(),
             progress,
             health,
@@ -78,7 +76,7 @@ impl Context {
     /// Queues the message behind the others with its ordering key, if the source keeps that order.
     pub(crate) fn enter_lane(&self, message: &Message) -> Option<Place> {
         let key = message.ordering_key.as_ref()?;
-        (self.capabilities().ordering == Ordering::Key).then(|| self.lanes.enter(key))
+        (self.capabilities().ordering == Ordering::Key).then(|| self.carryover.lanes.enter(key))
     }
 
     pub(crate) fn hold(&self) -> &Hold {

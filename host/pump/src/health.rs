@@ -45,7 +45,7 @@ struct Readiness {
     receive_error: Option<ReceiveError>,
     /// The dependencies that are away, and why. The pump receives nothing meanwhile.
     outages: BTreeMap<Dependency, String>,
-    /// When the last receive ended, or the last pause.
+    /// When the last receive or pause ended, or else when the pump started.
     last_receive: Mono,
 }
 
@@ -56,12 +56,12 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    pub(crate) fn new(subscription: Arc<str>) -> Self {
+    pub(crate) fn new(subscription: Arc<str>, now: Mono) -> Self {
         let state = Mutex::new(Readiness {
             condition: Condition::Starting,
             receive_error: None,
             outages: BTreeMap::new(),
-            last_receive: Mono(Duration::ZERO),
+            last_receive: now,
         });
         Self { subscription, state }
     }

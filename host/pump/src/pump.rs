@@ -30,7 +30,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The calls use the old settings and secrets. This is longer than a long poll, so the messages of
 /// the last poll still get their calls.
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
-/// How often a new pump takes over the slots that the retired one has freed.
+/// How often a new pump takes over the slots that retired ones have freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
 /// How often to check whether the tenant's limit was raised.
 const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -128,7 +128,7 @@ impl Pump {
     /// Starts the pump that replaces a retired one, for example after a change of settings.
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
-    /// with the slots that the old one doesn't use. Together, they stay within the new
+    /// with the slots that earlier pumps don't use. Together, they stay within the new
     /// `concurrency`. If a handler has asked for a *hold*, a timed stop of all calls, it continues.
     /// So do the counts and problems that the status shows.
     #[must_use]
@@ -138,14 +138,15 @@ impl Pump {
         is_paused: bool,
     ) -> Self {
         let Handover { carryover, progress: old, .. } = handover;
-        let new = Self::start_with(subscription, carryover);
+        carryover.add_retired(&old);
+        let new = Self::start_with(subscription, carryover.clone());
 
-        let mut withheld = new.receiver.withhold(old.in_flight());
+        let mut withheld = new.receiver.withhold(carryover.retired_in_flight());
         tokio::spawn(async move {
             while !withheld.is_empty() {
                 sleep(TAKEOVER_INTERVAL).await;
                 // Dropping a withheld permit gives its slot to the new pump.
-                withheld.truncate(old.in_flight());
+                withheld.truncate(carryover.retired_in_flight());
             }
         });
 

@@ -247,8 +247,8 @@ async fn handle(
 
     let decision = match binding.handle(attempt).await {
         Ok(decision) => decision,
-        Err(Recalled) if attempt.record.is_call_unfinished => {
-            log::call_aborted(context.name(), message, context.signals.abort.is_cancelled());
+        Err(Recalled) if attempt.record.unfinished_call_since.is_some() => {
+            log::call_aborted(context.name(), message);
             context.recorder.released_without_outcome();
             Decision::RELEASE_NOW
         }

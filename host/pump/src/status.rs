@@ -16,8 +16,9 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
         _ if context.signals.pause.is_paused() => (Condition::Paused, None),
         (Condition::Running, _) => condition_while_running(context),
-        // After a reload, a hold may delay the first receive.
-        (Condition::Starting, _) if context.hold().is_active() => condition_while_running(context),
+        (Condition::Starting, _) if is_first_receive_delayed(context) => {
+            condition_while_running(context)
+        }
         other => other,
     };
 
@@ -41,6 +42,12 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         bindings,
         unmatched: context.unmatched.activity.counts().total(),
     }
+}
+
+/// After a reload, the first receive waits if a hold continues, or if earlier pumps use all slots.
+fn is_first_receive_delayed(context: &Context) -> bool {
+    context.hold().is_active()
+        || context.carryover.retired_in_flight() >= context.limits.concurrency()
 }
 
 fn binding_status(binding: &Binding) -> BindingStatus {

@@ -61,7 +61,7 @@ impl<'a> Recall<'a> {
     ///
     /// Near the end of the lease, the future isn't polled until an extension succeeds. So no call
     /// or commit starts when another host is about to get the message. A running call continues in
-    /// its worker, until the end of the lease aborts it.
+    /// its worker, and is aborted shortly before the lease ends.
     pub(crate) async fn run<F: Future>(
         &self,
         until: Until,

@@ -152,12 +152,12 @@ impl Caller {
         self.recorder.observer.record(Event::CallStarted);
         let role = prepared.role.clone();
 
-        attempt.record.is_call_unfinished = true;
+        attempt.record.unfinished_call_since = Some(self.subscription.clock.mono());
         let end = match &role {
             Role::Canary(canary) => Box::pin(self.run_canary(canary, prepared, attempt)).await?,
             Role::Baseline(_) | Role::Ordinary => self.run(prepared, attempt).await?,
         };
-        attempt.record.is_call_unfinished = false;
+        attempt.record.unfinished_call_since = None;
 
         let CallEnd::Finished(call) = &end else { return Ok(end) };
         if let Role::Baseline(canary) = role {

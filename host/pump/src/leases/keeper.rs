@@ -231,6 +231,10 @@ impl Keeper {
         entry.lease_end().since(self.clock.mono())
     }
 
+    pub(super) fn reserve(&self) -> Duration {
+        self.settings.reserve
+    }
+
     /// What is left of the lease, without the reserve for settling.
     pub(super) fn usable_time(&self, entry: &Entry) -> Duration {
         self.time_left(entry).saturating_sub(self.settings.reserve)

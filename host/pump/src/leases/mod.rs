@@ -170,7 +170,7 @@ impl LeasedDelivery {
     ///
     /// A lease that can't be extended must last longer than `work`. Any other lease allows the work
     /// while its extensions continue. If it has nearly ended, this function waits for the result of
-    /// the next extension, but not beyond the lease's end.
+    /// the next extension, but gives up before the broker can deliver the message again.
     pub async fn confirm_time_for(&self, work: Duration) -> bool {
         if self.wait_until_lease_lost().now_or_never().is_some() {
             return false;
@@ -181,7 +181,8 @@ impl LeasedDelivery {
 
         if self.usable_time().is_zero() {
             let is_known = || self.entry.is_extending_stopped() || !self.usable_time().is_zero();
-            if Box::pin(timeout(self.time_left(), self.entry.wait_until(is_known))).await.is_err() {
+            let max_wait = self.time_left().saturating_sub(self.safety_margin());
+            if Box::pin(timeout(max_wait, self.entry.wait_until(is_known))).await.is_err() {
                 return false;
             }
         }
@@ -220,6 +221,17 @@ impl LeasedDelivery {
 
     fn usable_time(&self) -> Duration {
         self.table.keeper.usable_time(&self.entry)
+    }
+
+    /// How long before the lease's end its work stops, if no extension succeeds. The broker's lease
+    /// ends earlier than ours by the latency of the receive. Without this margin, another host
+    /// could handle the message, and the next one with its key, while our call still runs (S-6).
+    ///
+    /// It is the reserve, but at most a quarter of the lease. A short lease enters its reserve
+    /// about when its extension is due, and that needs time to succeed.
+    fn safety_margin(&self) -> Duration {
+        let lease = self.delivery().lease;
+        self.table.keeper.reserve().min(lease.left(lease.received) / 4)
     }
 
     fn wait_until_lease_lost(&self) -> impl Future<Output = ()> {

@@ -22,12 +22,13 @@ use self::schedule::Schedule;
 use crate::binding::{Attempt, Binding};
 use crate::context::Context;
 use crate::incoming::Incoming;
-use crate::lanes::Place;
+use crate::lanes::{Place, Unfinished};
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
 use crate::progress::ExpectedSettlement;
+use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
-use crate::record::{Recorder, log};
+use crate::record::log::{self, FirstTime};
 use crate::router::{Route, route};
 use crate::signals::Signals;
 use crate::waiter::{Recall, Recalled, Until, Waiter};
@@ -70,8 +71,13 @@ async fn run_task(
     let mut waiter = Waiter { recall, slot: &mut slot };
 
     let incoming = Incoming::received(&context.subscription, &leased);
-    let mut processor =
-        Processor { context: &context, leased: &leased, incoming, expected_settlement };
+    let mut processor = Processor {
+        context: &context,
+        leased: &leased,
+        incoming,
+        expected_settlement,
+        release_without_outcome: FirstTime::default(),
+    };
     match place {
         Some(place) => processor.process_in_order(place, &mut waiter).await,
         None => _ = processor.process(&mut waiter).await,
@@ -84,6 +90,7 @@ struct Processor<'a> {
     leased: &'a LeasedDelivery,
     incoming: Incoming<'a>,
     expected_settlement: ExpectedSettlement,
+    release_without_outcome: FirstTime,
 }
 
 impl Processor<'_> {
@@ -103,15 +110,17 @@ impl Processor<'_> {
             self.expected_settlement = self.context.progress.expect_settlement();
         }
 
-        // If an earlier message was released, release this one too, to keep their order. But if the
-        // ids are equal, this is the earlier message again, and it may run.
+        // If an earlier message may come back, release this one too, to keep their order.
         let message = self.leased.message();
-        if place.unfinished.as_ref().is_some_and(|earlier| earlier.id != message.id) {
+        if let Some(earlier) = &mut place.unfinished
+            && earlier.blocks(self.leased.delivery())
+        {
+            earlier.record_release(message, self.context.now());
             return Box::pin(self.release_without_call(Duration::ZERO, waiter)).await;
         }
 
         // This message is unfinished until its removal is confirmed.
-        place.unfinished = Some(message.clone());
+        place.unfinished = Some(Unfinished::new(message.clone()));
         if self.process(waiter).await {
             place.unfinished = None;
         }
@@ -177,19 +186,27 @@ impl Processor<'_> {
             return decision;
         }
 
-        let Context { signals, recorder, .. } = self.context;
-        if attempt.record.is_call_unfinished {
-            log::call_aborted(
-                self.context.name(),
-                self.leased.message(),
-                signals.abort.is_cancelled(),
-            );
-        } else if signals.is_releasing() {
-            Box::pin(self.wait_for_pending_receives(&mut attempt.waiter)).await;
+        let signals = &self.context.signals;
+        match attempt.record.unfinished_call_since {
+            // Only an abort or a lost lease ends a call.
+            Some(started) if !signals.abort.is_cancelled() => {
+                let decision = self.decide_recalled();
+                binding.recorder().call_lost_lease(&mut attempt.record, started, &decision);
+                return decision;
+            }
+            Some(_) => log::call_aborted(self.context.name(), self.leased.message()),
+            None if signals.is_releasing() => {
+                Box::pin(self.wait_for_pending_receives(&mut attempt.waiter)).await;
+            }
+            None => {}
         }
 
-        recorder.released_without_outcome();
-        if signals.is_releasing() {
+        self.count_release_without_outcome();
+        self.decide_recalled()
+    }
+
+    fn decide_recalled(&self) -> Decision {
+        if self.context.signals.is_releasing() {
             return Decision::RELEASE_NOW; // another host can take it immediately
         }
         let delay = self.incoming.short_backoff(self.incoming.broker_count());
@@ -250,9 +267,16 @@ impl Processor<'_> {
 
     /// Releases the message without calling a handler. The broker still counts the delivery (C-18).
     async fn release_without_call(&self, delay: Duration, waiter: &mut Waiter<'_>) {
-        self.context.recorder.released_without_outcome();
+        self.count_release_without_outcome();
         waiter.slot.free();
         self.settle(Action::Release(delay), None, waiter).await;
+    }
+
+    /// Counts the delivery once, although a recall reaches each of its bindings.
+    fn count_release_without_outcome(&self) {
+        if self.release_without_outcome.is_first() {
+            self.context.recorder.released_without_outcome();
+        }
     }
 
     /// True during a pause or a drain. In that case, it first waits until the broker has answered
@@ -349,7 +373,7 @@ impl Processor<'_> {
                 BindingState::DueIn(_) | BindingState::Done => continue,
             };
             if self.wait_until_due(wait, waiter).await.is_err() {
-                self.context.recorder.released_without_outcome();
+                self.count_release_without_outcome();
                 break;
             }
 

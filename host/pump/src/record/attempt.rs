@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::activity::PublishedMessage;
 use pumphouse_contract::ports::Version;
-use pumphouse_contract::{CallReport, Fault, Outcome};
+use pumphouse_contract::{CallReport, Fault, Mono, Outcome};
 use tracing::Span;
 
 use super::spans::DeliverySpan;
@@ -33,9 +33,9 @@ pub(crate) struct AttemptRecord<'a> {
     pub(crate) span: DeliverySpan,
     /// The version that was chosen for the latest call.
     pub(crate) version: Option<Arc<dyn Version>>,
-    /// True from the start of a call until it has committed and published. If it is still true at
-    /// the end of the attempt, the call was aborted.
-    pub(crate) is_call_unfinished: bool,
+    /// The start of a call, until it has committed and published. If it is still set at the end of
+    /// the attempt, the call was aborted.
+    pub(crate) unfinished_call_since: Option<Mono>,
     /// The call that has led to the decision.
     pub(crate) call: Option<TimedReport>,
     pub(crate) has_committed: bool,
@@ -52,7 +52,7 @@ impl<'a> AttemptRecord<'a> {
             incoming,
             span: DeliverySpan::default(),
             version: None,
-            is_call_unfinished: false,
+            unfinished_call_since: None,
             call: None,
             has_committed: false,
             published: Vec::new(),

@@ -23,7 +23,7 @@ const MAX_LIST_BYTES: usize = 2048;
 /// After this many identical faults, the cause is probably permanent.
 const REPEATED_FAULTS: u64 = 5;
 
-/// Lets a line be logged only once.
+/// Lets something be logged or counted only once.
 #[derive(Default)]
 pub(crate) struct FirstTime(AtomicBool);
 
@@ -183,12 +183,8 @@ pub(crate) fn lease_lost(subscription: &str, message: &Message) {
     );
 }
 
-pub(crate) fn call_aborted(subscription: &str, message: &Message, is_stopping: bool) {
-    let cause = if is_stopping {
-        "the host is stopping; raise host.shutdown_timeout to let such calls finish"
-    } else {
-        "the message's lease could not be extended"
-    };
+pub(crate) fn call_aborted(subscription: &str, message: &Message) {
+    let cause = "the host is stopping; raise host.shutdown_timeout to let such calls finish";
     tracing::warn!(
         subscription,
         message_id = short_id(message),

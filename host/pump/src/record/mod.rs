@@ -28,7 +28,7 @@ use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     Action, DeliveryResult, Event, Handler, Interruption, Observer, RetryCause, Version,
 };
-use pumphouse_contract::{Decision, Fault, FaultKind, Outcome, Rejection};
+use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Mono, Outcome, Rejection};
 
 use self::activity::ActivityRecorder;
 use self::attempt::{AttemptRecord, TimedReport};
@@ -92,6 +92,19 @@ impl Recorder {
             usage: call.report.usage,
         });
         record.call = Some(call);
+    }
+
+    /// Adds a call that was aborted for its lease to the record, as a fault of the host.
+    pub(crate) fn call_lost_lease(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        started: Mono,
+        decision: &Decision,
+    ) {
+        let detail = "the call was aborted, because its message's lease could not be extended";
+        let report = CallReport::fault(Fault::new(FaultKind::Host, detail));
+        let took = self.subscription().clock.mono().since(started);
+        self.call_ended(record, TimedReport { report, took }, decision);
     }
 
     /// Records the end of an attempt. `action` is what the decision means at the source: a rejection

@@ -4,8 +4,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Capabilities, Condition};
-use pumphouse_contract::{Fault, FaultKind, Outcome};
+use pumphouse_contract::{Fault, FaultKind, Message, Outcome};
 use pumphouse_pump::Pump;
+use pumphouse_pump::Recipients::Unfinished;
 use tokio::time::{sleep, timeout};
 
 use crate::common::{
@@ -102,4 +103,45 @@ async fn a_stalled_subscription_stays_stalled() {
     let new = replace(&old, &setup, 8);
     sleep(Duration::from_secs(1)).await;
     assert_eq!(new.status().condition, Condition::Stalled);
+}
+
+/// A pump that was idle for long, and whose two slots now have long calls. More messages wait.
+async fn start_busy() -> (Setup, Pump) {
+    let setup = setup(CAPABILITIES, 2, counting_concurrency(Duration::from_secs(20)).0);
+    let pump = setup.start();
+    sleep(Duration::from_mins(10)).await;
+    (0..6).for_each(|number| setup.source.publish(&number.to_string(), None));
+    sleep(Duration::from_secs(1)).await;
+    (setup, pump)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscription_stays_healthy_while_the_old_pump_uses_all_slots() {
+    let (setup, old) = start_busy().await;
+    let new = replace(&old, &setup, 2);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!((new.status().condition, new.status().problem), (Condition::Running, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_18_calls_keep_their_slots_through_several_reloads() {
+    let (setup, first) = start_busy().await;
+    let second = replace(&first, &setup, 2);
+    let _third = replace(&second, &setup, 2);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(setup.source.ready().len(), 4);
+    eventually("all handled", || setup.source.left() == 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redrive_waits_for_the_call_of_the_old_pump_with_its_ordering_key() {
+    let (handler, max) = counting_concurrency(Duration::from_secs(5));
+    let setup = setup(CAPABILITIES, 4, handler);
+    setup.source.publish("received", Some("key"));
+    let old = setup.start();
+    sleep(Duration::from_secs(1)).await;
+
+    let redriven = Message { ordering_key: Some("key".into()), ..Message::default() };
+    replace(&old, &setup, 4).redrive(redriven, Unfinished).await.unwrap();
+    assert_eq!((setup.handler.calls().len(), max.load(Ordering::SeqCst)), (2, 1));
 }

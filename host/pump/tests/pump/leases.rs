@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Capabilities;
+use pumphouse_contract::ports::{Capabilities, Deliveries};
+use pumphouse_contract::{FaultKind, Outcome};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -51,9 +51,10 @@ async fn a_call_survives_a_short_outage_but_not_the_end_of_its_lease() {
     }
 }
 
-/// The lease ends after 60 s. The last extension is sent at 57 s, and would time out at 62 s.
+/// The lease ends after 60 s, or earlier at the broker. An extension is sent at 51 s, and would
+/// time out at 56 s.
 #[tokio::test(start_paused = true)]
-async fn a_call_ends_with_its_lease_although_an_extension_is_still_unanswered() {
+async fn s_6_a_call_ends_before_its_lease_although_an_extension_is_still_unanswered() {
     let first_call = CancellationToken::new();
     let token = first_call.clone();
     let handler = FakeHandler::new(move |_, count| {
@@ -72,7 +73,37 @@ async fn a_call_ends_with_its_lease_although_an_extension_is_still_unanswered() 
     let (started, _pump) = (Instant::now(), setup.start());
 
     first_call.cancelled().await;
-    assert_eq!(started.elapsed().as_secs(), 60);
+    assert_eq!(started.elapsed().as_secs(), 55);
+}
+
+/// The lease lasts 11 s, and its reserve begins at 6 s. The extension takes from 5.5 s to 7.5 s.
+#[tokio::test(start_paused = true)]
+async fn a_short_lease_survives_a_slow_extension() {
+    let (handler, _) = counting_concurrency(Duration::from_secs(9));
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+    setup.set_deadline(Duration::from_secs(1));
+    *setup.source.extend_delay.lock().unwrap() = Duration::from_secs(2);
+    setup.source.publish("m", None);
+    let _pump = setup.start();
+
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_loses_its_lease_is_reported_as_a_fault_of_the_host() {
+    let setup = long_call(CAPABILITIES);
+    let (pump, tail) = (setup.start(), &setup.subscription.tail);
+    tail.read(None, None);
+    sleep(Duration::from_millis(10_500)).await;
+    setup.source.lost.send_replace("m#1".into());
+    sleep(Duration::from_secs(5)).await;
+
+    let call = tail.read(None, Some(0)).deliveries[0].call.clone().unwrap();
+    assert_eq!((call.took.as_secs(), call.fault.unwrap().0), (10, FaultKind::Host));
+    let activity = pump.status().activity;
+    assert!(activity.last_error.unwrap().detail.contains("lease could not be extended"));
+    assert_eq!((activity.counts.failed, setup.events.count("ReleasedWithoutCall")), (1, 0));
 }
 
 fn failed_settlements(setup: &Setup) -> usize {
@@ -131,22 +162,23 @@ async fn no_extension_overlaps_or_follows_a_release() {
     }
 }
 
-/// The lease lasts 40 s, and its last 5 s are reserved for settling. At 38 s, either the call ends,
-/// or the hold that it waits for.
+/// The lease lasts 12 s. Its reserve begins at 7 s, and it is given up at 9 s. At 8 s, either the
+/// call ends, or the hold that it waits for.
 #[tokio::test(start_paused = true)]
 async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
-    let late = Duration::from_secs(38);
+    let late = Duration::from_secs(8);
     let holding = FakeHandler { hold: Some(late), ..always(Outcome::Defer(None)) };
 
-    for (handler, ended) in [(counting_concurrency(late).0, 0), (holding, 1)] {
-        let setup = setup(CAPABILITIES, CONCURRENT, handler);
+    for handler in [counting_concurrency(late).0, holding] {
+        let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+        setup.set_deadline(Duration::from_secs(2));
         *setup.source.unavailable_until.lock().unwrap() = Some(Instant::now() + 2 * late);
         setup.source.publish("m", None);
         let _pump = setup.start();
 
         eventually("settled", || !setup.source.settled.lock().unwrap().is_empty()).await;
         assert_eq!(setup.events.count("CallStarted"), 1);
-        assert_eq!(setup.events.count("CallEnded"), ended);
+        assert_eq!(setup.events.count("CallEnded { decision: Release"), 1);
     }
 }
 

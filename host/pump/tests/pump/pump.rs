@@ -114,6 +114,26 @@ async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled(
     }
 }
 
+/// The broker has removed A1, but doesn't confirm that. The others return from their releases
+/// before those are confirmed, so their lane is never empty.
+#[tokio::test(start_paused = true)]
+async fn s_6_messages_are_released_only_once_behind_one_that_never_returns() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    *setup.source.settle_delay.lock().unwrap() = Duration::from_millis(250);
+    for id in ["A1", "A2", "A3"] {
+        setup.source.publish(id, Some("A"));
+    }
+    setup.source.fail("A1", &[SettleFailure::Gone]);
+    let pump = setup.start();
+    sleep(Duration::from_millis(100)).await;
+    setup.source.delete("A1");
+
+    eventually("all handled", || setup.source.left() == 0).await;
+    let expected = [("A1", 0), ("A2", 1), ("A3", 1)].map(|(id, count)| (id.to_owned(), count));
+    assert_eq!(setup.handler.calls(), expected);
+    stop(&pump).await;
+}
+
 /// Of ten settlements, eight succeed, one succeeds when it's retried, and one is refused.
 #[tokio::test(start_paused = true)]
 async fn c_19_only_failed_settlements_of_a_batch_are_retried() {

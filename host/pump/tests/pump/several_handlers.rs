@@ -296,3 +296,17 @@ async fn a_redrive_without_a_name_calls_only_the_handlers_that_are_not_done() {
     }
     assert_eq!([&a, &b, &c].map(|it| it.calls().len()), [1, 3, 1]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn c_18_a_recalled_delivery_counts_as_released_once() {
+    let holding = FakeHandler { hold: Some(S(600)), ..always(Outcome::Defer(None)) };
+    let (setup, _) = setup_with(CAPABILITIES, 1, &[&holding, &always(Outcome::Ack)]);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    sleep(S(1)).await;
+
+    pump.pause();
+    sleep(S(5)).await;
+    assert_eq!(setup.source.ready(), ["m"]);
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
+}
