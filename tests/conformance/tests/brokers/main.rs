@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `PUMPHOUSE_SKIP=sqs,pubsub,rocketmq` | ignores the trials of these brokers |
 //! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but not on all of its configurations |
-//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md` |
+//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; skipped brokers keep their columns |
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
 // RocketMQ's client are `Send`.
@@ -59,7 +59,7 @@ const BROKERS: &[Broker] = &[
 fn main() -> Result<ExitCode> {
     set_aws_variables();
     let skipped = std::env::var("PUMPHOUSE_SKIP").unwrap_or_default();
-    let mut has_all_brokers = cfg!(all(
+    let has_all_features = cfg!(all(
         feature = "sqs",
         feature = "pubsub",
         feature = "rocketmq",
@@ -68,15 +68,14 @@ fn main() -> Result<ExitCode> {
     ));
 
     let mut suite = Suite::new();
-    let mut tested = Vec::new();
+    let mut columns = Vec::new();
     for broker in BROKERS {
         for &configuration in broker.configurations {
+            columns.push(configuration);
             if skipped.split(',').any(|name| name == broker.name) {
                 suite.skip(configuration);
-                has_all_brokers = false;
             } else {
                 (broker.add)(&mut suite, configuration);
-                tested.push(configuration);
             }
         }
     }
@@ -91,7 +90,7 @@ fn main() -> Result<ExitCode> {
     #[cfg(feature = "pgmq")]
     pgmq::stop_server();
     if !results.is_filtered() {
-        report::write_and_compare(&results, &tested, Coverage { has_all_brokers, is_sample })?;
+        report::write_and_compare(&results, &Coverage { columns, has_all_features, is_sample })?;
     }
     Ok(results.exit_code())
 }

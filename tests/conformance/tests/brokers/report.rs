@@ -22,7 +22,9 @@ const NOT_RUN: &str = "–";
 
 /// Which of all trials a run has.
 pub(crate) struct Coverage {
-    pub(crate) has_all_brokers: bool,
+    /// The columns of this build, including those of skipped brokers.
+    pub(crate) columns: Vec<Configuration>,
+    pub(crate) has_all_features: bool,
     pub(crate) is_sample: bool,
 }
 
@@ -43,34 +45,29 @@ impl Committed {
 }
 
 /// Writes the run's page. If all trials passed, also compares it with the committed page.
-pub(crate) fn write_and_compare(
-    results: &Results,
-    tested: &[Configuration],
-    coverage: Coverage,
-) -> Result<()> {
-    let mut page = render(results, tested, &Committed::default());
+pub(crate) fn write_and_compare(results: &Results, coverage: &Coverage) -> Result<()> {
+    let page = render(results, &coverage.columns, &Committed::default());
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../conformance.md");
-    std::fs::write(&output, &page).with_context(|| format!("writing {}", output.display()))?;
+    std::fs::write(&output, page).with_context(|| format!("writing {}", output.display()))?;
     if !results.has_passed() {
         return Ok(());
     }
 
+    // Skipped brokers, and the trials that a sample left out, keep their committed results.
+    let page = render(results, &coverage.columns, &Committed::read()?);
     if std::env::var_os("PUMPHOUSE_WRITE_CONFORMANCE").is_some_and(|value| value == "1") {
-        let is_complete = coverage.has_all_brokers && !coverage.is_sample;
-        ensure!(is_complete, "PUMPHOUSE_WRITE_CONFORMANCE needs a run of every trial");
+        ensure!(
+            coverage.has_all_features && !coverage.is_sample,
+            "PUMPHOUSE_WRITE_CONFORMANCE needs the features of all brokers, and no PUMPHOUSE_SAMPLE"
+        );
         std::fs::write(PAGE, &page).context("writing docs/results/conformance.md")?;
     }
 
-    // A sample is compared in everything but the trials that it left out.
-    if coverage.is_sample {
-        page = render(results, tested, &Committed::read()?);
-    }
-
     let committed = read_page()?;
-    if coverage.has_all_brokers {
+    if coverage.has_all_features {
         return compare(&committed, &page);
     }
-    for configuration in tested {
+    for configuration in &coverage.columns {
         compare(&column(&committed, configuration.name), &column(&page, configuration.name))?;
     }
     Ok(())
