@@ -257,7 +257,7 @@ impl<'a> Pass<'a> {
         let name = &self.destination.name;
         let source = timeout(BROKER_TIMEOUT, self.context.catalog.open_reader(name)).await;
         let source = source.map_err(|_| "its broker did not answer in time")??;
-        Ok(Reader::new(self.context, name, source))
+        Ok(Reader::new(self.context, name, self.selection.started_at, source))
     }
 
     fn is_discard(&self) -> bool {

@@ -7,11 +7,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::ports::{
     Action, Ordering, ReceiveError, ReceiveRequest, SettleFailure, Source,
 };
-use pumphouse_contract::{Delivery, Message, RejectionCause};
+use pumphouse_contract::{Delivery, Message, RejectionCause, Timestamp};
 use pumphouse_pump::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
 use pumphouse_store::dead_letters::{DeadLetter, Stored};
 use tokio::time::timeout;
@@ -37,6 +37,7 @@ const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
 pub(super) struct Reader<'a> {
     context: &'a Context,
     destination: &'a str,
+    job_started_at: Timestamp,
     source: Arc<dyn Source>,
     leases: Arc<LeaseTable>,
     /// The messages that were received and not removed, by the dead letter's id.
@@ -89,9 +90,22 @@ impl fmt::Display for RemovalError {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(context: &'a Context, destination: &'a str, source: Arc<dyn Source>) -> Self {
+    pub(super) fn new(
+        context: &'a Context,
+        destination: &'a str,
+        job_started_at: Timestamp,
+        source: Arc<dyn Source>,
+    ) -> Self {
         let leases = LeaseTable::start(source.clone(), context.clock.clone(), LEASE_SETTINGS);
-        Self { context, destination, source, leases, leased: HashMap::new(), next_sequence: 0 }
+        Self {
+            context,
+            destination,
+            job_started_at,
+            source,
+            leases,
+            leased: HashMap::new(),
+            next_sequence: 0,
+        }
     }
 
     /// Whether the destination delivers messages with the same key in order.
@@ -137,13 +151,20 @@ impl<'a> Reader<'a> {
 
     /// Reads a message's rejection metadata, and gives it the id that it has in the index.
     async fn identify(&self, message: Message, delivery: &Delivery) -> DeadLetter {
-        let (moved_from, now) = (delivery.moved_from.clone(), self.context.clock.wall());
-        let mut letter = DeadLetter::received(self.destination, message, moved_from, now);
+        // A job skips what is newer than it is, so a message without a time can't get the current
+        // one. The exception is a redriven message, which may have come back from this job.
+        let is_undated = message.published_at.is_none()
+            && !is_dead_letter(&message.headers)
+            && message.headers.text(names::REDRIVE_COUNT).is_none();
+        let latest = if is_undated { self.job_started_at } else { self.context.clock.wall() };
+
+        let moved_from = delivery.moved_from.clone();
+        let mut letter = DeadLetter::received(self.destination, message, moved_from, latest);
         if let Some(error) = &delivery.undecodable {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
         }
 
-        // On RocketMQ, which alone sets `position`, two messages may share an id. So derive an id
+        // On a broker that sets `position`, two messages may share an id. So derive an id
         // from all fields there. Pumphouse's own messages don't need that: they have rejection
         // metadata, or are already in the index.
         let senders_choose_ids = delivery.position.is_some();

@@ -233,7 +233,7 @@ pub(crate) struct TestCatalog {
     pub(crate) is_shared: AtomicBool,
     /// Whether the configuration no longer names the destination.
     pub(crate) is_removed: AtomicBool,
-    /// Whether all messages in the destination have the same id.
+    /// Whether all messages in the destination have the same id, and no time.
     pub(crate) senders_choose_ids: AtomicBool,
     pub(crate) traffic: Arc<Mutex<Traffic>>,
 }
@@ -303,7 +303,7 @@ pub(crate) struct Traffic {
 
 struct TestSource {
     inner: Arc<dyn Source>,
-    /// Like a broker whose senders choose the ids, and always choose the same.
+    /// Like a broker whose senders choose the ids, always choose the same, and set no time.
     has_same_ids: bool,
     traffic: Arc<Mutex<Traffic>>,
 }
@@ -321,8 +321,9 @@ impl Source for TestSource {
             let mut deliveries = self.inner.receive(request).await?;
             self.traffic.lock().received.extend(deliveries.iter().map(|it| it.receipt.clone()));
             for delivery in deliveries.iter_mut().filter(|_| self.has_same_ids) {
-                let id = &mut Arc::make_mut(&mut delivery.message).id;
-                delivery.position = Some(std::mem::replace(id, "same".into()));
+                let message = Arc::make_mut(&mut delivery.message);
+                message.published_at = None;
+                delivery.position = Some(std::mem::replace(&mut message.id, "same".into()));
             }
             Ok(deliveries)
         })

@@ -192,6 +192,15 @@ async fn two_messages_with_the_same_id_and_body_are_two_dead_letters() {
 }
 
 #[tokio::test]
+async fn a_job_for_all_includes_a_message_without_a_time_that_it_finds() {
+    let host = Host::start().await;
+    host.catalog.senders_choose_ids.store(true, SeqCst);
+    host.move_message("undated").await;
+
+    assert_eq!(host.results(job(Operation::Discard, &[])).await, [Discarded]);
+}
+
+#[tokio::test]
 async fn d_3_a_dead_letter_is_not_listed_under_an_owner_that_may_be_forged() {
     let host = Host::start().await;
     host.catalog.is_shared.store(true, SeqCst);
