@@ -28,8 +28,9 @@ use crate::subscriptions::{depths, validation};
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
-/// How often to check whether the handlers and the pauses are available.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check whether the handlers and the pauses are available. It delays the first
+/// message after the first deployment.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a start waits to learn which handlers have left states in the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.

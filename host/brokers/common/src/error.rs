@@ -155,7 +155,7 @@ pub enum ProvisionError {
         problem: String,
     },
     /// Something is missing, or differs from the configuration.
-    #[error("{resource} differs from the configuration: {}", join(differences))]
+    #[error("{}", describe(resource, differences))]
     Differs {
         /// The resource.
         resource: String,
@@ -258,8 +258,13 @@ impl Difference {
     }
 }
 
-fn join(differences: &[Difference]) -> String {
-    differences.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+fn describe(resource: &str, differences: &[Difference]) -> String {
+    // A missing resource names itself.
+    if let [only @ (Difference::Missing(_) | Difference::Deleted(_))] = differences {
+        return only.to_string();
+    }
+    let texts: Vec<_> = differences.iter().map(ToString::to_string).collect();
+    format!("{resource} differs from the configuration: {}", texts.join("; "))
 }
 
 #[cfg(test)]

@@ -160,7 +160,8 @@ fn show(status: &Status) {
     show_failures(status);
     show_unread_queues(status);
 
-    for name in status.handlers.iter().filter(|it| is_undeployed(it)).map(|it| escape(&it.name)) {
+    for handler in status.handlers.iter().filter(|it| is_undeployed(it, &status.subscriptions)) {
+        let name = Escaped(&handler.name);
         print(format!("\n{name} has no version yet; its messages wait for `pumphouse deploy`"));
     }
     if let Some(hosts) = &status.hosts {
@@ -168,8 +169,18 @@ fn show(status: &Status) {
     }
 }
 
-fn is_undeployed(Handler { digest, component, compiling, problem, .. }: &Handler) -> bool {
-    digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none()
+fn is_undeployed(handler: &Handler, subscriptions: &[Subscription]) -> bool {
+    let Handler { name, digest, component, compiling, problem, .. } = handler;
+    let has_nothing =
+        digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none();
+
+    // A deployed handler has nothing either until it is loaded, which may wait for its database.
+    let uses_it = |it: &&Subscription| it.bindings.iter().any(|binding| binding.handler == *name);
+    has_nothing && !subscriptions.iter().filter(uses_it).any(is_not_started)
+}
+
+fn is_not_started(subscription: &Subscription) -> bool {
+    matches!(subscription.condition.as_str(), "starting" | "waiting")
 }
 
 fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
@@ -194,7 +205,8 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
-    let is_unknown = entries.iter().any(|entry| entry.waiting.is_none());
+    // An unhealthy subscription has a more likely reason, which the status shows.
+    let is_unknown = entries.iter().any(|entry| entry.waiting.is_none() && entry.healthy);
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
 }
 
@@ -300,14 +312,18 @@ fn show_failures(status: &Status) {
 }
 
 fn show_unread_queues(status: &Status) {
-    show_table(&[Left("QUEUE"), Right("WAITING"), Left("NOTE")], &status.unread_queues, |queue| {
-        let note = if queue.is_destination {
-            "see `pumphouse dead-letters`"
-        } else {
-            "not in the configuration"
-        };
-        Some(vec![escape(&queue.name), queue.waiting.to_string(), note.to_owned()])
-    });
+    show_table(
+        &[Left("EMBEDDED QUEUE"), Right("WAITING"), Left("NOTE")],
+        &status.unread_queues,
+        |queue| {
+            let note = if queue.is_destination {
+                "see `pumphouse dead-letters`"
+            } else {
+                "not in the configuration"
+            };
+            Some(vec![escape(&queue.name), queue.waiting.to_string(), note.to_owned()])
+        },
+    );
 }
 
 /// Prints the entries that have a row, or nothing if none has. Cells without a column are omitted.
@@ -356,8 +372,24 @@ mod tests {
     }
 
     #[test]
+    fn a_handler_that_is_not_loaded_yet_is_not_called_undeployed() {
+        let handler = Handler { name: "a/b".into(), ..Handler::default() };
+        let subscription = |condition: &str| {
+            let binding = json!({ "handler": "a/b" });
+            Subscription {
+                condition: condition.into(),
+                bindings: vec![serde_json::from_value(binding).unwrap()],
+                ..Subscription::default()
+            }
+        };
+
+        assert!(is_undeployed(&handler, &[subscription("undeployed")]));
+        assert!(!is_undeployed(&handler, &[subscription("waiting")]));
+    }
+
+    #[test]
     fn a_note_says_where_to_find_an_unknown_backlog() {
-        let entry = |waiting| Subscription { waiting, ..Subscription::default() };
+        let entry = |waiting| Subscription { waiting, healthy: true, ..Subscription::default() };
         assert!(subscriptions(&[entry(None)], true).contains("Cloud Monitoring"));
         assert!(!subscriptions(&[entry(Some(0))], true).contains("Cloud Monitoring"));
     }
