@@ -1,0 +1,124 @@
+//! Repairs the messages that RabbitMQ can't deliver over AMQP 1.0.
+//!
+//! It accepts some messages over AMQP 0-9-1 that it then fails to convert, such as one with a decimal
+//! header. That crashes the session, and the message is first in its queue again. So before the next
+//! session, we read the returned messages over AMQP 0-9-1, and replace the faulty ones.
+
+mod channel;
+mod properties;
+
+use std::sync::Arc;
+
+use pumphouse_broker_common::delay_queue::MAX_MESSAGES;
+use tokio::sync::OwnedMutexGuard;
+
+use self::channel::Channel;
+use crate::amqp::{Error, INTERNAL_ERROR};
+use crate::client::Client;
+use crate::limit::Limit;
+
+/// More than a session can have held.
+const MAX_READS: usize = 2 * MAX_MESSAGES;
+/// Each pass counts as a delivery. A limit leaves room for only this many failed ones.
+const MAX_FAILED_PASSES: usize = 2;
+const ADVICE: &str = "remove the message with a client of AMQP 0-9-1";
+
+/// What a source knows about its crashed sessions.
+#[derive(Default)]
+pub(crate) struct Repair {
+    /// The error of the last session, if a repair is due.
+    crash: Option<Error>,
+    /// The errors of the passes over the queue since that crash.
+    failed_passes: Vec<Error>,
+    /// Whether the last pass found no faulty message.
+    is_unexplained: bool,
+}
+
+/// Repairs the queue if the last session has crashed. No session may start after an error.
+pub(crate) async fn run_if_due(
+    mut repair: OwnedMutexGuard<Repair>,
+    client: Arc<Client>,
+    queue: String,
+    limit: Limit,
+) -> Result<OwnedMutexGuard<Repair>, Error> {
+    let Some(crash) = repair.crash.clone() else { return Ok(repair) };
+
+    // In a task, because a long pass would never finish within the timeout of a receive.
+    let task = tokio::spawn(async move {
+        repair.run(&client, &queue, limit).await.map(|()| repair).map_err(|problem| {
+            let cause = "the server probably can't convert one of the first messages to AMQP 1.0";
+            Error::unavailable(format!("{cause}, and {problem} (session error: {})", crash.text))
+        })
+    });
+    task.await.map_err(|error| Error::unavailable(error.to_string()))?
+}
+
+impl Repair {
+    pub(crate) fn on_session_end(&mut self, error: Error) {
+        self.crash = Some(error).filter(|error| error.status == Some(INTERNAL_ERROR));
+        self.failed_passes.clear();
+    }
+
+    async fn run(&mut self, client: &Client, queue: &str, limit: Limit) -> Result<(), String> {
+        if !matches!(limit, Limit::Drops(_)) {
+            // Another crash loses nothing here, so a failed repair needn't stop the next session.
+            self.crash = None;
+        } else if let Some(Error { text, .. }) = self.failed_passes.get(MAX_FAILED_PASSES - 1) {
+            return Err(format!(
+                "repairing it failed: {text}; the host has stopped receiving so that the delivery limit drops nothing; {ADVICE}, then restart the host"
+            ));
+        }
+
+        let failed = |error: &Error| {
+            format!("repairing it failed: {}; correct that, or {ADVICE}", error.text)
+        };
+        let channel = Channel::open(client).await.map_err(|error| failed(&error))?;
+        let result = replace_messages(channel, queue, limit, self.is_unexplained).await;
+        let messages = result
+            .inspect_err(|error| self.failed_passes.push(error.clone()))
+            .map_err(|error| failed(&error))?;
+
+        // The pass has moved all messages away from the limit, so another crash is safe.
+        self.crash = None;
+        self.is_unexplained = messages == 0;
+        if self.is_unexplained {
+            return Err(format!(
+                "the host found none that it can repair; if this repeats, {ADVICE}"
+            ));
+        }
+        tracing::warn!(
+            queue,
+            messages,
+            "messages repaired that RabbitMQ can't convert to AMQP 1.0"
+        );
+        Ok(())
+    }
+}
+
+/// Returns the number of faulty messages.
+async fn replace_messages(
+    mut channel: Channel,
+    queue: &str,
+    limit: Limit,
+    distrusts_bodies: bool,
+) -> Result<usize, Error> {
+    // The crash shouldn't move good messages to the dead-letter exchange either.
+    let limit = if let Limit::Moves(max) = limit { Limit::Drops(max) } else { limit };
+
+    let mut faulty = 0;
+    for _ in 0..MAX_READS {
+        let Some(message) = channel.get(queue).await? else { break };
+        let copy = properties::rewrite(&message, distrusts_bodies).ok_or_else(channel::invalid)?;
+        // Returned messages come first, so the session has had none of the rest.
+        if !copy.was_faulty && !message.is_redelivered {
+            break;
+        }
+
+        // The crash and this read count as deliveries for the good messages too.
+        if copy.was_faulty || limit.is_near(copy.returns.saturating_add(1)) {
+            channel.replace(&message, queue, &copy.properties).await?;
+            faulty += usize::from(copy.was_faulty);
+        }
+    }
+    channel.close().await.map(|()| faulty)
+}
