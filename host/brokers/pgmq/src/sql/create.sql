@@ -1,5 +1,7 @@
 -- Installs pgmq unless the database has it, and creates the queue.
 DO $create$ BEGIN
+    -- The host would log each notice about what already exists.
+    SET LOCAL client_min_messages = warning;
     IF to_regnamespace('pgmq') IS NULL THEN
         CREATE SCHEMA pgmq;
     END IF;
