@@ -56,7 +56,7 @@ async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec
         fill(server, &client, &queue, messages).await?;
 
         if turn.is_pump() {
-            let source = CountingSource::new(open_source(server, &queue).await?);
+            let source = CountingSource::new(open_source(server, &queue, kind).await?);
             let (handler, concurrency) = (Arc::new(Native), IN_FLIGHT.into());
             let run =
                 PumpRun { source: source.clone(), handler, clock: clock(), concurrency, messages };
@@ -69,11 +69,12 @@ async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec
     Ok(pumped.compare_with(&format!("rabbitmq-{kind}, native"), "plain", &plain))
 }
 
-async fn open_source(server: &RabbitMq, queue: &str) -> Result<Arc<dyn Source>> {
+async fn open_source(server: &RabbitMq, queue: &str, kind: &str) -> Result<Arc<dyn Source>> {
     let text = format!(
         "rabbitmq.addresses = ['{}']\n\
          tenants.a.handlers.a.component = 'a.wasm'\n\
-         subscriptions.a = {{ source.rabbitmq.queue = '{queue}', handler = 'a/a', max_deliveries = 3 }}",
+         [subscriptions.a]\nhandler = 'a/a'\nmax_deliveries = 3\n\
+         source.rabbitmq = {{ queue = '{queue}', kind = '{kind}' }}",
         server.address()
     );
     let (broker, path) = (RabbitmqBroker::default(), Path::new("pumphouse.toml"));

@@ -67,7 +67,7 @@
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
-//! - [`timer`] keeps deferred messages in the host, for brokers that can't delay them.
+//! - [`delay_queue`] keeps deferred messages in the host, for brokers that can't delay them.
 //! - [`keys`] reads the keys that several brokers have, such as `tls`.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 //!
@@ -78,12 +78,12 @@ pub mod batch;
 mod broker;
 mod config;
 mod connection;
+pub mod delay_queue;
 pub mod environment;
 mod error;
 pub mod keys;
 pub mod packed;
 mod settings;
-pub mod timer;
 
 use std::fmt;
 use std::time::Duration;

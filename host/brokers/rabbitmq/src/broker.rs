@@ -124,7 +124,7 @@ impl Broker for RabbitmqBroker {
         }
 
         let spec = match queue {
-            Some(queue) => SinkSpec::Queue(queue, route),
+            Some(name) => SinkSpec::Queue { name, route, reader: None },
             None => SinkSpec::Exchange(route?),
         };
         Some(to_endpoint(connection, spec))
@@ -154,7 +154,9 @@ impl Broker for RabbitmqBroker {
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
+        rules::check_passwords(subscriptions, report);
         for subscription in subscriptions {
+            rules::check_dead_letter_limits(subscription, report);
             rules::review(subscription, report);
         }
     }
@@ -209,8 +211,8 @@ fn check_name(name: &str, what: &str) -> Result<(), TextError> {
 
 fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
     // A redrive goes straight to the queue, so that no other queue of its exchange gets a copy.
-    let queue = to_endpoint(connection, SinkSpec::Queue(spec.queue.clone(), None));
-    let mut source = SourceConfig::new(queue, capabilities(&spec));
+    let queue = SinkSpec::Queue { name: spec.queue.clone(), route: None, reader: None };
+    let mut source = SourceConfig::new(to_endpoint(connection, queue), capabilities(&spec, None));
     source.endpoint.settings = Settings::new(spec);
     source
 }
@@ -222,8 +224,9 @@ fn to_sink(
     policy_limit: Option<i64>,
 ) -> SinkConfig {
     let reader = SourceSpec { queue: queue.clone(), policy_limit, ..SourceSpec::default() };
+    let spec = SinkSpec::Queue { name: queue, route, reader: Some(Box::new(reader.clone())) };
     SinkConfig {
-        endpoint: to_endpoint(connection, SinkSpec::Queue(queue, route)),
+        endpoint: to_endpoint(connection, spec),
         reader: to_source(connection, reader),
         has_custom_reader: policy_limit.is_some(),
     }

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
-use crate::amqp::{Error, Links, Login, Session, Stream, Tasks, Transport};
+use crate::amqp::{Error, Links, Login, Node, Session, Stream, Tasks, Transport, io_error};
 use crate::settings::ClientSettings;
 use crate::tls;
 
@@ -26,11 +26,11 @@ pub(crate) struct Client {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) timeouts: Timeouts,
     pub(crate) tasks: Tasks,
-    /// The idle session for management requests. They take turns.
-    pub(crate) management: tokio::sync::Mutex<Option<Session>>,
+    /// The idle sessions for management requests.
+    pub(crate) management: Mutex<Vec<Session>>,
     settings: ClientSettings,
     /// The index of the address to try first.
-    preferred: AtomicUsize,
+    preferred: Arc<AtomicUsize>,
 }
 
 pub(crate) struct Credentials {
@@ -44,9 +44,9 @@ impl Client {
             clock,
             timeouts: Timeouts::default(),
             tasks: Tasks::default(),
-            management: tokio::sync::Mutex::default(),
+            management: Mutex::default(),
             settings,
-            preferred: AtomicUsize::new(0),
+            preferred: Arc::default(),
         }
     }
 
@@ -78,10 +78,7 @@ impl Client {
 
     /// Tries each address once.
     async fn open_any(&self) -> Result<Transport, Error> {
-        let credentials = self.read_credentials().await;
-        let credentials =
-            credentials.map_err(|error| Error::new(ErrorKind::Denied, error.to_string()))?;
-
+        let credentials = self.read_credentials().await.map_err(denied)?;
         let addresses = &self.settings.addresses;
         let first = self.preferred.load(Ordering::Relaxed);
         let mut problems = Vec::new();
@@ -91,7 +88,7 @@ impl Client {
             // A caller may give up on a silent node before we do. Its next call must try another.
             self.preferred.store(index + 1, Ordering::Relaxed);
 
-            match with_timeout(OPEN_TIMEOUT, self.open(address, &credentials)).await {
+            match with_timeout(OPEN_TIMEOUT, self.open(index, address, &credentials)).await {
                 Err(error) if error.kind.is_retryable() => {
                     problems.push(format!("{address}: {}", error.text));
                 }
@@ -101,24 +98,53 @@ impl Client {
                 }
             }
         }
-        Err(Error::unavailable(problems.join("; ")))
+        Err(Error::unavailable(format!("can't connect to {}", problems.join("; "))))
     }
 
-    async fn open(&self, address: &str, credentials: &Credentials) -> Result<Transport, Error> {
+    async fn open(
+        &self,
+        index: usize,
+        address: &str,
+        credentials: &Credentials,
+    ) -> Result<Transport, Error> {
+        let stream = self.open_stream(address, credentials).await?;
+        let node = Node { index, preferred: self.preferred.clone() };
+        let ClientSettings { virtual_host, max_silence, .. } = &self.settings;
+        Transport::open(node, stream, &credentials.login, virtual_host, *max_silence).await
+    }
+
+    /// Connects to the preferred node for another protocol, and doesn't sign in.
+    pub(crate) async fn connect_stream(&self) -> Result<(Box<dyn Stream>, Login), Error> {
+        let credentials = self.read_credentials().await.map_err(denied)?;
+        let mut addresses = self.settings.addresses.iter().cycle();
+        let address = addresses.nth(self.preferred.load(Ordering::Relaxed));
+        let stream = self.open_stream(address.map_or("", String::as_str), &credentials).await?;
+        Ok((stream, credentials.login))
+    }
+
+    async fn open_stream(
+        &self,
+        address: &str,
+        credentials: &Credentials,
+    ) -> Result<Box<dyn Stream>, Error> {
         let connect = async {
             let stream = TcpStream::connect(address).await;
-            let stream = stream.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
-            stream.map_err(|error| Error::unavailable(error.to_string()))
+            stream.and_then(|stream| stream.set_nodelay(true).map(|()| stream)).map_err(io_error)
         };
         let stream = with_timeout(self.timeouts.connect, connect).await?;
-        let stream: Box<dyn Stream> = match &credentials.tls {
-            Some(connector) => tls::encrypt(connector, address, stream).await?,
-            None => Box::new(stream),
-        };
-
-        let ClientSettings { virtual_host, max_silence, .. } = &self.settings;
-        Transport::open(stream, &credentials.login, virtual_host, *max_silence).await
+        match &credentials.tls {
+            Some(connector) => tls::encrypt(connector, address, stream).await,
+            None => Ok(Box::new(stream)),
+        }
     }
+
+    pub(crate) fn virtual_host(&self) -> &str {
+        &self.settings.virtual_host
+    }
+}
+
+fn denied(error: TextError) -> Error {
+    Error::new(ErrorKind::Denied, error.to_string())
 }
 
 /// Has a session, or something that owns one. Replaces it on demand after it has ended.

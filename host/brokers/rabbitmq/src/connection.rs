@@ -9,7 +9,7 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
 use crate::client::Client;
-use crate::limit::Limit;
+use crate::limit::{self, Limit};
 use crate::provision;
 use crate::settings::{SinkSpec, SourceSpec};
 use crate::sink::RabbitmqSink;
@@ -27,13 +27,15 @@ impl Connection for Rabbitmq {
             let queue = provision::source(&self.0, spec, source.endpoint.provision).await?;
 
             let mut info = SourceInfo::default();
-            if let Some(Limit::Moves(deliveries)) = queue.map(|queue| Limit::of(&queue, spec)) {
+            if let Some(Limit::Moves(deliveries)) =
+                queue.as_ref().map(|queue| Limit::of(queue, spec))
+            {
                 info.native_limit = Some(deliveries);
                 info.native_queue = source.native_dead_letter().map(|sink| sink.endpoint.clone());
             }
 
-            let spec = SourceSpec { kind: queue.map_or(spec.kind, |it| it.kind), ..spec.clone() };
-            Ok(OpenSource { source: Arc::new(QueueSource::new(self.0.clone(), spec)), info })
+            let source = QueueSource::new(self.0.clone(), spec.clone(), queue);
+            Ok(OpenSource { source: Arc::new(source), info })
         })
     }
 
@@ -45,8 +47,11 @@ impl Connection for Rabbitmq {
             let (spec, provision) = (endpoint.settings::<SinkSpec>()?, endpoint.provision);
             let sink = RabbitmqSink::new(self.0.clone(), spec);
             if provision != Provision::Assume {
-                provision::sink_queue(&self.0, spec, provision).await?;
+                let queue = provision::sink_queue(&self.0, spec, provision).await?;
                 provision::connect_publisher(&self.0, &sink.publisher, spec, provision).await?;
+                if let (Some(queue), SinkSpec::Queue { reader: Some(reader), .. }) = (queue, spec) {
+                    provision::warn_about_dead_letters(&self.0, &queue, reader).await;
+                }
             }
             Ok(Arc::new(sink) as Arc<dyn Sink>)
         })
@@ -67,7 +72,15 @@ impl Connection for Rabbitmq {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<(), ProvisionError>> {
         Box::pin(async {
-            provision::sink_queue(&self.0, sink.settings()?, Provision::Validate).await
+            let spec = sink.settings()?;
+            let queue = provision::sink_queue(&self.0, spec, Provision::Validate).await?;
+            // This only shows in `status`. The subscription can still write its dead letters.
+            if let (Some(queue), SinkSpec::Queue { name, reader: Some(reader), .. }) = (queue, spec)
+                && let Err(problem) = limit::check_queue(&queue, reader)
+            {
+                return Err(ProvisionError::invalid(&format!("queue {name}"), problem.to_string()));
+            }
+            Ok(())
         })
     }
 

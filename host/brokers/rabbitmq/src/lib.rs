@@ -19,6 +19,7 @@
 //!
 //! 1. `broker` and `rules` read the configuration, and `connection` opens sources and sinks.
 //! 2. `source`, `sink` and `provision` do the work. `limit` knows when RabbitMQ drops a message.
+//!    `repair` replaces a message that RabbitMQ can't deliver.
 //! 3. `client` connects, `management` asks about queues, and `wire` converts messages.
 //! 4. `amqp` is the protocol, and `settings` has the plain data.
 
@@ -29,6 +30,7 @@ mod connection;
 mod limit;
 mod management;
 mod provision;
+mod repair;
 mod rules;
 mod settings;
 mod sink;

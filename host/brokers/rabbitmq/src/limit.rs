@@ -1,4 +1,4 @@
-//! A quorum queue's delivery limit.
+//! The limits with which a queue can drop messages, above all a quorum queue's delivery limit.
 //!
 //! By default, RabbitMQ drops a message after 21 deliveries, also if they end because a host stops.
 //! The host refuses a subscription whose retries could get that far. If a message still gets close,
@@ -8,12 +8,13 @@ use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
 
 use crate::management::Queue;
-use crate::settings::{Kind, Purpose, SourceSpec};
+use crate::settings::{Kind, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
 /// The deliveries that a message may need after its budget: the calls that the crash guard allows,
 /// and its rejection (C-17).
 const RESERVE: u32 = MAX_UNFINISHED_CALLS + 1;
+pub(crate) const REMOVE_LIMIT_ADVICE: &str = "remove the queue's delivery limit with `rabbitmqctl set_policy`, and set `policy_delivery_limit = -1`";
 
 /// What a queue does with a message after this many deliveries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,18 +26,15 @@ pub(crate) enum Limit {
 
 impl Limit {
     pub(crate) fn of(queue: &Queue, spec: &SourceSpec) -> Self {
-        let policy = spec.policy_limit.or(spec.native.as_ref().map(|native| native.limit));
         // As in RabbitMQ, the lower limit applies, and a negative number is no limit.
-        let limits = queue.delivery_limit.into_iter().chain(policy);
+        let limits = queue.delivery_limit.into_iter().chain(spec.policy_limit);
         let limit = limits.min_by_key(|limit| limit.cast_unsigned()).unwrap_or(DEFAULT_LIMIT);
 
         // RabbitMQ's number counts the returns, and the first delivery comes before those.
         let deliveries = u32::try_from(limit).ok().map(|limit| limit.saturating_add(1));
         match deliveries.filter(|_| queue.kind == Kind::Quorum) {
             None => Self::None,
-            Some(max) if queue.has_dead_letter_exchange || spec.native.is_some() => {
-                Self::Moves(max)
-            }
+            Some(max) if moves_to(queue, spec).is_some() => Self::Moves(max),
             Some(max) => Self::Drops(max),
         }
     }
@@ -48,11 +46,9 @@ impl Limit {
 
     /// Fails if receiving for this purpose would run into the limit.
     pub(crate) fn check(self, purpose: Purpose) -> Result<(), TextError> {
-        const LIFT: &str = "set the queue's delivery limit to -1; if a policy sets it, say so in `policy_delivery_limit`";
-
         match (self, purpose) {
             (Self::Moves(max) | Self::Drops(max), Purpose::DeadLetters) => Err(text_error!(
-                "reading a dead letter counts as a delivery, and RabbitMQ removes it after {max}; {LIFT}"
+                "reading a dead letter counts as a delivery, and RabbitMQ removes it after {max}; {REMOVE_LIMIT_ADVICE}"
             )),
             (Self::Drops(max), Purpose::Subscription { budget, handlers, .. }) => {
                 // Each further handler can need one more delivery (C-20).
@@ -60,15 +56,70 @@ impl Limit {
                 let problem = format!("RabbitMQ drops a message after {max} deliveries");
                 match budget {
                     Some(budget) if budget <= max_budget => Ok(()),
-                    _ if max_budget == 0 => Err(text_error!("{problem}; {LIFT}")),
+                    _ if max_budget == 0 => Err(text_error!("{problem}; {REMOVE_LIMIT_ADVICE}")),
                     _ => Err(text_error!(
-                        "{problem}; set `max_deliveries` to at most {max_budget}, or {LIFT}"
+                        "{problem}; set `max_deliveries` to at most {max_budget}, or {REMOVE_LIMIT_ADVICE}"
                     )),
                 }
             }
             _ => Ok(()),
         }
     }
+}
+
+/// The queue that gets the messages that are over the limit. `None` if we know of none: an exchange
+/// may lead nowhere, and RabbitMQ doesn't list its queues.
+pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a str> {
+    let configured = spec.native.as_ref().and_then(|native| native.dead_letter.as_deref());
+    match &queue.dead_letter_route {
+        Some(Route { exchange, routing_key }) if exchange.is_empty() => {
+            Some(routing_key.as_str()).filter(|name| !name.is_empty())
+        }
+        Some(_) => configured,
+        // Only a policy can have set the exchange.
+        None => configured.filter(|_| spec.policy_limit.is_some()),
+    }
+}
+
+/// Whether the source may have to republish a message.
+pub(crate) fn republishes(queue: &Queue, spec: &SourceSpec) -> bool {
+    (queue.kind == Kind::Classic && spec.republish)
+        || matches!(Limit::of(queue, spec), Limit::Drops(_))
+}
+
+/// Fails if the source could lose messages on this queue, or retry them forever.
+pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextError> {
+    let is_uncounted = queue.kind == Kind::Classic && !spec.republish;
+    if is_uncounted && spec.kind == Kind::Quorum && spec.purpose != Purpose::DeadLetters {
+        return Err(text_error!(
+            "it is a classic queue, which doesn't count deliveries; set `kind = \"classic\"`, and for `max_deliveries` also `republish = true`"
+        ));
+    }
+
+    let limit = Limit::of(queue, spec);
+    if spec.native.is_some() && !matches!(limit, Limit::Moves(_)) {
+        return Err(text_error!(
+            "`native` is set, but the queue shows no limit that moves messages to `native.dead_letter.queue`; set that key, and if a policy moves them, `policy_delivery_limit` too"
+        ));
+    }
+
+    limit.check(spec.purpose).map_err(|problem| match (&queue.dead_letter_route, limit) {
+        (Some(_), Limit::Drops(_)) if spec.purpose != Purpose::DeadLetters => text_error!(
+            "name the queue behind its dead-letter exchange in `native`, or the host assumes that {problem}"
+        ),
+        _ => problem,
+    })?;
+
+    if queue.drops_oldest && republishes(queue, spec) {
+        let advice = match queue.kind {
+            Kind::Classic => "remove `republish`",
+            Kind::Quorum => REMOVE_LIMIT_ADVICE,
+        };
+        return Err(text_error!(
+            "if the queue is full, a republished message pushes out another one; set its `x-overflow` to `reject-publish`, or {advice}"
+        ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,26 +1,38 @@
 //! Reads and creates queues, exchanges and bindings. RabbitMQ takes these requests as AMQP messages
 //! that imitate HTTP, so the host needs neither its management plugin nor a second port.
 
+use std::time::Duration;
+
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 
 use crate::amqp::Field::{self, List, Long, Map, Null, Text};
-use crate::amqp::{Error, Links, Value, escape, queue_address, section};
+use crate::amqp::{ALARM, Error, Links, Value, escape, queue_address, section};
 use crate::client::Client;
 use crate::settings::{Kind, Native, Route};
 use crate::wire::Sections;
 
 const DELIVERY_LIMIT: &str = "x-delivery-limit";
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
+const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
+const OVERFLOW: &str = "x-overflow";
 const CONFLICT: u16 = 409;
+/// The host asks for this many depths concurrently.
+const MAX_IDLE_SESSIONS: usize = 16;
 
 /// What RabbitMQ reports about a queue. It includes the queue's arguments, but not its policies.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
     pub(crate) kind: Kind,
     /// The messages that wait, without those that are delivered and unsettled.
     pub(crate) messages: Option<u64>,
     pub(crate) delivery_limit: Option<i64>,
-    pub(crate) has_dead_letter_exchange: bool,
+    /// Where it sends a message that is over that limit.
+    pub(crate) dead_letter_route: Option<Route>,
+    pub(crate) consumer_timeout: Option<Duration>,
+    /// Whether it has a length limit, and makes room by removing its oldest message.
+    pub(crate) drops_oldest: bool,
+    /// Whether the queue or its messages disappear after some time, or after its last consumer.
+    pub(crate) expires: bool,
 }
 
 pub(crate) async fn get_queue(client: &Client, name: &str) -> Result<Queue, Error> {
@@ -34,11 +46,27 @@ pub(crate) async fn get_queue(client: &Client, name: &str) -> Result<Queue, Erro
             }
         };
         let arguments = queue.get("arguments");
+        let has = |name| !arguments.get(name).is_null();
+        let text = |name| arguments.get(name).text().unwrap_or_default().to_owned();
+        let route =
+            Route { exchange: text(DEAD_LETTER_EXCHANGE), routing_key: text(DEAD_LETTER_KEY) };
+        // A quorum queue treats `reject-publish-dlx` like the default.
+        let rejects_when_full = matches!(
+            (&*text(OVERFLOW), kind),
+            ("reject-publish", _) | ("reject-publish-dlx", Kind::Classic)
+        );
+
         Ok(Queue {
             kind,
             messages: queue.get("message_count").integer(),
             delivery_limit: arguments.get(DELIVERY_LIMIT).integer(),
-            has_dead_letter_exchange: !arguments.get(DEAD_LETTER_EXCHANGE).is_null(),
+            dead_letter_route: has(DEAD_LETTER_EXCHANGE).then_some(route),
+            consumer_timeout: arguments
+                .get("x-consumer-timeout")
+                .integer()
+                .map(Duration::from_millis),
+            drops_oldest: (has("x-max-length") || has("x-max-length-bytes")) && !rejects_when_full,
+            expires: has("x-message-ttl") || has("x-expires") || queue.get("auto_delete").is_true(),
         })
     };
     request(client, "GET", &queue_address(name), Null, read).await?
@@ -57,10 +85,10 @@ pub(crate) async fn create_queue(
             ("x-queue-type", Text("quorum")),
             (DELIVERY_LIMIT, Long(*limit)),
             (DEAD_LETTER_EXCHANGE, Text("")),
-            ("x-dead-letter-routing-key", Text(dead_letter)),
+            (DEAD_LETTER_KEY, Text(dead_letter)),
             // By default, a move can lose the message. The safe way needs both of these.
             ("x-dead-letter-strategy", Text("at-least-once")),
-            ("x-overflow", Text("reject-publish")),
+            (OVERFLOW, Text("reject-publish")),
         ],
         (Kind::Quorum, _) => vec![("x-queue-type", Text("quorum")), (DELIVERY_LIMIT, Long(-1))],
     };
@@ -111,15 +139,23 @@ async fn request<T>(
     List(&properties).write_as(section::PROPERTIES, &mut payload);
     body.write_as(section::VALUE, &mut payload);
 
-    // A call that is dropped takes the session with it. So no response can reach another call.
-    let mut idle = client.management.lock().await;
-    let session = match idle.take().filter(|session| !session.ended().is_cancelled()) {
+    // Each request has a session to itself. So a queue that doesn't answer delays no other tenant,
+    // and the response to a dropped call can't reach another call.
+    let idle = client.management.lock().pop();
+    let session = match idle.filter(|session| !session.ended().is_cancelled()) {
         Some(session) => session,
         None => client.connect(Links::Pair("/management")).await?,
     };
-    let response = with_timeout(client.timeouts.admin, session.request(payload.into())).await?;
-    *idle = Some(session);
+    let response = match session.is_blocked() {
+        true => Err(Error::new(ErrorKind::Throttled, ALARM)),
+        false => Ok(with_timeout(client.timeouts.admin, session.request(payload.into())).await?),
+    };
+    let mut idle = client.management.lock();
+    idle.push(session);
+    idle.truncate(MAX_IDLE_SESSIONS);
+    drop(idle);
 
+    let response = response?;
     let sections = Sections::split(&response.payload);
     let [_, _, _, status] = sections.properties.fields();
     let status = status.text().and_then(|status| status.parse().ok());

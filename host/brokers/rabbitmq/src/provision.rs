@@ -2,9 +2,9 @@
 
 use pumphouse_broker_common::{Difference, ErrorKind, Provision, ProvisionError, none_if_missing};
 
-use crate::amqp::Error;
+use crate::amqp::{Error, Links, queue_address};
 use crate::client::Client;
-use crate::limit::Limit;
+use crate::limit::{self, Limit};
 use crate::management::{self, Queue};
 use crate::settings::{Kind, Native, Route, SinkSpec, SourceSpec};
 use crate::sink::Publisher;
@@ -19,50 +19,90 @@ pub(crate) async fn source(
     let SourceSpec { queue: name, kind, native, .. } = spec;
     let mut differences = Vec::new();
 
-    let mut has_queue = async |name: &str, kind, native| {
-        let queue = find_queue(client, name, kind, native, provision).await?;
-        differences.extend(queue.is_none().then(|| Difference::missing("queue", name)));
-        Ok::<_, ProvisionError>(queue)
-    };
-    if let Some(Native { dead_letter: Some(dead_letter), .. }) = native {
-        has_queue(dead_letter, Kind::Quorum, None).await?;
+    let dead_letter = native.as_ref().and_then(|native| native.dead_letter.as_deref());
+    if let (Some(dead_letter), Provision::Create) = (dead_letter, provision) {
+        ensure_queue(client, dead_letter, Kind::Quorum, None, provision).await?;
     }
-    let queue = has_queue(name, *kind, native.as_ref()).await?;
+    let queue = ensure_queue(client, name, *kind, native.as_ref(), provision).await?;
 
-    if provision == Provision::Assume {
-        differences.clear();
-    } else {
+    if provision != Provision::Assume {
+        match &queue {
+            Some(queue) => differences.extend(check_move(client, queue, spec).await?),
+            None => differences.push(Difference::missing("queue", name)),
+        }
         for route in &spec.bindings {
-            if !find_binding(client, name, route, provision).await? {
-                let Route { exchange, routing_key } = route;
-                let binding = format!("{routing_key:?} from exchange {exchange}");
-                differences.push(Difference::missing("the binding", &binding));
-            }
+            differences.extend(ensure_binding(client, name, route, provision).await?);
         }
     }
 
-    if let Some(Err(problem)) = queue.map(|queue| Limit::of(&queue, spec).check(spec.purpose)) {
+    if let Some(Err(problem)) = queue.as_ref().map(|queue| limit::check_queue(queue, spec)) {
         differences.push(Difference::Other(problem.to_string()));
     }
     ProvisionError::check_differences(&format!("queue {name}"), differences)?;
     Ok(queue)
 }
 
-/// Checks only the queue. Another binding than the configured one may lead to it, and a publish
-/// reports if none does.
+/// Checks that a message over the delivery limit has somewhere to go. Otherwise, RabbitMQ drops it.
+async fn check_move(
+    client: &Client,
+    queue: &Queue,
+    spec: &SourceSpec,
+) -> Result<Option<Difference>, ProvisionError> {
+    let (Limit::Moves(_), Some(to)) = (Limit::of(queue, spec), limit::moves_to(queue, spec)) else {
+        return Ok(None);
+    };
+
+    let exists = ensure_queue(client, to, Kind::Quorum, None, Provision::Validate).await?.is_some();
+    let is_reached = match &queue.dead_letter_route {
+        Some(route) if exists && !route.exchange.is_empty() => {
+            ensure_binding(client, to, route, Provision::Validate).await?.is_none()
+        }
+        _ => exists,
+    };
+    Ok((!is_reached).then(|| {
+        Difference::Other(format!(
+            "its delivery limit would drop messages; queue {to} must exist, and be bound to the dead-letter exchange with exactly its routing key"
+        ))
+    }))
+}
+
+/// A route needs exactly its binding. RabbitMQ confirms a message that reaches any queue, so a
+/// publish doesn't show that it has reached this one.
 pub(crate) async fn sink_queue(
     client: &Client,
     spec: &SinkSpec,
     provision: Provision,
-) -> Result<(), ProvisionError> {
-    let SinkSpec::Queue(name, route) = spec else { return Ok(()) };
-    if find_queue(client, name, Kind::Quorum, None, provision).await?.is_none() {
+) -> Result<Option<Queue>, ProvisionError> {
+    let SinkSpec::Queue { name, route, .. } = spec else { return Ok(None) };
+    let Some(queue) = ensure_queue(client, name, Kind::Quorum, None, provision).await? else {
         return Err(ProvisionError::missing("queue", name));
+    };
+    if let Some(route) = route {
+        let missing = ensure_binding(client, name, route, provision).await?;
+        ProvisionError::check_differences(&format!("queue {name}"), Vec::from_iter(missing))?;
     }
-    if let (Some(route), Provision::Create) = (route, provision) {
-        find_binding(client, name, route, provision).await?;
+    Ok(Some(queue))
+}
+
+/// Warns at the start, so that nobody finds out during an incident.
+pub(crate) async fn warn_about_dead_letters(client: &Client, queue: &Queue, reader: &SourceSpec) {
+    let name = &reader.queue;
+    let mut problem = limit::check_queue(queue, reader).err().map(|problem| problem.to_string());
+    if queue.expires || queue.drops_oldest {
+        tracing::warn!(
+            queue = name,
+            "dead letters can disappear; remove the queue's length limit, time to live or auto-delete"
+        );
     }
-    Ok(())
+
+    // This receiver takes no message. But an auto-delete queue would end with it.
+    if problem.is_none() && !queue.expires {
+        let error = client.connect(Links::Receiver(&queue_address(name))).await.err();
+        problem = error.filter(|error| error.kind == ErrorKind::Denied).map(|error| error.text);
+    }
+    if let Some(problem) = problem {
+        tracing::warn!(queue = name, problem, "dead letters can't be listed or redriven");
+    }
 }
 
 /// Connects a publisher. That shows whether its exchange exists, and whether we may write to it.
@@ -87,7 +127,8 @@ pub(crate) async fn connect_publisher(
     }
 }
 
-async fn find_queue(
+/// Creates the queue if `provision` allows that. `None` if it's still missing.
+async fn ensure_queue(
     client: &Client,
     name: &str,
     kind: Kind,
@@ -104,23 +145,25 @@ async fn find_queue(
     }
 
     management::create_queue(client, name, kind, native).await.map_err(failed("creating it"))?;
+    tracing::info!(queue = name, "queue created");
     management::get_queue(client, name).await.map(Some).map_err(failed("reading its settings"))
 }
 
-/// Returns whether the binding exists afterwards.
-async fn find_binding(
+/// Creates the binding if `provision` allows that. Returns a difference if it's still missing.
+async fn ensure_binding(
     client: &Client,
     queue: &str,
     route: &Route,
     provision: Provision,
-) -> Result<bool, ProvisionError> {
+) -> Result<Option<Difference>, ProvisionError> {
     let failed =
         |call| move |error: Error| error.into_provision_error(&format!("queue {queue}"), call);
 
     let is_bound = management::is_bound(client, queue, route).await;
     let is_bound = is_bound.map_err(failed("reading its bindings"))?;
     if is_bound || provision != Provision::Create {
-        return Ok(is_bound);
+        let binding = format!("{:?} from exchange {}", route.routing_key, route.exchange);
+        return Ok((!is_bound).then(|| Difference::missing("the binding", &binding)));
     }
 
     // Bind first. Declaring an exchange needs another permission, even if the exchange exists.
@@ -129,7 +172,7 @@ async fn find_binding(
         create_exchange(client, route).await?;
         result = management::bind(client, queue, route).await;
     }
-    result.map(|()| true).map_err(failed("binding it"))
+    result.map(|()| None).map_err(failed("binding it"))
 }
 
 async fn create_exchange(client: &Client, route: &Route) -> Result<(), ProvisionError> {

@@ -1,12 +1,15 @@
 //! The rules for a subscription that involve several keys.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
 use pumphouse_broker_common::{Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;
 use pumphouse_reader::{Code, Problem, Report};
 
 use crate::limit::Limit;
 use crate::management::Queue;
-use crate::settings::{Purpose, SinkSpec, SourceSpec};
+use crate::settings::{ClientSettings, Purpose, SinkSpec, SourceSpec};
 
 /// Tells a source what its subscription needs, and checks that.
 pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
@@ -14,7 +17,9 @@ pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_
     let purpose = Purpose::Subscription {
         budget: subscription.delivery_limit,
         handlers: u32::try_from(subscription.handlers).unwrap_or(u32::MAX),
-        deduplicates_by_id: subscription.deduplicates_by_id,
+        needs_ids: subscription.deduplicates_by_id
+            || subscription.handlers > 1
+            || !subscription.publishes_to.is_empty(),
     };
     let spec = SourceSpec { purpose, ..spec.clone() };
 
@@ -26,7 +31,9 @@ pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_
 /// The queue's arguments are unknown until the host starts. So the default limit is only a warning.
 fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let queue = Queue { kind: spec.kind, ..Queue::default() };
-    let Err(problem) = Limit::of(&queue, spec).check(spec.purpose) else { return };
+    let problem = Limit::of(&queue, spec).check(spec.purpose).err();
+    // With `native`, the start checks that the limit moves messages.
+    let Some(problem) = problem.filter(|_| spec.native.is_none()) else { return };
 
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };
@@ -37,6 +44,48 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
         let condition =
             format!("the host won't start if queue {} has the default limit", spec.queue);
         report.warn(key, finding(format!("{condition}: {problem}")));
+    }
+}
+
+/// Warns about a destination that a policy limits. Its arguments are checked when the host starts.
+pub(crate) fn check_dead_letter_limits(subscription: &SubscriptionView<'_>, report: &Report<'_>) {
+    for (key, sink) in &subscription.sinks {
+        if let Some(reader) = sink.reader.endpoint.settings.get::<SourceSpec>()
+            && reader.policy_limit.is_some()
+            && let Err(problem) = Limit::of(&Queue::default(), reader).check(reader.purpose)
+        {
+            let key = format!("{}.{key}.rabbitmq.policy_delivery_limit", subscription.path);
+            let message = format!("the dead-letter commands won't work: {problem}");
+            report.warn(&key, Problem::new(Code::Unsupported, message));
+        }
+    }
+}
+
+/// Warns once about each connection that sends its password to another machine without TLS.
+pub(crate) fn check_passwords(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>) {
+    let is_local = |address: &String| {
+        address.starts_with("localhost:")
+            || address.parse().is_ok_and(|address: SocketAddr| address.ip().is_loopback())
+    };
+    let endpoints = subscriptions.iter().flat_map(|it| {
+        let sinks = it.sinks.iter().map(|(_, sink)| &sink.endpoint);
+        sinks.chain(it.publishes_to.iter().map(|(_, to)| *to)).chain([&it.source.endpoint])
+    });
+
+    let mut warned = BTreeSet::new();
+    for Endpoint { connection, .. } in endpoints {
+        if let Ok(ClientSettings { addresses, user: Some(_), tls: None, .. }) =
+            connection.settings()
+            && !addresses.iter().all(is_local)
+            && warned.insert(&connection.name)
+        {
+            let key = match &connection.name {
+                Some(name) => format!("rabbitmq.connections.{name}.addresses"),
+                None => "rabbitmq.addresses".to_owned(),
+            };
+            let message = "the password and the messages cross the network unencrypted; set `tls = {}`, and use the server's port for TLS";
+            report.warn(&key, Problem::new(Code::Exposed, message));
+        }
     }
 }
 

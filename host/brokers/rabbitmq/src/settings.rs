@@ -58,7 +58,8 @@ pub(crate) enum Purpose {
         /// `max_deliveries`, if it's enforced.
         budget: Option<u32>,
         handlers: u32,
-        deduplicates_by_id: bool,
+        /// Whether it must recognize a message that it has handled before.
+        needs_ids: bool,
     },
 }
 
@@ -72,20 +73,25 @@ pub(crate) struct Route {
 /// Where to publish.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum SinkSpec {
-    /// Straight to a queue, or through an exchange that leads to it.
-    Queue(String, Option<Route>),
+    Queue {
+        name: String,
+        /// An exchange that leads to the queue. `None` to publish straight to it.
+        route: Option<Route>,
+        /// How the host reads the queue, if it's for dead letters.
+        reader: Option<Box<SourceSpec>>,
+    },
     Exchange(Route),
 }
 
 impl SinkSpec {
     pub(crate) fn queue(&self) -> Option<&str> {
-        let Self::Queue(queue, _) = self else { return None };
-        Some(queue)
+        let Self::Queue { name, .. } = self else { return None };
+        Some(name)
     }
 
     pub(crate) fn route(&self) -> Option<&Route> {
         match self {
-            Self::Queue(_, route) => route.as_ref(),
+            Self::Queue { route, .. } => route.as_ref(),
             Self::Exchange(route) => Some(route),
         }
     }
@@ -93,15 +99,15 @@ impl SinkSpec {
     /// Its name for people.
     pub(crate) fn name(&self) -> String {
         match self {
-            Self::Queue(queue, _) => queue.clone(),
+            Self::Queue { name, .. } => name.clone(),
             Self::Exchange(Route { exchange, routing_key }) => format!("{exchange}/{routing_key}"),
         }
     }
 
     pub(crate) fn address(&self) -> String {
         match self {
-            Self::Queue(queue, None) => queue_address(queue),
-            Self::Queue(_, Some(route)) | Self::Exchange(route) => {
+            Self::Queue { name, route: None, .. } => queue_address(name),
+            Self::Queue { route: Some(route), .. } | Self::Exchange(route) => {
                 format!("/exchanges/{}/{}", escape(&route.exchange), escape(&route.routing_key))
             }
         }

@@ -7,7 +7,7 @@ use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError, text_error};
 
-use crate::amqp::{Error, Links, Session};
+use crate::amqp::{ALARM, Error, Links, Session};
 use crate::client::{Client, Reconnecting};
 use crate::settings::SinkSpec;
 use crate::{management, wire};
@@ -45,11 +45,15 @@ impl Publisher {
         result.map_err(|mut error| {
             let is_blocked = self.session.current().is_some_and(|session| session.is_blocked());
             if is_blocked && error.kind == ErrorKind::Unavailable {
-                error.text +=
-                    "; the server accepts no messages, check it for a memory or disk alarm";
+                error.text = format!("{}; {ALARM}", error.text);
             }
             error
         })
+    }
+
+    /// `None` unless it's connected.
+    pub(crate) fn max_message_bytes(&self) -> Option<usize> {
+        self.session.current()?.max_message_bytes()
     }
 }
 
@@ -125,6 +129,6 @@ impl Sink for RabbitmqSink {
     }
 
     fn max_message_bytes(&self) -> Option<usize> {
-        self.publisher.session.current()?.max_message_bytes()
+        self.publisher.max_message_bytes()
     }
 }

@@ -1,5 +1,7 @@
 use std::fs;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -73,6 +75,7 @@ pub struct RabbitMq {
     _internal_ports: [Port; 2],
     /// Has a link to the folder, because the path of a socket must be short.
     shortcut: TempDir,
+    _shortcut_remover: Child,
     folder: TempDir,
 }
 
@@ -110,6 +113,7 @@ impl RabbitMq {
             &[&script.display(), &installed.display(), &mapper_port.number, &cluster_port.number],
         );
 
+        let shortcut = link_to(folder.path())?;
         let mut server = Self {
             launch,
             python: installed.join("venv/bin/python"),
@@ -118,7 +122,8 @@ impl RabbitMq {
             process: None,
             _port_mapper: Process::spawn(&mapper)?,
             _internal_ports: [mapper_port, cluster_port],
-            shortcut: link_to(folder.path())?,
+            _shortcut_remover: remove_at_exit(shortcut.path())?,
+            shortcut,
             folder,
         };
         server.restart().await?;
@@ -260,6 +265,14 @@ fn link_to(folder: &Path) -> Result<TempDir, Error> {
     shortcut
         .and_then(|it| std::os::unix::fs::symlink(folder, it.path().join("server")).map(|()| it))
         .map_err(Error::path("linking to", folder))
+}
+
+/// A server in a `static` is never dropped. The shell's input ends however our process ends.
+fn remove_at_exit(folder: &Path) -> Result<Child, Error> {
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"read -r _; rm -rf "$0""#]).arg(folder).process_group(0);
+    let shell = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    shell.map_err(Error::path("scheduling the removal of", folder))
 }
 
 fn write_settings(folder: &Path, port: &Port, tls_port: &Port) -> Result<(), Error> {

@@ -5,7 +5,7 @@ use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::copy::shorten;
 
 use super::encode::fill_in;
-use super::{Error, Field, Value};
+use super::{Error, Field, INTERNAL_ERROR, Value};
 
 // The descriptors of the performatives.
 pub(super) const OPEN: u64 = 0x10;
@@ -72,7 +72,8 @@ pub(super) fn to_error(error: Value<'_>) -> Error {
         _ => ErrorKind::Unavailable,
     };
     let text = description.or(condition).unwrap_or("the server closed the connection");
-    Error::new(kind, shorten(&text.replace('\n', " "), MAX_ERROR_BYTES))
+    let status = (condition == Some("amqp:internal-error")).then_some(INTERNAL_ERROR);
+    Error { kind, text: shorten(&text.replace('\n', " "), MAX_ERROR_BYTES), status }
 }
 
 /// The frames to send, and the session's counters of transfer frames.

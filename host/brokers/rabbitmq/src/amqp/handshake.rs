@@ -1,6 +1,8 @@
 //! Signs in and opens a connection.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -30,8 +32,36 @@ pub(crate) enum Login {
     Anonymous,
 }
 
+impl Login {
+    /// The name of its mechanism, and what proves it.
+    pub(crate) fn to_sasl(&self) -> (&'static str, String) {
+        match self {
+            Self::Password { username, password } => ("PLAIN", format!("\0{username}\0{password}")),
+            Self::Certificate => ("EXTERNAL", String::new()),
+            Self::Anonymous => ("ANONYMOUS", String::new()),
+        }
+    }
+}
+
+/// The node that a connection leads to.
+pub(crate) struct Node {
+    /// The index of its address.
+    pub(crate) index: usize,
+    /// The index of the address that new connections try first.
+    pub(crate) preferred: Arc<AtomicUsize>,
+}
+
+impl Node {
+    /// Makes new connections start at the next node, unless they already start elsewhere.
+    pub(super) fn avoid(&self) {
+        let Self { index, preferred } = self;
+        let _ = preferred.compare_exchange(*index, index + 1, Ordering::Relaxed, Ordering::Relaxed);
+    }
+}
+
 /// An open connection.
 pub(crate) struct Transport {
+    pub(super) node: Node,
     pub(super) stream: Box<dyn Stream>,
     /// What was read, and isn't a whole frame yet.
     pub(super) input: BytesMut,
@@ -45,6 +75,7 @@ pub(crate) struct Transport {
 
 impl Transport {
     pub(crate) async fn open(
+        node: Node,
         stream: Box<dyn Stream>,
         login: &Login,
         virtual_host: &str,
@@ -52,7 +83,7 @@ impl Transport {
     ) -> Result<Self, Error> {
         let input = BytesMut::new();
         let mut transport =
-            Self { stream, input, max_frame_bytes: 0, heartbeat: MAX_HEARTBEAT, max_silence };
+            Self { node, stream, input, max_frame_bytes: 0, heartbeat: MAX_HEARTBEAT, max_silence };
 
         transport.sign_in(login).await?;
         transport.exchange_open(virtual_host).await?;
@@ -60,14 +91,11 @@ impl Transport {
     }
 
     async fn sign_in(&mut self, login: &Login) -> Result<(), Error> {
-        let (mechanism, response, who) = match login {
-            Login::Password { username, password } => (
-                "PLAIN",
-                format!("\0{username}\0{password}"),
-                format!("the password of {username}"),
-            ),
-            Login::Certificate => ("EXTERNAL", String::new(), "the certificate's user".into()),
-            Login::Anonymous => ("ANONYMOUS", String::new(), "an anonymous login".into()),
+        let (mechanism, response) = login.to_sasl();
+        let who = match login {
+            Login::Password { username, .. } => &format!("the password of {username}"),
+            Login::Certificate => "the certificate's user",
+            Login::Anonymous => "an anonymous login",
         };
         let denied = |text| Err(Error::new(ErrorKind::Denied, text));
 
@@ -83,7 +111,7 @@ impl Transport {
         let outcome = self.read_frame().await?;
         let [code] = performative(&outcome)?.fields();
         if code.integer() != Some(0) {
-            return denied(format!("the server refused {who}"));
+            return denied(format!("the server refused {who}; check `username` and `password`"));
         }
         Ok(())
     }
@@ -178,6 +206,6 @@ pub(super) fn performative(mut frame: &[u8]) -> Result<Value<'_>, Error> {
     Value::take(&mut frame).ok_or_else(frame::invalid)
 }
 
-pub(super) fn io_error(error: io::Error) -> Error {
+pub(crate) fn io_error(error: io::Error) -> Error {
     Error::unavailable(error.to_string())
 }

@@ -19,12 +19,19 @@ use pumphouse_broker_common::CallError;
 
 pub(crate) use self::decode::{Data, Value};
 pub(crate) use self::encode::Field;
-pub(crate) use self::handshake::{Login, Stream, Transport};
-pub(crate) use self::receiver::{Outcome, Transfer};
+pub(crate) use self::handshake::{Login, Node, Stream, Transport, io_error};
+pub(crate) use self::receiver::{DeliveryState, Transfer};
 pub(crate) use self::session::{Links, Session, Tasks};
 
-/// A failed call. Only management requests have a status, as in HTTP.
+/// A failed call. Management requests and internal errors have a status, as in HTTP.
 pub(crate) type Error = CallError<u16>;
+
+/// The status with which RabbitMQ ends a session that has crashed.
+pub(crate) const INTERNAL_ERROR: u16 = 500;
+
+/// Explains [`Session::is_blocked`].
+pub(crate) const ALARM: &str =
+    "the server accepts no messages, check it for a memory or disk alarm";
 
 /// The descriptors of a message's sections.
 pub(crate) mod section {

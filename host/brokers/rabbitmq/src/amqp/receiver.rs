@@ -3,13 +3,12 @@
 //! RabbitMQ sends one message for each unit of *credit*. We grant as much as the open receives ask
 //! for (C-18). Credit that a receive leaves unused stays for the next one, because a quorum queue
 //! writes each change to its disks. A *drain* takes it back: RabbitMQ sends what it has, and then
-//! confirms that nothing more is under way.
+//! confirms that nothing more is in flight.
 
 use std::collections::VecDeque;
 use std::mem;
 
 use bytes::Bytes;
-use tokio::time::Instant;
 
 use super::Field;
 use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Uint};
@@ -25,15 +24,17 @@ pub(crate) struct Transfer {
     /// Identifies the delivery within its session.
     pub(crate) id: u32,
     pub(crate) payload: Bytes,
+    /// Whether it comes from [`Session::redeliver`](super::Session::redeliver), and not from the queue.
+    pub(crate) is_local: bool,
 }
 
 /// How to settle a delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum DeliveryState {
     /// Remove the message.
     Accepted,
     /// Requeue it without raising its count.
-    Unused,
+    Released,
     /// Requeue it and raise its count. A quorum queue also adds this annotation to it.
     Failed(Option<(&'static str, String)>),
 }
@@ -45,16 +46,15 @@ pub(super) struct Receiver {
     /// The id and the first parts of a message that spans several frames.
     partial: Option<(u32, Vec<u8>)>,
     delivery_count: u32,
-    credit: usize,
+    pub(super) credit: usize,
     /// How many messages the waiting receives can take.
     pub(super) demand: usize,
     /// How many more the next drain may bring. `None` if nobody waits for one.
     drain_demand: Option<usize>,
     drains_sent: u64,
     pub(super) drains_done: u64,
-    /// Since when we wait for the answer to a flow. Only one is under way, so that answers can't
-    /// be confused.
-    pub(super) waiting_since: Option<Instant>,
+    /// Only one flow is in flight, so that answers can't be confused.
+    pub(super) is_flow_in_flight: bool,
     dispositions_sent: u64,
     pub(super) dispositions_done: u64,
 }
@@ -71,7 +71,7 @@ impl Receiver {
         let demand = self.demand + self.drain_demand.unwrap_or(0);
         let credit = demand.saturating_sub(self.inbox.len()).min(MAX_CREDIT);
         let is_drain = self.drain_demand.is_some();
-        if self.waiting_since.is_some() || (credit <= self.credit && !is_drain) {
+        if self.is_flow_in_flight || (credit <= self.credit && !is_drain) {
             return;
         }
 
@@ -85,7 +85,7 @@ impl Receiver {
         self.credit = credit;
         self.drain_demand = None;
         self.drains_sent += u64::from(is_drain);
-        self.waiting_since = Some(Instant::now());
+        self.is_flow_in_flight = true;
     }
 
     /// RabbitMQ has answered our flow with its own counters.
@@ -93,18 +93,16 @@ impl Receiver {
         self.delivery_count = delivery_count;
         self.credit = credit as usize;
         self.drains_done = self.drains_sent;
-        self.waiting_since = None;
+        self.is_flow_in_flight = false;
     }
 
     /// Only a message's first frame must have its id.
     pub(super) fn on_transfer(&mut self, id: u32, has_more: bool, part: &[u8]) {
-        // The answer to a flow comes after the messages, which may be slow on a thin line.
-        self.waiting_since = self.waiting_since.map(|_| Instant::now());
-
         let (id, payload) = self.partial.get_or_insert((id, Vec::new()));
         payload.extend_from_slice(part);
         if !has_more {
-            self.inbox.push_back(Transfer { id: *id, payload: mem::take(payload).into() });
+            let payload = mem::take(payload).into();
+            self.inbox.push_back(Transfer { id: *id, payload, is_local: false });
             self.partial = None;
             self.delivery_count = self.delivery_count.wrapping_add(1);
             self.credit = self.credit.saturating_sub(1);
@@ -112,7 +110,7 @@ impl Receiver {
     }
 
     /// Returns the value that `dispositions_done` has when RabbitMQ has confirmed all outcomes.
-    pub(super) fn settle(&mut self, outcomes: &[(u32, Outcome)], output: &mut Output) -> u64 {
+    pub(super) fn settle(&mut self, outcomes: &[(u32, DeliveryState)], output: &mut Output) -> u64 {
         // Neighbours with the same outcome share a frame, and one write of a quorum queue.
         for run in outcomes.chunk_by(|a, b| a.0.wrapping_add(1) == b.0 && a.1 == b.1) {
             let Some(((first, outcome), (last, _))) = run.first().zip(run.last()) else { continue };
@@ -127,10 +125,10 @@ impl Receiver {
             };
 
             match outcome {
-                Outcome::Accepted => write(ACCEPTED, &[]),
-                Outcome::Unused => write(MODIFIED, &[Bool(false)]),
-                Outcome::Failed(None) => write(MODIFIED, &[Bool(true)]),
-                Outcome::Failed(Some((key, value))) => {
+                DeliveryState::Accepted => write(ACCEPTED, &[]),
+                DeliveryState::Released => write(MODIFIED, &[Bool(false)]),
+                DeliveryState::Failed(None) => write(MODIFIED, &[Bool(true)]),
+                DeliveryState::Failed(Some((key, value))) => {
                     write(MODIFIED, &[Bool(true), Bool(false), Map(&[(Symbol(key), Text(value))])]);
                 }
             }

@@ -36,7 +36,7 @@ pub(super) struct Sender {
     /// The count at which our credit ends.
     pub(super) delivery_limit: u32,
     unsent: VecDeque<Unsent>,
-    unconfirmed: HashMap<u32, Confirmation>,
+    pub(super) unconfirmed: HashMap<u32, Confirmation>,
 }
 
 impl Sender {

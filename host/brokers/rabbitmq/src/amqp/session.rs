@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -24,7 +24,7 @@ use super::frame::{
 use super::handshake::{io_error, performative, read_frame, read_more};
 use super::receiver::{self, Receiver};
 use super::sender::{self, Sender};
-use super::{Error, Outcome, Transfer, Transport, Value};
+use super::{DeliveryState, Error, Transfer, Transport, Value};
 
 /// How long a closing connection waits for RabbitMQ's answer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -75,7 +75,10 @@ struct Shared {
 #[derive(Default)]
 struct State {
     output: Output,
-    attached_links: usize,
+    unattached_links: usize,
+    is_pair: bool,
+    /// Since when RabbitMQ owes us an answer, and has sent only heartbeats.
+    waiting_since: Option<Instant>,
     sender: Sender,
     receiver: Receiver,
     /// Why the session has ended.
@@ -92,7 +95,8 @@ impl Session {
         let mut state = State::default();
         state.sender.max_frame_bytes = transport.max_frame_bytes;
         state.output.write(BEGIN, &[Null, Uint(0), Uint(WINDOW), Uint(WINDOW)]);
-        let count = write_attaches(&mut state.output, links);
+        state.unattached_links = write_attaches(&mut state.output, links);
+        state.is_pair = matches!(links, Links::Pair(_));
 
         let shared = Arc::new(Shared {
             state: Mutex::new(state),
@@ -103,13 +107,19 @@ impl Session {
         tasks.tracker.spawn(shared.clone().run(transport));
 
         let session = Self { _close_on_drop: shared.ended.clone().drop_guard(), shared };
-        session.wait(|state| (state.attached_links == count).then_some(())).await?;
+        session.wait(|state| (state.unattached_links == 0).then_some(())).await?;
         Ok(session)
     }
 
     /// Is cancelled when the session ends. Cancelling it closes the session.
     pub(crate) fn ended(&self) -> &CancellationToken {
         &self.shared.ended
+    }
+
+    /// Returns why the session has ended.
+    pub(crate) async fn wait_for_end(&self) -> Error {
+        let Err(error) = self.wait(|_| None::<Infallible>).await;
+        error
     }
 
     pub(crate) fn max_message_bytes(&self) -> Option<usize> {
@@ -133,14 +143,14 @@ impl Session {
         match answer.await {
             Ok(result) => result,
             // Only the end of the session drops a confirmation.
-            Err(_) => self.wait(|_| None).await,
+            Err(_) => Err(self.wait_for_end().await),
         }
     }
 
     /// Sends a request on a pair of links, and waits for the response.
     pub(crate) async fn request(&self, payload: Bytes) -> Result<Transfer, Error> {
         // RabbitMQ must have the credit for the response before it gets the request.
-        self.wait(|state| state.receiver.waiting_since.is_none().then_some(())).await?;
+        self.wait(|state| (!state.receiver.is_flow_in_flight).then_some(())).await?;
         let mut demand = Demand::new(&self.shared, 1)?;
         self.shared.update(|state| state.sender.push(payload, None))?;
         self.wait(|state| demand.take(state)?.pop()).await
@@ -177,13 +187,23 @@ impl Session {
         .await
     }
 
+    /// Gives an unsettled delivery to the next receive, with this payload.
+    pub(crate) fn redeliver(&self, id: u32, payload: Bytes) {
+        let transfer = Transfer { id, payload, is_local: true };
+        self.shared.state.lock().receiver.inbox.push_back(transfer);
+        self.shared.changed.notify_waiters();
+    }
+
     /// The number of messages that no receive has taken yet.
     pub(crate) fn buffered(&self) -> usize {
         self.shared.state.lock().receiver.inbox.len()
     }
 
     /// Settles deliveries, and waits until RabbitMQ has passed that on to the queue.
-    pub(crate) async fn settle(&self, mut outcomes: Vec<(u32, Outcome)>) -> Result<(), Error> {
+    pub(crate) async fn settle(
+        &self,
+        mut outcomes: Vec<(u32, DeliveryState)>,
+    ) -> Result<(), Error> {
         outcomes.sort_by_key(|(id, _)| *id);
         let last =
             self.shared.update(|state| state.receiver.settle(&outcomes, &mut state.output))?;
@@ -287,6 +307,8 @@ impl Shared {
         let result = change(state);
         state.receiver.send_flow(&mut state.output);
         state.sender.send(&mut state.output);
+        state.waiting_since =
+            state.is_waiting().then(|| state.waiting_since.unwrap_or_else(Instant::now));
         if !state.output.bytes.is_empty() {
             self.has_output.notify_one();
         }
@@ -294,7 +316,7 @@ impl Shared {
     }
 
     async fn run(self: Arc<Self>, transport: Transport) {
-        let Transport { stream, mut input, heartbeat, max_silence, .. } = transport;
+        let Transport { node, stream, mut input, heartbeat, max_silence, .. } = transport;
         let (mut reader, mut writer) = tokio::io::split(stream);
         let mut unwritten = Bytes::new();
 
@@ -306,7 +328,12 @@ impl Shared {
 
         // The new state has no waiting senders and no messages.
         let ended = State { error: Some(error), ..State::default() };
-        let mut output = mem::replace(&mut *self.state.lock(), ended).output;
+        let State { mut output, waiting_since, .. } = mem::replace(&mut *self.state.lock(), ended);
+        // A node that is cut off from its cluster may still accept logins. The time is short,
+        // because callers drop sessions after their own timeouts.
+        if waiting_since.is_some_and(|since| since.elapsed() > max_silence / 4) {
+            node.avoid();
+        }
         self.ended.cancel();
         self.changed.notify_waiters();
 
@@ -338,7 +365,7 @@ impl Shared {
                     state.apply(&frame)?;
                 }
                 // A node that is cut off from its cluster still sends heartbeats.
-                if state.receiver.waiting_since.is_some_and(|since| since.elapsed() > max_silence) {
+                if state.waiting_since.is_some_and(|since| since.elapsed() > max_silence) {
                     return Err(Error::unavailable("the queue doesn't answer"));
                 }
                 Ok(())
@@ -371,12 +398,25 @@ async fn write_all(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) ->
 }
 
 impl State {
+    /// Whether RabbitMQ owes us an answer.
+    fn is_waiting(&self) -> bool {
+        // During an alarm, the node is healthy but takes no messages.
+        let awaits_confirmation = !self.sender.unconfirmed.is_empty() && self.output.may_transfer();
+        let awaits_response = self.is_pair && self.receiver.credit > 0;
+        self.unattached_links > 0
+            || self.receiver.is_flow_in_flight
+            || awaits_confirmation
+            || awaits_response
+    }
+
     /// Applies one of RabbitMQ's frames. An error ends the session.
     fn apply(&mut self, mut frame: &[u8]) -> Result<(), Error> {
         if frame.is_empty() {
             return Ok(());
         }
         let performative = Value::take(&mut frame).ok_or_else(frame::invalid)?;
+        // An answer may come after many messages, which take time on a slow link.
+        self.waiting_since = None;
 
         match performative.descriptor {
             Some(BEGIN) => {
@@ -409,7 +449,7 @@ impl State {
         let is_sender = number(handle) == sender::HANDLE;
         // RabbitMQ refuses a link by omitting its own end. A detach with the error follows.
         let their_end = if is_sender { target } else { source };
-        self.attached_links += usize::from(!their_end.is_null());
+        self.unattached_links = self.unattached_links.saturating_sub((!their_end.is_null()).into());
         if is_sender {
             self.sender.max_message_bytes = max_message_bytes.integer().filter(|max| *max > 0);
         }
@@ -446,4 +486,22 @@ impl State {
 
 fn number(value: Value<'_>) -> u32 {
     value.integer().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The test server is too old to send this frame.
+    #[test]
+    fn a_consumer_timeout_ends_the_session_and_confirms_no_settlement() {
+        let (is_receiver, is_settled) = (Bool(false), Bool(false));
+        let released = Described(frame::RELEASED, &List(&[]));
+        let mut frame = Vec::new();
+        List(&[is_receiver, Uint(0), Null, is_settled, released]).write_as(DISPOSITION, &mut frame);
+
+        let mut state = State::default();
+        assert!(state.apply(&frame).unwrap_err().text.contains("consumer timeout"));
+        assert_eq!(state.receiver.dispositions_done, 0);
+    }
 }

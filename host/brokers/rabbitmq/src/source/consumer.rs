@@ -1,10 +1,13 @@
 //! The deliveries of one connection.
 //!
-//! A released message waits in a timer, and then goes back in one of two ways. Usually we tell
+//! A released message waits in a delay queue, and then goes back in one of two ways. Usually we tell
 //! RabbitMQ that its delivery failed. Or we *republish* it with its count and its id, and remove the
 //! original when the copy is confirmed.
+//!
+//! If RabbitMQ doesn't take the copy, the next receive gets it from our memory. So the handler
+//! still runs and the count still rises, even if the queue is full or the copy is too large.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,28 +15,30 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use pumphouse_broker_common::timer::Timer;
+use pumphouse_broker_common::delay_queue::DelayQueue;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt};
-use tokio::sync::watch;
+use tokio::sync::{OwnedMutexGuard, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::amqp::{Error, Links, Outcome, Session, Transfer, queue_address};
+use crate::amqp::{DeliveryState, Error, Links, Session, Transfer, queue_address};
 use crate::client::Client;
-use crate::limit::Limit;
-use crate::management;
+use crate::limit::{self, Limit, REMOVE_LIMIT_ADVICE};
+use crate::management::{self, Queue};
+use crate::repair::{self, Repair};
 use crate::settings::{Kind, Purpose, SourceSpec};
 use crate::sink::Publisher;
 use crate::wire::{self, Decoded};
-
-/// The delay before another attempt to republish a message.
-const REPUBLISH_RETRY: Duration = Duration::from_secs(5);
 
 /// What a source shares with its consumers.
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
+    /// What the server has last reported about the queue.
+    pub(super) last_queue: Mutex<Option<Queue>>,
+    /// A consumer locks it until its session ends, so that the next one knows of a crash.
+    pub(super) repair: Arc<tokio::sync::Mutex<Repair>>,
     pub(super) publisher: Publisher,
     pub(super) is_paused: watch::Sender<bool>,
     pub(super) closing: CancellationToken,
@@ -49,12 +54,14 @@ pub(super) struct Consumer {
     kind: Kind,
     limit: Limit,
     /// The deliveries that the host is working on, by their id in the session.
-    unsettled: Mutex<HashMap<u32, Return>>,
-    deferred: Timer<(u32, Return)>,
+    unsettled: Mutex<HashMap<u32, ReleaseMethod>>,
+    deferred: DelayQueue<(u32, ReleaseMethod)>,
+    /// The ids that we have derived for dead letters, except those that are back in the queue.
+    derived_ids: Mutex<HashSet<String>>,
 }
 
 /// How a message goes back to its queue.
-enum Return {
+enum ReleaseMethod {
     /// With the id that we made for it, if it had none.
     Requeue {
         new_id: Option<String>,
@@ -66,6 +73,13 @@ enum Return {
     },
 }
 
+impl ReleaseMethod {
+    /// The memory that it occupies.
+    fn bytes(&self) -> usize {
+        if let Self::Republish { payload, .. } = self { payload.len() } else { 0 }
+    }
+}
+
 impl AsRef<Session> for Consumer {
     fn as_ref(&self) -> &Session {
         &self.session
@@ -74,29 +88,42 @@ impl AsRef<Session> for Consumer {
 
 impl Consumer {
     pub(super) async fn start(shared: Arc<Shared>) -> Result<Arc<Self>, Error> {
-        let Shared { client, spec, publisher, .. } = &*shared;
+        let Shared { client, spec, last_queue, publisher, .. } = &*shared;
 
-        // Somebody may have replaced the queue since the last connection.
-        let queue = management::get_queue(client, &spec.queue).await?;
-        let limit = Limit::of(&queue, spec);
+        // Somebody may have replaced the queue since the last connection. But an alarm stops this
+        // request too, and may last until we empty the queue.
+        let result = management::get_queue(client, &spec.queue).await;
+        let queue = result.or_else(|error| match error.kind {
+            ErrorKind::Throttled => last_queue.lock().clone().ok_or(error),
+            _ => Err(error),
+        })?;
+        *last_queue.lock() = Some(queue.clone());
         let refused = |problem| Error::new(ErrorKind::Refused, format!("{problem}"));
-        limit.check(spec.purpose).map_err(refused)?;
+        limit::check_queue(&queue, spec).map_err(refused)?;
 
-        // Report a missing permission now, and not only in the log of the first deferral.
-        if queue.kind == Kind::Classic && spec.republish {
-            publisher.connect().await?;
+        // Report a missing permission now, and not when a message needs it.
+        if limit::republishes(&queue, spec) {
+            let explain = |error: Error| Error {
+                text: format!("connecting to republish messages: {}", error.text),
+                ..error
+            };
+            publisher.connect().await.map_err(explain)?;
         }
+
+        let (repair, limit) = (shared.repair.clone().lock_owned().await, Limit::of(&queue, spec));
+        let repair = repair::run_if_due(repair, client.clone(), spec.queue.clone(), limit).await?;
 
         let consumer = Arc::new(Self {
             session: client.connect(Links::Receiver(&queue_address(&spec.queue))).await?,
+            limit,
             shared,
             prefix: format!("{:016x}/", rand::random::<u64>()),
             kind: queue.kind,
-            limit,
             unsettled: Mutex::default(),
-            deferred: Timer::default(),
+            deferred: DelayQueue::default(),
+            derived_ids: Mutex::default(),
         });
-        tokio::spawn(consumer.clone().run());
+        tokio::spawn(consumer.clone().run(repair));
         Ok(consumer)
     }
 
@@ -120,38 +147,41 @@ impl Consumer {
     }
 
     /// Returns `None` if the message must go back to its queue before a handler may get it.
-    fn admit(&self, Transfer { id, payload }: Transfer, lease: Lease) -> Option<Delivery> {
-        let Decoded { mut message, error, counters } = wire::decode(&payload);
-        let new_id = message.id.is_empty().then(wire::new_id);
+    fn admit(&self, transfer: Transfer, lease: Lease) -> Option<Delivery> {
+        let Transfer { id, payload, is_local } = transfer;
+        let Decoded { mut message, error, counters } =
+            wire::decode(&payload, self.shared.spec.purpose);
+        let new_id = message.id.is_empty().then(|| self.make_id(&payload));
         if let Some(new_id) = &new_id {
             self.warn_about_missing_id();
             message.id.clone_from(new_id);
         }
 
-        let count = counters.carried.saturating_add(counters.failed);
-        let republish = |count| Return::Republish { payload, id: message.id.clone(), count };
-        let (on_release, goes_back_first) = match self.kind {
-            Kind::Quorum if self.limit.is_near(counters.returned.saturating_add(1)) => {
+        let count = counters.before_republish.saturating_add(counters.failed_deliveries);
+        let republish = |count| ReleaseMethod::Republish { payload, id: message.id.clone(), count };
+        let (method, skips_handler) = match self.kind {
+            _ if is_local => (republish(count.saturating_add(1)), false),
+            Kind::Quorum if self.limit.is_near(counters.all_returns.saturating_add(1)) => {
                 (republish(count), true)
             }
             // A message that kills its host is never released, so it would never get a lasting id.
             // The crash guard needs one (C-17).
             Kind::Quorum => {
-                let needs_id = new_id.is_some() && counters.failed > 0;
-                (Return::Requeue { new_id }, needs_id)
+                let needs_id = new_id.is_some() && counters.failed_deliveries > 0;
+                (ReleaseMethod::Requeue { new_id }, needs_id)
             }
             // The queue has only a flag for a delivery that ended with its connection. Storing the
             // higher count first lets the next crash count too.
             Kind::Classic if self.shared.spec.republish => {
                 (republish(count.saturating_add(1)), counters.is_redelivered)
             }
-            Kind::Classic => (Return::Requeue { new_id: None }, false),
+            Kind::Classic => (ReleaseMethod::Requeue { new_id }, false),
         };
-        if goes_back_first {
-            self.defer(id, on_release, Duration::ZERO);
+        if skips_handler {
+            self.defer(id, method, Duration::ZERO);
             return None;
         }
-        self.unsettled.lock().insert(id, on_release);
+        self.unsettled.lock().insert(id, method);
 
         let is_counted = self.kind == Kind::Quorum || self.shared.spec.republish;
         let count = BrokerCount::Approximate(Count(count));
@@ -169,10 +199,20 @@ impl Consumer {
         })
     }
 
+    /// A classic queue can't store an id, but a redrive must find the message that a scan has listed.
+    /// So its id is a hash there, with a number that tells equal messages apart.
+    fn make_id(&self, payload: &[u8]) -> String {
+        if self.kind == Kind::Quorum || self.shared.spec.purpose != Purpose::DeadLetters {
+            return wire::new_id();
+        }
+        let (hash, mut taken) = (wire::hash(payload), self.derived_ids.lock());
+        let mut ids = (1..=u32::MAX).map(|number| format!("{hash}-{number}"));
+        ids.find(|id| taken.insert(id.clone())).unwrap_or_default()
+    }
+
     fn warn_about_missing_id(&self) {
         let Shared { spec, warned_missing_id, .. } = &*self.shared;
-        if let Purpose::Subscription { handlers, deduplicates_by_id, .. } = spec.purpose
-            && (deduplicates_by_id || handlers > 1)
+        if let Purpose::Subscription { needs_ids: true, .. } = spec.purpose
             && !warned_missing_id.swap(true, Ordering::Relaxed)
         {
             tracing::warn!(
@@ -196,20 +236,40 @@ impl Consumer {
 
             match (delivery, *action) {
                 (None, _) => {}
-                (Some((id, _)), Action::Remove) => removals.push((id, Outcome::Accepted)),
-                (Some((id, how)), Action::Release(delay)) => self.defer(id, how, delay),
+                (Some((id, _)), Action::Remove) => removals.push((id, DeliveryState::Accepted)),
+                (Some((id, method)), Action::Release(delay)) => self.release(id, method, delay),
             }
         }
         (are_known, self.session.settle(removals))
     }
 
-    fn defer(&self, id: u32, how: Return, delay: Duration) {
-        let bytes = if let Return::Republish { payload, .. } = &how { payload.len() } else { 0 };
-        self.deferred.insert((id, how), bytes, delay);
+    /// Keeps large messages from filling the delay queue, which would stop all others.
+    fn release(&self, id: u32, method: ReleaseMethod, delay: Duration) {
+        let Shared { spec, publisher, .. } = &*self.shared;
+        let bytes = method.bytes();
+        let is_too_large = || publisher.max_message_bytes().is_some_and(|max| bytes > max);
+
+        match self.kind {
+            _ if self.deferred.has_room_for(bytes) => self.defer(id, method, delay),
+            // It comes back as a redelivery, and is republished then.
+            Kind::Classic => self.defer(id, ReleaseMethod::Requeue { new_id: None }, delay),
+            // It will never fit, and the queue would drop it after a few more returns.
+            Kind::Quorum if is_too_large() => tracing::error!(
+                queue = spec.queue,
+                advice = REMOVE_LIMIT_ADVICE,
+                "message is too large to republish; it stays unsettled until the host reconnects"
+            ),
+            Kind::Quorum => self.defer(id, method, delay),
+        }
+    }
+
+    fn defer(&self, id: u32, method: ReleaseMethod, delay: Duration) {
+        let bytes = method.bytes();
+        self.deferred.insert((id, method), bytes, delay);
     }
 
     /// Returns messages to the queue, until the source is closed or the connection ends.
-    async fn run(self: Arc<Self>) {
+    async fn run(self: Arc<Self>, mut repair: OwnedMutexGuard<Repair>) {
         let Shared { is_paused, closing, client, .. } = &*self.shared;
         let mut is_paused = is_paused.subscribe();
 
@@ -238,49 +298,46 @@ impl Consumer {
         // An error ends the session, which returns all its messages. The next receive reports it.
         self.session.ended().run_until_cancelled(work).await;
         self.session.ended().cancel();
+        repair.on_session_end(self.session.wait_for_end().await);
     }
 
     /// Lets other hosts have the messages that came for unused credit.
     async fn return_surplus(&self) -> Result<(), Error> {
         let surplus = self.session.take_surplus().await?;
-        self.session.settle(surplus.iter().map(|it| (it.id, Outcome::Unused)).collect()).await
+        self.session
+            .settle(surplus.iter().map(|it| (it.id, DeliveryState::Released)).collect())
+            .await
     }
 
-    async fn return_all(&self, messages: Vec<(u32, Return)>) -> Result<(), Error> {
-        let results = join_all(messages.iter().map(|(_, how)| self.prepare_return(how))).await;
+    async fn return_all(&self, messages: Vec<(u32, ReleaseMethod)>) -> Result<(), Error> {
+        let states = messages.into_iter().map(|(id, method)| self.prepare_return(id, method));
+        self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
+    }
 
-        let (mut outcomes, mut last_error) = (Vec::new(), None);
-        for ((id, how), result) in messages.into_iter().zip(results) {
-            match result {
-                Ok(outcome) => outcomes.push((id, outcome)),
-                Err(error) => {
-                    self.defer(id, how, REPUBLISH_RETRY);
-                    last_error = Some(error.text);
+    /// Returns how to settle the delivery. `None` if it stays in the host.
+    async fn prepare_return(&self, id: u32, method: ReleaseMethod) -> Option<(u32, DeliveryState)> {
+        let copy = match method {
+            ReleaseMethod::Requeue { new_id } => {
+                if let Some(new_id) = &new_id {
+                    self.derived_ids.lock().remove(new_id);
                 }
+                let annotation = new_id.map(|new_id| (wire::ID_ANNOTATION, new_id));
+                return Some((id, DeliveryState::Failed(annotation)));
             }
-        }
+            ReleaseMethod::Republish { payload, id, count } => {
+                wire::encode_again(&payload, &id, count)
+            }
+        };
 
-        if let Some(error) = last_error {
-            let queue = &self.shared.spec.queue;
-            tracing::error!(
-                queue,
-                error,
-                "message not republished; the host keeps it and tries again"
-            );
-        }
-        self.session.settle(outcomes).await
-    }
-
-    /// Returns how to settle the delivery.
-    async fn prepare_return(&self, how: &Return) -> Result<Outcome, Error> {
-        match how {
-            Return::Requeue { new_id } => {
-                Ok(Outcome::Failed(new_id.clone().map(|id| (wire::ID_ANNOTATION, id))))
-            }
-            Return::Republish { payload, id, count } => {
-                self.shared.publisher.publish(wire::encode_again(payload, id, *count)).await?;
-                Ok(Outcome::Accepted)
-            }
-        }
+        let Err(error) = self.shared.publisher.publish(copy.clone()).await else {
+            return Some((id, DeliveryState::Accepted));
+        };
+        tracing::warn!(
+            queue = self.shared.spec.queue,
+            error = error.text,
+            "message not republished; the host retries it from memory"
+        );
+        self.session.redeliver(id, copy);
+        None
     }
 }

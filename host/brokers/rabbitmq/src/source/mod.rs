@@ -8,7 +8,8 @@ mod consumer;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::timer::{MAX_BYTES, MAX_MESSAGES};
+use parking_lot::Mutex;
+use pumphouse_broker_common::delay_queue::{MAX_BYTES, MAX_MESSAGES};
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
@@ -16,12 +17,13 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{Delivery, Receipt};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::consumer::{Consumer, Shared};
-use crate::amqp::{Error, queue_address};
+use crate::amqp::{Error, INTERNAL_ERROR, queue_address};
 use crate::client::{Client, Reconnecting};
+use crate::management::Queue;
 use crate::settings::{Kind, SourceSpec};
 use crate::sink::{Publisher, SYSTEM};
 
@@ -30,7 +32,10 @@ const MAX_BATCH: usize = 256;
 const MAX_DELAY: Duration = Duration::from_mins(15);
 const LOST: &str = "the connection that delivered it has ended";
 
-pub(crate) fn capabilities(spec: &SourceSpec) -> Capabilities {
+/// `queue` is what the server has reported, which overrules the configuration.
+pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabilities {
+    let kind = queue.map_or(spec.kind, |queue| queue.kind);
+    let consumer_timeout = queue.and_then(|queue| queue.consumer_timeout);
     Capabilities {
         system: SYSTEM,
         receive_batch: MAX_BATCH,
@@ -38,13 +43,13 @@ pub(crate) fn capabilities(spec: &SourceSpec) -> Capabilities {
         settle_linger: Duration::ZERO,
         receive_linger: Duration::ZERO,
         max_wait: Duration::from_secs(20),
-        max_delay: MAX_DELAY,
+        max_delay: consumer_timeout.map_or(MAX_DELAY, |timeout| MAX_DELAY.min(timeout / 2)),
         delay_counts_from_receive: false,
         max_lease: Duration::MAX,
         extends_lease: true,
         // A lost connection counts for all its messages, even those that never reached the host.
         counter: Counter::Approximate,
-        count_advances: spec.kind == Kind::Quorum || spec.republish,
+        count_advances: kind == Kind::Quorum || spec.republish,
         ordering: Ordering::None,
         batch_may_share_key: false,
     }
@@ -58,10 +63,10 @@ pub(crate) struct QueueSource {
 }
 
 impl QueueSource {
-    pub(crate) fn new(client: Arc<Client>, spec: SourceSpec) -> Self {
+    pub(crate) fn new(client: Arc<Client>, spec: SourceSpec, queue: Option<Queue>) -> Self {
         let closing = CancellationToken::new();
         Self {
-            capabilities: capabilities(&spec),
+            capabilities: capabilities(&spec, queue.as_ref()),
             consumer: Reconnecting::default(),
             _close_on_drop: closing.clone().drop_guard(),
             shared: Arc::new(Shared {
@@ -69,6 +74,8 @@ impl QueueSource {
                 publisher: Publisher::new(client.clone(), queue_address(&spec.queue)),
                 client,
                 spec,
+                repair: Arc::default(),
+                last_queue: Mutex::new(queue),
                 is_paused: watch::Sender::new(false),
                 closing,
                 warned_missing_id: false.into(),
@@ -77,12 +84,27 @@ impl QueueSource {
     }
 
     async fn try_receive(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, Error> {
-        let wait = sleep(request.wait);
-        let consumer =
-            self.consumer.get_or_connect(|| Consumer::start(self.shared.clone())).await?;
+        let deadline = Instant::now() + request.wait;
+        loop {
+            let consumer =
+                self.consumer.get_or_connect(|| Consumer::start(self.shared.clone())).await?;
+            match self.receive_from(&consumer, request, deadline).await {
+                // The next consumer repairs the queue first, or says why it can't.
+                Err(error) if error.status == Some(INTERNAL_ERROR) => {}
+                result => return result,
+            }
+        }
+    }
+
+    async fn receive_from(
+        &self,
+        consumer: &Consumer,
+        request: ReceiveRequest,
+        deadline: Instant,
+    ) -> Result<Vec<Delivery>, Error> {
         if consumer.is_full() {
             let text = format!(
-                "the host keeps {MAX_MESSAGES} deferred messages or {} MiB of them; it receives again when some are due",
+                "receiving paused: too many deferred messages (limit {MAX_MESSAGES} or {} MiB)",
                 MAX_BYTES >> 20
             );
             return Err(Error::new(ErrorKind::Refused, text));
@@ -91,7 +113,7 @@ impl QueueSource {
         let mut is_paused = self.shared.is_paused.subscribe();
         let deadline = async {
             tokio::select! {
-                () = wait => {}
+                () = sleep_until(deadline) => {}
                 _ = is_paused.wait_for(|is_paused| *is_paused) => {}
             }
         };

@@ -2,16 +2,17 @@
 
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
-use pumphouse_contract::copy::names;
+use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use serde_json::Value as Json;
 
 use super::{
     APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
-    ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, OWN_PREFIX, PRIORITY, REPLY_TO, RETURNS_ANNOTATION,
-    SUBJECT, Sections, TYPE, TYPE_ANNOTATION,
+    ENCODED_BODY_TYPE, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, ORIGINAL_USER_ID, OWN_PREFIX,
+    PRIORITY, REPLY_TO, RETURNS_ANNOTATION, SUBJECT, Sections, TYPE, TYPE_ANNOTATION, USER_ID,
 };
 use crate::amqp::{Data, Value, section};
+use crate::settings::Purpose;
 
 /// A header of three bytes takes about a hundred in the host.
 const MAX_HEADERS: usize = 10_000;
@@ -32,16 +33,16 @@ pub(crate) struct Decoded {
 /// What a message says about its earlier deliveries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Counters {
-    /// Those before we republished it. A sender can set this, but only for its own message.
-    pub(crate) carried: u32,
-    /// Those that failed since then, as a quorum queue counts them.
-    pub(crate) failed: u32,
-    /// Also those that were returned unused. They count towards the queue's limit.
-    pub(crate) returned: u32,
+    /// A sender can set this, but only for its own message.
+    pub(crate) before_republish: u32,
+    /// Since it was last published, as a quorum queue counts them.
+    pub(crate) failed_deliveries: u32,
+    /// Includes returns without a call. The queue's limit applies to this number.
+    pub(crate) all_returns: u32,
     pub(crate) is_redelivered: bool,
 }
 
-pub(crate) fn decode(payload: &Bytes) -> Decoded {
+pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
     let sections = Sections::split(payload);
     let mut error = (!sections.is_valid()).then_some("it isn't a valid AMQP message");
 
@@ -65,7 +66,7 @@ pub(crate) fn decode(payload: &Bytes) -> Decoded {
     }
     if error.is_none() {
         message.headers = own_headers(&sections).collect();
-        add_properties(&mut message, &sections);
+        add_properties(&mut message, &sections, purpose);
         add_body(&mut message, &sections, payload);
     }
     Decoded { message, error, counters: counters(&sections) }
@@ -78,8 +79,12 @@ fn counters(sections: &Sections<'_>) -> Counters {
 
     // On a first delivery, this annotation can only be the sender's.
     let returned = if is_redelivered { annotation(RETURNS_ANNOTATION) } else { 0 };
-    let carried = annotation(COUNT_ANNOTATION);
-    Counters { carried, failed, returned: failed.max(returned), is_redelivered }
+    Counters {
+        before_republish: annotation(COUNT_ANNOTATION),
+        failed_deliveries: failed,
+        all_returns: failed.max(returned),
+        is_redelivered,
+    }
 }
 
 fn own_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderValue)> {
@@ -92,15 +97,23 @@ fn own_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderV
     let annotations = annotations.filter(move |(name, _)| !name.text().is_some_and(is_hidden));
 
     let pairs = sections.application_properties.pairs().chain(annotations);
-    pairs.map(|(name, value)| (to_text(name).unwrap_or_default(), to_header(value)))
+    pairs.map(|(name, value)| {
+        let name = to_text(name).unwrap_or_default();
+        (if name == USER_ID { ORIGINAL_USER_ID.to_owned() } else { name }, to_header(value))
+    })
 }
 
-fn add_properties(Message { headers, .. }: &mut Message, sections: &Sections<'_>) {
+fn add_properties(
+    Message { headers, .. }: &mut Message,
+    sections: &Sections<'_>,
+    purpose: Purpose,
+) {
     let [_, priority, ttl] = sections.header.fields();
-    let [_, _, _, subject, reply_to, correlation_id, _, encoding, _, _, group_id] =
+    let [_, user_id, _, subject, reply_to, correlation_id, _, encoding, _, _, group_id] =
         sections.properties.fields();
 
     let texts = [
+        (USER_ID, to_text(user_id)),
         (SUBJECT, to_text(subject)),
         (REPLY_TO, to_text(reply_to).map(to_queue_name)),
         (CORRELATION_ID, to_id(correlation_id)),
@@ -116,10 +129,11 @@ fn add_properties(Message { headers, .. }: &mut Message, sections: &Sections<'_>
         }
     }
 
-    // A dead letter keeps the origin of its original, even if it came through an exchange.
-    let is_dead_letter = headers.get(names::REJECTION_REASON).is_some();
+    // A dead letter keeps the origin of its original, even if it came through an exchange. For a
+    // subscription, RabbitMQ's values win, because any sender can write the header of a dead letter.
+    let keeps_origin = purpose == Purpose::DeadLetters && is_dead_letter(headers);
     for ((name, annotation), value) in ORIGIN.into_iter().zip(sections.origin()) {
-        let current = to_text(value).filter(|_| !is_dead_letter);
+        let current = to_text(value).filter(|_| !keeps_origin && name != ORIGINAL_USER_ID);
         if let Some(text) = current.or_else(|| to_text(sections.annotations.get(annotation))) {
             headers.set(name, text);
         }
@@ -133,7 +147,7 @@ fn add_body(message: &mut Message, sections: &Sections<'_>, payload: &Bytes) {
     };
     if !sections.body().all(is_plain) {
         // RabbitMQ gives such a body to clients of AMQP 0-9-1 in the same way.
-        message.headers.set(TYPE, "amqp-1.0");
+        message.headers.set(TYPE, ENCODED_BODY_TYPE);
         message.body = payload.slice_ref(sections.rest);
         return;
     }

@@ -11,6 +11,8 @@ mod tests;
 
 use std::iter::from_fn;
 
+use sha2::{Digest, Sha256};
+
 pub(crate) use self::incoming::{Decoded, decode};
 pub(crate) use self::outgoing::{encode, encode_again};
 use crate::amqp::{Value, section};
@@ -27,31 +29,52 @@ const KEY_ANNOTATION: &str = "x-pumphouse-ordering-key";
 const EXCHANGE_ANNOTATION: &str = "x-exchange";
 const ROUTING_KEY_ANNOTATION: &str = "x-routing-key";
 const TYPE_ANNOTATION: &str = "x-basic-type";
-const RETURNS_ANNOTATION: &str = "x-delivery-count";
+pub(crate) const RETURNS_ANNOTATION: &str = "x-delivery-count";
 /// Those that describe one delivery, and not the message.
 const DELIVERY_ANNOTATIONS: [&str; 4] =
     [EXCHANGE_ANNOTATION, ROUTING_KEY_ANNOTATION, RETURNS_ANNOTATION, "x-acquired-count"];
 
 // The headers that a publish turns into properties again.
 const SUBJECT: &str = "amqp-subject";
-const REPLY_TO: &str = "amqp-reply-to";
-const CORRELATION_ID: &str = "amqp-correlation-id";
+pub(crate) const REPLY_TO: &str = "amqp-reply-to";
+pub(crate) const CORRELATION_ID: &str = "amqp-correlation-id";
 const CONTENT_ENCODING: &str = "amqp-content-encoding";
 const APP_ID: &str = "amqp-app-id";
-const TYPE: &str = "amqp-type";
+pub(crate) const TYPE: &str = "amqp-type";
 const PRIORITY: &str = "amqp-priority";
+
+/// The type of a message whose body is in the encoding of AMQP 1.0.
+pub(crate) const ENCODED_BODY_TYPE: &str = "amqp-1.0";
+
+/// The user that RabbitMQ has verified. Never comes from a header or an annotation.
+const USER_ID: &str = "amqp-user-id";
+/// The user that a copy names for its original. Any sender can write it.
+const ORIGINAL_USER_ID: &str = "amqp-original-user-id";
 
 /// The headers that say who published a message, and where. A republished message keeps them in
 /// these annotations.
-const ORIGIN: [(&str, &str); 3] = [
+pub(crate) const ORIGIN: [(&str, &str); 3] = [
     ("amqp-exchange", "x-pumphouse-exchange"),
     ("amqp-routing-key", "x-pumphouse-routing-key"),
-    ("amqp-user-id", "x-pumphouse-user-id"),
+    (ORIGINAL_USER_ID, "x-pumphouse-user-id"),
 ];
 
 /// RabbitMQ gives messages no id.
 pub(crate) fn new_id() -> String {
     format!("{:032x}", rand::random::<u128>())
+}
+
+/// Is the same for each delivery of a message.
+pub(crate) fn hash(payload: &[u8]) -> String {
+    let Sections { properties, application_properties, rest, .. } = Sections::split(payload);
+    let hash =
+        Sha256::new().chain_update(properties.encoded).chain_update(application_properties.encoded);
+    hex::encode(hash.chain_update(rest).finalize().get(..16).unwrap_or_default())
+}
+
+/// Whether the bytes look like the sections of a body.
+pub(crate) fn is_encoded_body(bytes: &[u8]) -> bool {
+    Sections { rest: bytes, ..Sections::default() }.is_valid()
 }
 
 /// The parts of a message. Missing ones are null.

@@ -4,9 +4,14 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use pumphouse_contract::{HeaderValue, Message, Outgoing, Timestamp};
 
-use super::{decode, encode, encode_again};
+use super::{Decoded, encode, encode_again};
 use crate::amqp::Field::{self, Binary, Encoded, List, Long, Map, Null, Text};
 use crate::amqp::section::{APPLICATION_PROPERTIES, DATA, FOOTER, PROPERTIES, VALUE};
+use crate::settings::Purpose;
+
+fn decode(payload: &Bytes) -> Decoded {
+    super::decode(payload, Purpose::DeadLetters)
+}
 
 fn payload(sections: &[(u64, Field<'_>)]) -> Bytes {
     let mut bytes = Vec::new();
@@ -98,7 +103,7 @@ fn an_invalid_message_keeps_its_id_and_all_its_bytes() {
 }
 
 const ANY_NAME: &str =
-    "[a-z]{1,5}|x-cc|amqp-(type|reply-to|priority|correlation-id|app-id|user-id)";
+    "[a-z]{1,5}|x-cc|amqp-(type|reply-to|priority|correlation-id|app-id|original-user-id)";
 
 fn any_value() -> impl Strategy<Value = HeaderValue> {
     prop_oneof![
@@ -133,7 +138,7 @@ proptest! {
         prop_assert_eq!((&received.body, &received.ordering_key), (&sent.body, &sent.ordering_key));
 
         let again = decode(&encode_again(&first, "m-1", 3));
-        prop_assert_eq!((again.message, again.counters.carried), (received, 3));
+        prop_assert_eq!((again.message, again.counters.before_republish), (received, 3));
     }
 
     #[test]

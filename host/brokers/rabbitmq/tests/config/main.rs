@@ -107,6 +107,29 @@ fn keys_that_cannot_work_are_errors() {
 }
 
 #[test]
+fn a_password_without_tls_is_a_warning_unless_it_stays_on_the_machine() {
+    let user = "username = 'u'\npassword.env = 'PATH'\nprovision = 'create'";
+    let plain = config(user, "", "handler = 'acme/work'\nmax_deliveries = 3");
+    assert_eq!(warnings(&plain), [("rabbitmq.addresses".to_owned(), Code::Exposed)]);
+
+    for (from, to) in [
+        ("mq:5672", "127.0.0.1:5672"),
+        ("mq:5672", "[::1]:5672"),
+        ("username", "tls = {}\nusername"),
+    ] {
+        assert_eq!(warnings(&plain.replace(from, to)), [], "{to}");
+    }
+}
+
+#[test]
+fn dead_letters_that_cannot_be_read_are_a_warning() {
+    let key = "dead_letter.rabbitmq.policy_delivery_limit";
+    let with_limit = |limit| warnings(&with_keys(&format!("max_deliveries = 3\n{key} = {limit}")));
+    assert_eq!(with_limit(50), at_key(key, Code::Unsupported));
+    assert_eq!(with_limit(-1), []);
+}
+
+#[test]
 fn a_password_in_an_address_is_not_shown() {
     let text = with_keys("").replace("mq:5672", "amqp://guest:hunter2@mq:5672");
     assert!(!common::diagnostics(&text).to_string().contains("hunter2"));

@@ -13,7 +13,7 @@ async fn add_user(server: &RabbitMq, user: &str) {
     permit(server, user, [".*"; 3]).await;
 }
 
-async fn permit(server: &RabbitMq, user: &str, [configure, write, read]: [&str; 3]) {
+pub(crate) async fn permit(server: &RabbitMq, user: &str, [configure, write, read]: [&str; 3]) {
     let arguments = [user, "/", configure, write, read, "test"].map(|text| format!("<<{text:?}>>"));
     let set =
         format!("ok = rabbit_auth_backend_internal:set_permissions({})", arguments.join(", "));
@@ -21,7 +21,10 @@ async fn permit(server: &RabbitMq, user: &str, [configure, write, read]: [&str; 
 }
 
 /// Returns the user's name and the file with its password.
-async fn sign_in(server: &RabbitMq, setup: &mut Setup) -> (String, tempfile::NamedTempFile) {
+pub(crate) async fn sign_in(
+    server: &RabbitMq,
+    setup: &mut Setup,
+) -> (String, tempfile::NamedTempFile) {
     let (user, file) = (unique("user"), tempfile::NamedTempFile::new().unwrap());
     add_user(server, &user).await;
     std::fs::write(&file, "secret\n").unwrap();
@@ -65,6 +68,19 @@ async fn a_missing_permission_hits_only_the_source_or_sink_that_needs_it() {
     let delivery = next(&*source).await;
     assert_says(&host.event_sink().await.err().unwrap(), "write access to exchange");
     pumphouse_test_support::ack(&*source, &delivery).await;
+}
+
+#[tokio::test]
+async fn permissions_that_only_an_incident_needs_are_checked_at_the_start() {
+    let server = server().await;
+    let mut setup = Setup::with_default_limit(&server, "max_deliveries = 3").await;
+    let (user, _file) = sign_in(&server, &mut setup).await;
+    let host = setup.connect().await;
+
+    permit(&server, &user, [".*", "", ".*"]).await;
+    assert_says(&poll(&*host.source().await, 1).await.unwrap_err(), "connecting to republish");
+    permit(&server, &user, [".*", ".*", ""]).await;
+    assert_says(&host.dead_letter_warnings().await, "read access to queue");
 }
 
 #[tokio::test]

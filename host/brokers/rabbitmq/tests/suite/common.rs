@@ -14,6 +14,7 @@ use pumphouse_test_brokers::{RabbitMq, TcpProxy, unique};
 use pumphouse_test_support::{eventually_some, outgoing, request};
 use serde_json::{Value, json};
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tracing::instrument::WithSubscriber;
 
 pub(crate) const LEASE: Duration = Duration::from_secs(60);
 pub(crate) const CLASSIC: &str =
@@ -131,6 +132,16 @@ impl Host {
 
     pub(crate) async fn dead_letter_sink(&self) -> Result<Arc<dyn Sink>, OpenError> {
         self.connection.open_sink(&self.subscription.dead_letter.as_ref().unwrap().endpoint).await
+    }
+
+    /// Opens the destination for dead letters, and returns the log.
+    pub(crate) async fn dead_letter_warnings(&self) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let log = tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish();
+        // With only one subscriber, a thread without it could switch a log line off for all.
+        let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+        self.dead_letter_sink().with_subscriber(log).await.unwrap();
+        std::fs::read_to_string(file).unwrap()
     }
 
     pub(crate) async fn dead_letter_reader(&self) -> Result<OpenSource, OpenError> {

@@ -5,9 +5,10 @@ use std::time::Duration;
 use pumphouse_contract::Count;
 use pumphouse_contract::ports::{Action, ReceiveError, SettleFailure};
 use pumphouse_test_support::{
-    ack, body, count, eventually_some, outgoing, release, settle, within_a_minute,
+    ack, body, count, eventually, eventually_some, outgoing, release, settle, within_a_minute,
 };
 use serde_json::json;
+use tokio::net::TcpListener;
 
 use crate::common::{
     CLASSIC, LEASE, Setup, assert_says, next, poll, server, server_alone, wait_for_depth,
@@ -76,7 +77,7 @@ async fn a_deleted_queue_is_reported_and_used_again_when_it_is_back() {
 }
 
 #[tokio::test]
-async fn a_message_that_cannot_be_republished_stays_until_it_can() {
+async fn a_message_that_cannot_be_republished_is_retried_from_memory() {
     let server = server().await;
     let arguments =
         json!({ "x-queue-type": "classic", "x-max-length": 1, "x-overflow": "reject-publish" });
@@ -89,13 +90,57 @@ async fn a_message_that_cannot_be_republished_stays_until_it_can() {
     host.send(&["filler"]).await;
     assert_says(&sink.publish(outgoing("more")).await.unwrap_err(), "at its limit");
     release(&*source, &delivery, Duration::ZERO).await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    eventually("the copy is refused", || source.buffered() == 1).await;
+    let again = next(&*source).await;
+    assert_eq!((&again.message, count(&again)), (&delivery.message, Count(1)));
     assert_eq!(server.depth(&setup.queue).await.unwrap(), 2);
 
+    // With room, the count reaches the queue.
     ack(&*source, &next(&*source).await).await;
-    let again = next(&*source).await;
-    assert_eq!((body(&again), count(&again)), ("deferred", Count(1)));
+    release(&*source, &again, Duration::from_secs(600)).await;
+    source.close().await;
+    let copy = next(&*host.source().await).await;
+    assert_eq!((body(&copy), count(&copy)), ("deferred", Count(2)));
     wait_for_depth(&server, &setup.queue, 1).await;
+}
+
+/// Like a queue on a node that is cut off from its cluster.
+#[tokio::test]
+async fn a_queue_that_does_not_answer_sends_the_host_to_the_next_node_and_delays_no_other() {
+    let server = server().await;
+    let check = async |call: &str| {
+        let next_node = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut setup = Setup::new(&server, CLASSIC);
+        setup.broker.max_silence = Duration::from_secs(4);
+        setup.addresses.push(next_node.local_addr().unwrap().to_string());
+        let host = setup.connect().await;
+        let (source, sink) = (host.source().await, host.sink().await);
+        let other = host.dead_letter_sink().await.unwrap();
+        poll(&*source, 1).await.unwrap();
+
+        let find =
+            format!("{{ok, Q}} = rabbit_amqqueue:lookup(control:queue(<<{:?}>>))", setup.queue);
+        server.eval(&format!("{find}, sys:suspend(amqqueue:get_pid(Q))")).await.unwrap();
+        let keep_calling = async {
+            loop {
+                match call {
+                    "receive" => drop(poll(&*source, 1).await),
+                    "publish" => drop(sink.publish(outgoing("a")).await),
+                    _ => tokio::select! {
+                        biased;
+                        _ = sink.depth() => panic!("the other queue had to wait"),
+                        _ = other.depth() => drop(sink.depth().await),
+                    },
+                }
+            }
+        };
+        tokio::select! {
+            () = keep_calling => {}
+            connection = within_a_minute(next_node.accept()) => drop(connection.unwrap()),
+        }
+        server.eval(&format!("{find}, sys:resume(amqqueue:get_pid(Q))")).await.unwrap();
+    };
+    tokio::join!(check("receive"), check("publish"), check("depth"));
 }
 
 #[tokio::test]
@@ -120,6 +165,26 @@ async fn an_alarm_stops_publishing_but_not_receiving() {
     ack(&*source, &held).await;
     sink.publish(outgoing("c")).await.unwrap();
     assert_eq!(body(&next(&*source).await), "c");
+}
+
+/// An alarm may last until the host has emptied the queue.
+#[tokio::test]
+async fn a_source_connects_during_an_alarm() {
+    let server = server_alone().await;
+    let mut setup = Setup::new(&server, "");
+    let proxy = setup.add_proxy().await;
+    let host = setup.connect().await;
+    let source = host.source().await;
+    host.send(&["a"]).await;
+
+    let alarm = "{resource_limit, disk, node()}";
+    server.eval(&format!("rabbit_alarm:set_alarm({{{alarm}, []}})")).await.unwrap();
+    proxy.network().disconnect().await;
+    let error = setup.connect().await.try_source().await.err();
+    let received = poll(&*source, 1).await;
+    server.eval(&format!("rabbit_alarm:clear_alarm({alarm})")).await.unwrap();
+    assert_says(&error.unwrap(), "memory or disk alarm");
+    assert_eq!(body(&received.unwrap()[0]), "a");
 }
 
 #[tokio::test]

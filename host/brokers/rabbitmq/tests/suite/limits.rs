@@ -13,18 +13,33 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
     let server = server().await;
     let default = Setup::with_default_limit(&server, "").await;
     let higher = Setup::existing(&server, json!({ "x-delivery-limit": 50 }), "").await;
-    let moving =
+    let exchange =
         Setup::existing(&server, json!({ "x-dead-letter-exchange": "amq.fanout" }), "").await;
+    let arguments = json!({ "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "moved" });
+    let moving = Setup::existing(&server, arguments, "").await;
+    let short = Setup::existing(&server, json!({ "x-max-length": 9 }), "").await;
+    let arguments = json!({ "x-queue-type": "classic", "x-max-length-bytes": 9 });
+    let short_classic = Setup::existing(&server, arguments, "").await;
+    let native = "native = { delivery_limit = 50, dead_letter.queue = 'moved' }";
 
     for (queue, keys, refusal) in [
         (&default, "", Some("after 21 deliveries; set `max_deliveries` to at most 17")),
         (&default, "max_deliveries = 18", Some("at most 17")),
         (&default, "max_deliveries = 17", None),
         (&default, "source.rabbitmq.policy_delivery_limit = -1", None),
-        (&default, "native.delivery_limit = 20", None),
+        (&default, "native.delivery_limit = 20", Some("`native` is set, but")),
+        (&default, &format!("{native}\nmax_deliveries = 30"), Some("`native` is set, but")),
+        (&default, &format!("{native}\nsource.rabbitmq.policy_delivery_limit = 50"), None),
         (&higher, "max_deliveries = 48", Some("at most 47")),
         (&higher, "max_deliveries = 47", None),
         (&moving, "", None),
+        (&exchange, "", Some("name the queue behind its dead-letter exchange")),
+        (&exchange, native, None),
+        (&short, "max_deliveries = 3", Some("pushes out another one")),
+        (&short, "source.rabbitmq.policy_delivery_limit = -1", None),
+        (&short_classic, CLASSIC, Some("pushes out another one")),
+        (&short_classic, "source.rabbitmq.kind = 'classic'", None),
+        (&short_classic, "max_deliveries = 2", Some("it is a classic queue")),
     ] {
         // Even this setting checks the limit.
         let setup = Setup { keys: keys.to_owned(), provision: "assume", ..queue.clone() };
@@ -35,7 +50,43 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
             }
         }
     }
+    server.create_queue("moved", &json!({})).await.unwrap();
     assert_eq!(moving.connect().await.try_source().await.unwrap().info.native_limit, Some(21));
+}
+
+#[tokio::test]
+async fn a_dead_letter_exchange_must_lead_to_a_queue() {
+    let server = server().await;
+    let arguments = json!({ "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "nowhere" });
+    let host = Setup::existing(&server, arguments, "").await.connect().await;
+    assert_says(&host.source_error().await, "queue nowhere must exist");
+
+    let native = "native = { delivery_limit = 20, dead_letter.queue = 'QUEUE-moved' }";
+    let arguments =
+        json!({ "x-dead-letter-exchange": "amq.direct", "x-dead-letter-routing-key": "k" });
+    let setup = Setup::existing(&server, arguments, native).await;
+    let host = setup.connect().await;
+    assert_says(&host.source_error().await, "be bound to the dead-letter exchange");
+
+    let bind = format!("channel.queue_bind('{}-moved', 'amq.direct', 'k')", setup.queue);
+    server.pika(&bind).await.unwrap();
+    host.source().await;
+}
+
+#[tokio::test]
+async fn a_destination_that_loses_or_hides_dead_letters_is_a_warning() {
+    let server = server().await;
+    for (arguments, expected) in [
+        (json!({ "x-delivery-limit": -1 }), None),
+        (json!({}), Some("can't be listed or redriven")),
+        (json!({ "x-delivery-limit": -1, "x-message-ttl": 9 }), Some("can disappear")),
+        (json!({ "x-delivery-limit": -1, "x-max-length": 9 }), Some("can disappear")),
+    ] {
+        let setup = Setup::new(&server, "");
+        server.create_queue(&format!("{}-dead", setup.queue), &arguments).await.unwrap();
+        let log = setup.connect().await.dead_letter_warnings().await;
+        assert!(expected.map_or(log.is_empty(), |text| log.contains(text)), "{arguments}: {log}");
+    }
 }
 
 #[tokio::test]
@@ -55,6 +106,9 @@ async fn dead_letters_are_not_read_from_a_limited_queue() {
     server.create_queue(&format!("{}-dead", setup.queue), &json!({})).await.unwrap();
     let error = setup.connect().await.dead_letter_reader().await.err().unwrap();
     assert_says(&error, "RabbitMQ removes it after 21");
+    let host = setup.connect().await;
+    let sink = &host.subscription.dead_letter.as_ref().unwrap().endpoint;
+    assert_says(&host.connection.validate_sink(sink).await.unwrap_err(), "removes it after 21");
 
     setup.keys = "dead_letter.rabbitmq.policy_delivery_limit = -1".to_owned();
     assert!(setup.connect().await.dead_letter_reader().await.is_ok());

@@ -15,3 +15,4 @@ mod limits;
 mod pika;
 mod provisioning;
 mod receiving;
+mod repair;

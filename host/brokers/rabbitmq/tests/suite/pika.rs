@@ -129,6 +129,8 @@ async fn a_republished_message_is_the_same_and_reaches_no_other_queue() {
     let second = next(&*source).await;
     let mut expected = first.message.headers.clone();
     expected.remove("x-cc");
+    expected.remove("amqp-user-id");
+    expected.set("amqp-original-user-id", "guest");
     assert_eq!(sorted_headers(&second.message.headers), sorted_headers(&expected));
     release(&*source, &second, Duration::from_secs(600)).await;
     source.close().await;
@@ -166,4 +168,40 @@ async fn a_handler_cannot_break_other_clients_or_reach_other_queues() {
         &sink.check(&Outgoing { headers, ..outgoing("a") }).unwrap_err(),
         "the headers have",
     );
+}
+
+#[tokio::test]
+async fn a_sender_cannot_forge_its_user_or_its_routing_key() {
+    let server = server().await;
+    let setup = Setup::new(&server, BOUND);
+    let source = setup.connect().await.source().await;
+    let code = r"
+names = ['amqp-user-id', 'x-pumphouse-user-id', 'amqp-routing-key', 'x-pumphouse-routing-key',
+    'x-routing-key', 'rejectionReason']
+headers = {name: 'admin' for name in names} | {'x-exchange': ''}
+channel.basic_publish('QUEUE-shop', 'order.placed', 'a', pika.BasicProperties(headers=headers))";
+    server.pika(&code.replace("QUEUE", &setup.queue)).await.unwrap();
+
+    let headers = &next(&*source).await.message.headers;
+    assert_eq!(headers.text("amqp-user-id"), None);
+    assert_eq!(headers.text("amqp-routing-key"), Some("order.placed"));
+}
+
+#[tokio::test]
+async fn a_deeply_nested_header_arrives_as_bytes() {
+    let server = server().await;
+    let setup = Setup::new(&server, "");
+    let source = setup.connect().await.source().await;
+    let code = r"
+import sys
+sys.setrecursionlimit(100_000)
+pika.data._MAX_FIELD_NESTING_DEPTH = 100_000
+nested = []
+for _ in range(20_000): nested = [nested]
+channel.basic_publish('', 'QUEUE', 'a', pika.BasicProperties(headers={'x-deep': nested}))";
+    server.pika(&code.replace("QUEUE", &setup.queue)).await.unwrap();
+
+    let delivery = next(&*source).await;
+    let header = delivery.message.headers.get("x-deep").unwrap();
+    assert!(matches!(header, HeaderValue::Binary(bytes) if bytes.len() > 100_000));
 }

@@ -38,7 +38,7 @@ async fn an_existing_queue_and_exchange_are_used_unchanged() {
     let setup = Setup::new(&server, &format!("{BOUND}\nmax_deliveries = 3"));
     let declare = format!(
         "channel.exchange_declare('{0}-events', 'direct')\n\
-         channel.queue_declare('{0}', durable=True, arguments={{'x-queue-type': 'quorum', 'x-max-length': 9}})",
+         channel.queue_declare('{0}', durable=True, arguments={{'x-queue-type': 'quorum', 'x-message-ttl': 600000}})",
         setup.queue
     );
     server.pika(&declare).await.unwrap();
@@ -67,6 +67,15 @@ async fn c_13_a_dead_letter_that_reaches_no_queue_is_not_confirmed() {
     let error = sink.publish(outgoing("b")).await.unwrap_err();
     assert!(matches!(error, PublishError::Missing(..)));
     assert_says(&error, "check the exchange's bindings");
+
+    // Another queue would make RabbitMQ confirm it.
+    let audit = format!(
+        "channel.queue_declare('{0}', durable=True)\nchannel.queue_bind('{0}', '{0}-dlx', '#')",
+        setup.queue
+    );
+    server.pika(&audit).await.unwrap();
+    let host = Setup { provision: "validate", ..setup }.connect().await;
+    assert_says(&host.dead_letter_sink().await.err().unwrap(), "\"k\" from exchange");
 }
 
 #[tokio::test]

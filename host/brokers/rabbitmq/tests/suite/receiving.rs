@@ -74,11 +74,12 @@ async fn many_concurrent_messages_arrive_once() {
 }
 
 #[tokio::test]
-async fn a_delay_outlasts_the_consumer_timeout() {
+async fn a_delay_lasts_at_most_half_of_the_consumer_timeout() {
     let server = server().await;
-    let arguments = json!({ "x-consumer-timeout": 500, "x-delivery-limit": -1 });
+    let arguments = json!({ "x-consumer-timeout": 4_000, "x-delivery-limit": -1 });
     let host = Setup::existing(&server, arguments, "").await.connect().await;
     let source = host.source().await;
+    assert_eq!(source.capabilities().max_delay, Duration::from_secs(2));
     host.send(&["late"]).await;
 
     let (delivery, delay) = (next(&*source).await, Duration::from_secs(2));
@@ -93,10 +94,9 @@ async fn a_delay_outlasts_the_consumer_timeout() {
 }
 
 #[tokio::test]
-async fn large_messages_arrive_until_too_many_are_deferred() {
+async fn a_large_message_arrives_and_a_larger_one_is_refused() {
     let server = server().await;
-    let setup = Setup::new(&server, CLASSIC);
-    let host = setup.connect().await;
+    let host = Setup::new(&server, CLASSIC).connect().await;
     let (source, sink) = (host.source().await, host.sink().await);
     let sized =
         |bytes: usize| Outgoing { body: b"0123456".repeat(bytes / 7).into(), ..outgoing("") };
@@ -106,22 +106,44 @@ async fn large_messages_arrive_until_too_many_are_deferred() {
     assert!(matches!(sink.publish(too_large).await, Err(PublishError::Refused(..))));
 
     let large = sized(13 << 20);
-    for _ in 0..5 {
-        sink.publish(large.clone()).await.unwrap();
-        let delivery = next(&*source).await;
-        assert!(delivery.message.body == large.body);
-        release(&*source, &delivery, LONG_WAIT).await;
+    sink.publish(large.clone()).await.unwrap();
+    assert!(next(&*source).await.message.body == large.body);
+}
+
+#[tokio::test]
+async fn messages_that_are_too_large_to_republish_count_and_stop_no_others() {
+    let server = server().await;
+    // Its first return brings a message near the limit.
+    let limited = Setup::existing(&server, json!({ "x-delivery-limit": 4 }), "max_deliveries = 1");
+    for setup in [Setup::new(&server, CLASSIC), limited.await] {
+        let host = setup.connect().await;
+        let source = host.source().await;
+        let publish = format!("channel.basic_publish('', '{}', b'x' * (16 << 20))", setup.queue);
+
+        // Four of them would fill the delay queue.
+        for deliveries in [3, 2, 2, 2] {
+            server.pika(&publish).await.unwrap();
+            for expected in 0..deliveries {
+                let delivery = next(&*source).await;
+                assert_eq!((body(&delivery).len(), count(&delivery)), (16 << 20, Count(expected)));
+                let is_last = expected + 1 == deliveries;
+                release(&*source, &delivery, if is_last { LONG_WAIT } else { Duration::ZERO })
+                    .await;
+            }
+        }
+        host.send(&["small"]).await;
+        assert_eq!(body(&next(&*source).await), "small");
+        wait_for_depth(&server, &setup.queue, 5).await;
     }
-    assert_says(&poll(&*source, 1).await.unwrap_err(), "deferred messages or 64 MiB");
 }
 
 /// Returns the ids of the next two messages, which have this count.
-async fn release_two(source: &dyn Source, expected: u32) -> Vec<String> {
+async fn release_two(source: &dyn Source, expected: u32, delay: Duration) -> Vec<String> {
     let deliveries = [next(source).await, next(source).await];
     let mut ids = Vec::new();
     for delivery in &deliveries {
         assert_eq!(count(delivery), Count(expected));
-        release(source, delivery, LONG_WAIT).await;
+        release(source, delivery, delay).await;
         ids.push(delivery.message.id.clone());
     }
     ids.sort();
@@ -139,23 +161,43 @@ async fn equal_messages_without_ids_get_different_ids_that_outlast_the_host() {
             format!("for _ in 1, 2: channel.basic_publish('', '{}', 'same')", setup.queue);
         server.pika(&publish).await.unwrap();
 
-        let ids = release_two(&*source, 0).await;
+        let ids = release_two(&*source, 0, LONG_WAIT).await;
         assert_ne!(ids[0], ids[1]);
         source.close().await;
-        assert_eq!(release_two(&*host.source().await, 1).await, ids, "{keys}");
+        assert_eq!(release_two(&*host.source().await, 1, LONG_WAIT).await, ids, "{keys}");
     }
 }
 
 #[tokio::test]
 async fn c_8_a_classic_queue_counts_only_if_the_host_may_republish() {
     let server = server().await;
-    // The server's answer overrules the default `kind`.
-    let setup = Setup::existing(&server, json!({ "x-queue-type": "classic" }), "").await;
-    let host = setup.connect().await;
+    let host = Setup::new(&server, "source.rabbitmq.kind = 'classic'").connect().await;
     let source = host.source().await;
     assert!(!source.capabilities().count_advances);
 
     host.send(&["a"]).await;
     release(&*source, &next(&*source).await, Duration::ZERO).await;
     assert_eq!(next(&*source).await.broker_count, BrokerCount::Unreported);
+}
+
+#[tokio::test]
+async fn equal_dead_letters_without_ids_keep_different_ids_in_a_classic_queue() {
+    let server = server().await;
+    let setup = Setup::new(&server, "");
+    let queue = format!("{}-dead", setup.queue);
+    server.create_queue(&queue, &json!({ "x-queue-type": "classic" })).await.unwrap();
+    server
+        .pika(&format!("for _ in 1, 2: channel.basic_publish('', '{queue}', 'same')"))
+        .await
+        .unwrap();
+
+    let host = setup.connect().await;
+    let mut reader = host.dead_letter_reader().await.unwrap().source;
+    let ids = release_two(&*reader, 0, Duration::ZERO).await;
+    assert_ne!(ids[0], ids[1]);
+    for _ in 0..2 {
+        assert_eq!(release_two(&*reader, 0, Duration::ZERO).await, ids);
+        reader.close().await;
+        reader = host.dead_letter_reader().await.unwrap().source;
+    }
 }

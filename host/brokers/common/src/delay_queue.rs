@@ -10,44 +10,44 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-/// The number of deferred messages at which a timer is full.
+/// The number of deferred messages at which a queue is full.
 pub const MAX_MESSAGES: usize = 10_000;
-/// The size of the deferred messages at which a timer is full.
+/// The size of the deferred messages at which a queue is full.
 pub const MAX_BYTES: usize = 64 << 20;
 
 /// The deferred messages of one source.
 #[derive(Debug)]
-pub struct Timer<T> {
-    queue: Mutex<Queue<T>>,
+pub struct DelayQueue<T> {
+    state: Mutex<State<T>>,
     first_changed: Notify,
 }
 
 #[derive(Debug)]
-struct Queue<T> {
+struct State<T> {
     /// Each message with its size. The serial number keeps equal times in the order of insertion.
     messages: BTreeMap<(Instant, u64), (T, usize)>,
     last_serial: u64,
     bytes: usize,
 }
 
-impl<T> Default for Timer<T> {
+impl<T> Default for DelayQueue<T> {
     fn default() -> Self {
-        let queue = Queue { messages: BTreeMap::new(), last_serial: 0, bytes: 0 };
-        Self { queue: Mutex::new(queue), first_changed: Notify::new() }
+        let state = State { messages: BTreeMap::new(), last_serial: 0, bytes: 0 };
+        Self { state: Mutex::new(state), first_changed: Notify::new() }
     }
 }
 
-impl<T> Timer<T> {
-    /// Adds a message that occupies `bytes` of memory. Even a full timer accepts it, because the
+impl<T> DelayQueue<T> {
+    /// Adds a message that occupies `bytes` of memory. Even a full queue accepts it, because the
     /// alternative would be to skip its delay.
     pub fn insert(&self, message: T, bytes: usize, delay: Duration) {
-        let mut queue = self.queue.lock();
-        queue.last_serial += 1;
-        queue.bytes += bytes;
+        let mut state = self.state.lock();
+        state.last_serial += 1;
+        state.bytes += bytes;
 
-        let key = (Instant::now() + delay, queue.last_serial);
-        queue.messages.insert(key, (message, bytes));
-        if queue.messages.keys().next() == Some(&key) {
+        let key = (Instant::now() + delay, state.last_serial);
+        state.messages.insert(key, (message, bytes));
+        if state.messages.keys().next() == Some(&key) {
             self.first_changed.notify_one();
         }
     }
@@ -55,14 +55,20 @@ impl<T> Timer<T> {
     /// Whether the source must stop receiving until some messages are due.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        let queue = self.queue.lock();
-        queue.messages.len() >= MAX_MESSAGES || queue.bytes >= MAX_BYTES
+        let state = self.state.lock();
+        state.messages.len() >= MAX_MESSAGES || state.bytes >= MAX_BYTES
+    }
+
+    /// Whether a message of this size leaves the queue below [`MAX_BYTES`].
+    #[must_use]
+    pub fn has_room_for(&self, bytes: usize) -> bool {
+        self.state.lock().bytes + bytes < MAX_BYTES
     }
 
     /// Waits until messages are due, and removes them. Only one task may wait. Cancel-safe.
     pub async fn take_due(&self) -> Vec<T> {
         loop {
-            let first = self.queue.lock().messages.keys().next().map(|(due, _)| *due);
+            let first = self.state.lock().messages.keys().next().map(|(due, _)| *due);
             let changed = self.first_changed.notified();
             match first {
                 Some(due) if due <= Instant::now() => return self.take_until(Instant::now()),
@@ -75,12 +81,12 @@ impl<T> Timer<T> {
     /// Removes all messages, in the order in which they are due.
     #[must_use]
     pub fn take_all(&self) -> Vec<T> {
-        let last = self.queue.lock().messages.keys().next_back().map(|(due, _)| *due);
+        let last = self.state.lock().messages.keys().next_back().map(|(due, _)| *due);
         last.map(|due| self.take_until(due)).unwrap_or_default()
     }
 
     fn take_until(&self, time: Instant) -> Vec<T> {
-        let Queue { messages, bytes, .. } = &mut *self.queue.lock();
+        let State { messages, bytes, .. } = &mut *self.state.lock();
         let mut taken = Vec::new();
         for (_, (message, size)) in messages.extract_if(..(time, u64::MAX), |_, _| true) {
             *bytes -= size;
@@ -98,33 +104,33 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_message_that_is_due_sooner_ends_a_longer_wait() {
-        let (timer, start) = (Timer::default(), Instant::now());
-        timer.insert("late", 0, 60 * SECOND);
+        let (queue, start) = (DelayQueue::default(), Instant::now());
+        queue.insert("late", 0, 60 * SECOND);
         let insert = async {
             tokio::time::sleep(SECOND).await;
-            timer.insert("first", 0, 2 * SECOND);
-            timer.insert("second", 0, 2 * SECOND);
+            queue.insert("first", 0, 2 * SECOND);
+            queue.insert("second", 0, 2 * SECOND);
         };
 
-        let (due, ()) = tokio::join!(timer.take_due(), insert);
+        let (due, ()) = tokio::join!(queue.take_due(), insert);
         assert_eq!((due, start.elapsed()), (vec!["first", "second"], 3 * SECOND));
-        assert_eq!((timer.take_due().await, start.elapsed()), (vec!["late"], 60 * SECOND));
+        assert_eq!((queue.take_due().await, start.elapsed()), (vec!["late"], 60 * SECOND));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_timer_is_full_by_number_or_size_until_messages_leave() {
+    async fn a_queue_is_full_by_number_or_size_until_messages_leave() {
         for (messages, bytes) in [(MAX_MESSAGES, 0), (2, MAX_BYTES / 2)] {
-            let timer = Timer::default();
-            timer.insert((), bytes, SECOND);
+            let queue = DelayQueue::default();
+            queue.insert((), bytes, SECOND);
             for _ in 1..messages {
-                assert!(!timer.is_full());
-                timer.insert((), bytes, 2 * SECOND);
+                assert!(!queue.is_full());
+                queue.insert((), bytes, 2 * SECOND);
             }
-            assert!(timer.is_full());
+            assert!(queue.is_full());
 
-            assert_eq!(timer.take_due().await.len(), 1);
-            assert!(!timer.is_full());
-            assert_eq!(timer.take_all().len(), messages - 1);
+            assert_eq!(queue.take_due().await.len(), 1);
+            assert!(!queue.is_full());
+            assert_eq!(queue.take_all().len(), messages - 1);
         }
     }
 }
