@@ -5,10 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use pumphouse_contract::ports::{ParentSpan, StoredMark, TransactionMode};
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter, TextError};
+use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 use tokio_util::task::TaskTracker;
 
@@ -250,8 +253,14 @@ impl Committer {
         // That includes `original_id`, because a sender may reuse a deduplication key after its
         // mark has expired. Consumers must not drop the new messages as repeats (P-3).
         let key = deduplicate::identity(&self.settings, incoming);
-        let is_key_the_id = IdHash::of(&key) == original_id;
-        let identity = if is_key_the_id { key } else { format!("{key} {}", original_id.0).into() };
+        let identity = if self.settings.deduplicate.is_none() {
+            // On some brokers, senders choose the ids, and may give different messages the same one.
+            format!("{key} {}", BASE64.encode(Sha256::digest(&incoming.message.body))).into()
+        } else if IdHash::of(&key) == original_id {
+            key
+        } else {
+            format!("{key} {}", original_id.0).into()
+        };
         self.publisher.new_outbox(incoming.message.clone(), &identity)
     }
 }

@@ -19,7 +19,7 @@ use crate::common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redri
 use crate::common::{self, CAPABILITIES, FakeSource, Setup, eventually, stop};
 
 const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-/// That of the first message that the call for `a` publishes.
+/// That of the first message that the call for `a` publishes, with `deduplicate`.
 const FIRST_IDENTITY: &str = "e29e43ebe8046129ea1fa8184f0a5bb7";
 const OUTAGE: Duration = Duration::from_mins(5);
 
@@ -152,7 +152,7 @@ async fn p_3_an_identity_never_changes_and_other_subscriptions_have_other_ones()
     handle(&setup, "a").await;
 
     let identity = |index: usize| ledger.records().sent[index].deduplication_id.clone().unwrap();
-    assert_eq!(identity(0), FIRST_IDENTITY);
+    assert_eq!(identity(0), "c059cdd1b27a4347b73f82617499059f");
     assert_ne!(identity(0), identity(3));
 }
 

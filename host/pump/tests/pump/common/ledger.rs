@@ -197,7 +197,8 @@ impl Ledger {
 /// The message that redrives the dead letter of a transfer.
 pub fn redriven(transfer: &str) -> Message {
     let headers = [("redrivenFrom", transfer), ("firstMessageId", "forged")].into_iter().collect();
-    Message { id: format!("new id of {transfer}"), headers, ..Message::default() }
+    let (id, body) = (format!("new id of {transfer}"), "body".into());
+    Message { id, headers, body, ..Message::default() }
 }
 
 impl Handler for Ledger {

@@ -73,6 +73,17 @@ async fn p_3_a_duplicate_that_finishes_interrupted_work_repeats_its_identities()
 }
 
 #[tokio::test(start_paused = true)]
+async fn p_3_without_deduplication_messages_with_one_id_are_told_apart_by_their_bodies() {
+    let (ledger, setup) = strict(Has::Nothing, &[]);
+    let pump = setup.start();
+
+    for (body, expected) in [("first", (3, 3)), ("second", (6, 6)), ("first", (9, 6))] {
+        pump.redrive(Message { body: body.into(), ..redriven("a") }, Unfinished).await.unwrap();
+        assert_eq!(count_sent(&ledger), expected, "{body}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn t_7_a_redrive_is_handled_by_its_own_mark_but_not_by_that_of_a_duplicate() {
     for messages in [None, Some(Vec::new())] {
         let (ledger, setup) = keyed(Has::MarksInDatabase, &[Ending::Reject]);
