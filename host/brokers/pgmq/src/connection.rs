@@ -82,7 +82,7 @@ impl Pgmq {
         self.open(&queue.name, access, Provision::Validate).await.map(drop)
     }
 
-    /// Otherwise the operator would find out during an incident. Rejecting works regardless.
+    /// Warns at the start, before an incident. Writing dead letters works without read access.
     async fn warn_unless_readable(&self, queue: &Endpoint) {
         if queue.provision != Provision::Assume
             && let Err(error) = self.validate(queue, Access::Receive).await

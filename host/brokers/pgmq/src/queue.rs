@@ -15,10 +15,10 @@ use crate::pool::{CallError, Parameter, Pool};
 /// pgmq's limit.
 const MAX_NAME_LEN: usize = 47;
 
-/// For each source and each destination, so that a slow one leaves connections for the others.
+/// Concurrent statements per source or destination, so that a slow one can't take the whole pool.
 pub(crate) const MAX_STATEMENTS: usize = 3;
 
-/// How long a statement waits without a connection after it has met a lock.
+/// The pause before retrying a statement that hit a lock. It holds no connection meanwhile.
 const LOCK_PAUSE: Duration = Duration::from_millis(400);
 
 /// The id of a row's message. `msg_id` alone would repeat after a queue is created again, restored

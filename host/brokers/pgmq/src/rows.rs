@@ -1,8 +1,9 @@
 //! Leases rows and reads their text. A sender can put anything into a row, and that must neither
 //! stop the queue nor overload the server.
 //!
-//! A failed statement undoes its leases, so its rows would come first again. Therefore the statement
-//! that leases prints only small rows. Each large one gets a separate statement after the commit.
+//! A failed statement rolls back its leases, so the same rows would fail the next receive too.
+//! So the leasing statement *prints* (converts to text) only small rows. A separate statement reads
+//! each large row after the commit.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,7 +22,7 @@ use crate::wire::{MAX_BODY_BYTES, MAX_HEADER_BYTES, decode};
 pub(crate) const MAX_BATCH: usize = 100;
 
 const MAX_SMALL_BYTES: usize = 256 << 10;
-/// Enough for everything that a sink accepts. `jsonb` needs 12 bytes for `1,`.
+/// Enough for everything that a sink accepts. In `jsonb`, the array item `1,` takes 12 bytes.
 const MAX_JSONB_BYTES: usize = 10 * MAX_BODY_BYTES;
 const MAX_DEPTH: usize = 1_000;
 
@@ -72,7 +73,7 @@ impl RowReader {
         let rows = rows.await.inspect_err(|_| self.max_batch.store(1, Relaxed))?;
         self.max_batch.store(MAX_BATCH.min(max_batch * 2), Relaxed);
 
-        // The rows that are already read must arrive before their leases end.
+        // Limit the time for large rows, so that the other rows' leases don't end meanwhile.
         let deadline = Instant::now() + queue.timeouts.poll_margin;
         let mut received = Vec::new();
         for row in rows {

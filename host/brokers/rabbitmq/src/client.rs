@@ -113,7 +113,7 @@ impl Client {
         Transport::open(node, stream, &credentials.login, virtual_host, *max_silence).await
     }
 
-    /// Connects to the preferred node for another protocol, and doesn't sign in.
+    /// Opens a TCP or TLS stream to the preferred node. The caller signs in, over AMQP 0-9-1.
     pub(crate) async fn connect_stream(&self) -> Result<(Box<dyn Stream>, Login), Error> {
         let credentials = self.read_credentials().await.map_err(denied)?;
         let mut addresses = self.settings.addresses.iter().cycle();
@@ -147,7 +147,7 @@ fn denied(error: TextError) -> Error {
     Error::new(ErrorKind::Denied, error.to_string())
 }
 
-/// Has a session, or something that owns one. Replaces it on demand after it has ended.
+/// Holds a session or its owner, and reconnects on the first use after the session has ended.
 pub(crate) struct Reconnecting<T> {
     current: Mutex<Option<Arc<T>>>,
     /// Locked while connecting.

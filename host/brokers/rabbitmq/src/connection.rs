@@ -84,7 +84,7 @@ impl Connection for Rabbitmq {
         })
     }
 
-    /// RabbitMQ names the queue that a message was moved from, but a sender can write that too.
+    /// Relies on the configuration, because a sender can forge the header that names the old queue.
     fn moves_messages<'a>(
         &'a self,
         source: &'a SourceConfig,

@@ -1,6 +1,6 @@
-//! The limits with which a queue can drop messages, above all a quorum queue's delivery limit.
+//! Checks the limits that make a queue drop messages: its delivery limit and its length limit.
 //!
-//! By default, RabbitMQ drops a message after 21 deliveries, also if they end because a host stops.
+//! By default, RabbitMQ drops a message after 21 deliveries, even if a host's restart caused them.
 //! The host refuses a subscription whose retries could get that far. If a message still gets close,
 //! the source republishes it, which starts the queue's count again.
 
@@ -67,8 +67,8 @@ impl Limit {
     }
 }
 
-/// The queue that gets the messages that are over the limit. `None` if we know of none: an exchange
-/// may lead nowhere, and RabbitMQ doesn't list its queues.
+/// The queue to which the delivery limit moves messages, if we know it. A dead-letter exchange
+/// isn't enough: it may have no queue, and AMQP can't list its bindings.
 pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a str> {
     let configured = spec.native.as_ref().and_then(|native| native.dead_letter.as_deref());
     match &queue.dead_letter_route {

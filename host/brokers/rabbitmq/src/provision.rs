@@ -95,7 +95,7 @@ pub(crate) async fn warn_about_dead_letters(client: &Client, queue: &Queue, read
         );
     }
 
-    // This receiver takes no message. But an auto-delete queue would end with it.
+    // Attaching a receiver tests the permission. Closing it would delete an auto-delete queue.
     if problem.is_none() && !queue.expires {
         let error = client.connect(Links::Receiver(&queue_address(name))).await.err();
         problem = error.filter(|error| error.kind == ErrorKind::Denied).map(|error| error.text);

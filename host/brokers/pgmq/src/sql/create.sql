@@ -5,7 +5,7 @@ DO $create$ BEGIN
     IF to_regnamespace('pgmq') IS NULL THEN
         CREATE SCHEMA pgmq;
     END IF;
-    -- Another role may have created the schema since the last check. The next one reports that.
+    -- Another role may have created the schema meanwhile. The next run of check.sql reports that.
     IF {untrusted_owner} IS NOT NULL THEN
         RETURN;
     END IF;
@@ -21,7 +21,8 @@ DO $create$ BEGIN
     END IF;
     PERFORM pgmq.create('{queue}');
 
--- Another host was faster, so the host tries again. Any role could hold an advisory lock forever.
+-- Another host was faster. Report that as a lock, so that this host tries again. We use no advisory
+-- lock, because any role could hold it forever.
 EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_object OR duplicate_function THEN
     RAISE lock_not_available USING MESSAGE = SQLERRM;
 END $create$

@@ -7,7 +7,7 @@
         FROM pgmq."q_{queue}" ORDER BY msg_id LIMIT 1000
     ) AS summed
     WHERE coalesce(bytes_before, 0) < 4 << 20
-    -- A leased or deferred row blocks its key, even if it is far behind them.
+    -- A leased or deferred row blocks its key, even if it isn't among the oldest.
     UNION ALL
     SELECT msg_id, read_ct, vt, headers FROM pgmq."q_{queue}" WHERE vt > now() AND read_ct > 0
 ) AS oldest

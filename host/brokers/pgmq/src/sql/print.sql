@@ -19,13 +19,13 @@ FROM selected LEFT JOIN LATERAL (
     -- Measures a row first, because printing 74 KB of `1e131071` takes 1 GB of the server's memory.
     WHERE CASE
         WHEN greatest(pg_column_size(message), pg_column_size(headers)) > {max_jsonb_bytes} THEN false
-        -- `#>` decompresses. Most rows are too small to grow beyond 11 MB, and the other checks are slow.
+        -- `#>` decompresses. Up to 1 KiB prints as at most 11 MB, so most rows skip the slow checks.
         WHEN greatest(pg_column_size(message #> '{}'), pg_column_size(headers #> '{}')) <= 1024 THEN true
         WHEN greatest(pg_column_size(message #> '{}'), pg_column_size(headers #> '{}')) > {max_jsonb_bytes} THEN false
         -- The search for numbers would overflow the stack.
         WHEN message @? 'strict $.**{{excess_depth}}' OR headers @? 'strict $.**{{excess_depth}}' THEN false
         ELSE (
-            -- The digits after the point, and those before it, rounded up to a power of four.
+            -- Estimates the printed digits. Those before the point are rounded up to a power of four.
             SELECT coalesce(sum(scale(item::numeric) + (4 << 2 * width_bucket(
                 abs(item::numeric), '{1e4, 1e16, 1e64, 1e256, 1e1024, 1e4096, 1e16384, 1e65536}'::numeric[]
             ))), 0) <= {max_jsonb_bytes}

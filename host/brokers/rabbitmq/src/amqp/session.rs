@@ -329,8 +329,8 @@ impl Shared {
         // The new state has no waiting senders and no messages.
         let ended = State { error: Some(error), ..State::default() };
         let State { mut output, waiting_since, .. } = mem::replace(&mut *self.state.lock(), ended);
-        // A node that is cut off from its cluster may still accept logins. The time is short,
-        // because callers drop sessions after their own timeouts.
+        // A node that is cut off from its cluster may still accept logins, so avoid it. The
+        // threshold is low, because callers time out and drop the session before `max_silence`.
         if waiting_since.is_some_and(|since| since.elapsed() > max_silence / 4) {
             node.avoid();
         }

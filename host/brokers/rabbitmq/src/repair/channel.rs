@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::amqp::{Error, Stream, io_error};
 use crate::client::Client;
 
-/// A class and one of its methods. The method of a request's answer is the next number.
+/// A class id and a method id. A response has its request's method id plus 1.
 type Method = [u8; 4];
 
 const START: Method = [0, 10, 0, 10];
@@ -32,7 +32,7 @@ const METHOD: u8 = 1;
 const HEADER: u8 = 2;
 const BODY: u8 = 3;
 
-/// The smallest frame that every server accepts, without its header and its end.
+/// Every server accepts frames of 4,096 bytes, of which 8 are overhead.
 const BODY_FRAME_BYTES: usize = 4_088;
 const MAX_FRAME_BYTES: usize = 32 << 20;
 
@@ -46,7 +46,7 @@ pub(super) struct Message {
     pub(super) body: Vec<u8>,
 }
 
-/// A connection with one channel. Its end returns all messages that weren't replaced.
+/// A connection with one channel. Closing it requeues all messages that weren't replaced.
 pub(super) struct Channel {
     stream: Box<dyn Stream>,
     timeout: Duration,
@@ -66,7 +66,7 @@ impl Channel {
         let login = [properties, short(mechanism.as_bytes()), long(response.as_bytes()), locale];
         channel.send(START_OK, &login.concat());
 
-        // The server's limits of channels and of a frame's size, and no heartbeats.
+        // Accept the server's channel and frame limits, and turn heartbeats off.
         let limits = channel.expect(TUNE).await?;
         channel.send(TUNE_OK, &[limits.get(..6).ok_or_else(invalid)?, &[0, 0]].concat());
 
@@ -185,7 +185,7 @@ fn arguments_of(method: Method, frame: &[u8]) -> Result<&[u8], Error> {
     })
 }
 
-/// Returns the message without its body, and the size of that.
+/// Returns the message with an empty body, and the size of the body that follows.
 fn parse_message(mut arguments: &[u8], header: &[u8]) -> Option<(Message, u64)> {
     let (size, properties) = header.get(4..)?.split_first_chunk()?;
     let message = Message {

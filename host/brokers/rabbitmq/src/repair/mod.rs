@@ -1,8 +1,9 @@
 //! Repairs the messages that RabbitMQ can't deliver over AMQP 1.0.
 //!
-//! It accepts some messages over AMQP 0-9-1 that it then fails to convert, such as one with a decimal
-//! header. That crashes the session, and the message is first in its queue again. So before the next
-//! session, we read the returned messages over AMQP 0-9-1, and replace the faulty ones.
+//! RabbitMQ accepts some messages over AMQP 0-9-1 that it can't convert, such as one with a decimal
+//! header. Delivering one crashes the session, and puts the message back at the head of its queue.
+//! So before the next session, a *pass* reads the requeued messages over AMQP 0-9-1, and replaces
+//! the faulty ones.
 
 mod channel;
 mod properties;
@@ -17,9 +18,9 @@ use crate::amqp::{Error, INTERNAL_ERROR};
 use crate::client::Client;
 use crate::limit::Limit;
 
-/// More than a session can have held.
+/// The most messages that a pass reads. A crashed session has requeued fewer.
 const MAX_READS: usize = 2 * MAX_MESSAGES;
-/// Each pass counts as a delivery. A limit leaves room for only this many failed ones.
+/// Each pass counts as a delivery. More failed passes could reach the delivery limit.
 const MAX_FAILED_PASSES: usize = 2;
 const ADVICE: &str = "remove the message with a client of AMQP 0-9-1";
 
@@ -78,7 +79,7 @@ impl Repair {
             .inspect_err(|error| self.failed_passes.push(error.clone()))
             .map_err(|error| failed(&error))?;
 
-        // The pass has moved all messages away from the limit, so another crash is safe.
+        // The pass has republished the messages near the limit, so another crash drops none.
         self.crash = None;
         self.is_unexplained = messages == 0;
         if self.is_unexplained {
@@ -109,7 +110,7 @@ async fn replace_messages(
     for _ in 0..MAX_READS {
         let Some(message) = channel.get(queue).await? else { break };
         let copy = properties::rewrite(&message, distrusts_bodies).ok_or_else(channel::invalid)?;
-        // Returned messages come first, so the session has had none of the rest.
+        // Requeued messages come first, so the crashed session never got the remaining ones.
         if !copy.was_faulty && !message.is_redelivered {
             break;
         }

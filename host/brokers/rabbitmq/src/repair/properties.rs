@@ -27,14 +27,14 @@ pub(super) struct Rewritten {
     pub(super) properties: Vec<u8>,
     /// Whether the original has something that RabbitMQ may fail to convert.
     pub(super) was_faulty: bool,
-    /// How often a quorum queue has got the original back.
+    /// How often the original was requeued. Only a quorum queue counts that.
     pub(super) returns: u32,
 }
 
 /// `None` if the properties are invalid.
 ///
-/// We check only the outside of a body in the encoding of AMQP 1.0, and RabbitMQ decodes all of it.
-/// With `distrusts_bodies`, every such body is a fault.
+/// RabbitMQ fully decodes a body of type `amqp-1.0`, but we check only its top-level sections. So
+/// we can miss a fault. With `distrusts_bodies`, every such body counts as faulty.
 pub(super) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewritten> {
     let (flags, mut input) = message.properties.split_first_chunk()?;
     let flags = u16::from_be_bytes(*flags);
@@ -113,7 +113,7 @@ fn text_header(name: &str, text: &[u8]) -> Vec<u8> {
     [short(name.as_bytes()), vec![b'S'], long(text)].concat()
 }
 
-/// Whether RabbitMQ takes the id for a UUID, but finds no 16 bytes in it.
+/// Whether the id looks like a UUID to RabbitMQ, but doesn't decode to at least 16 bytes.
 fn is_invalid_uuid(id: &[u8]) -> bool {
     id.strip_prefix(b"urn:uuid:").filter(|uuid| uuid.len() == 36).is_some_and(|uuid| {
         let parts = uuid.split(|byte| *byte == b'-').map(hex::decode);

@@ -1,8 +1,8 @@
 //! The deliveries of one connection.
 //!
-//! A released message waits in a delay queue, and then goes back in one of two ways. Usually we tell
-//! RabbitMQ that its delivery failed. Or we *republish* it with its count and its id, and remove the
-//! original when the copy is confirmed.
+//! A released message waits in a delay queue, and then goes back in one of two ways. Usually we
+//! tell RabbitMQ that its delivery failed. Or we *republish* it with its count and its id, and
+//! remove the original when the copy is confirmed.
 //!
 //! If RabbitMQ doesn't take the copy, the next receive gets it from our memory. So the handler
 //! still runs and the count still rises, even if the queue is full or the copy is too large.
@@ -48,7 +48,7 @@ pub(super) struct Shared {
 pub(super) struct Consumer {
     pub(super) session: Session,
     shared: Arc<Shared>,
-    /// Starts our receipts. Each connection numbers its deliveries from 0, so without this an old
+    /// The prefix of our receipts. Each connection numbers deliveries from 0, so without it an old
     /// receipt could settle another message.
     prefix: String,
     kind: Kind,
@@ -56,13 +56,13 @@ pub(super) struct Consumer {
     /// The deliveries that the host is working on, by their id in the session.
     unsettled: Mutex<HashMap<u32, ReleaseMethod>>,
     deferred: DelayQueue<(u32, ReleaseMethod)>,
-    /// The ids that we have derived for dead letters, except those that are back in the queue.
+    /// The ids from `make_id` that are in use. Requeuing a dead letter frees its id.
     derived_ids: Mutex<HashSet<String>>,
 }
 
 /// How a message goes back to its queue.
 enum ReleaseMethod {
-    /// With the id that we made for it, if it had none.
+    /// Reports a failed delivery. A quorum queue stores `new_id` with a message that had no id.
     Requeue {
         new_id: Option<String>,
     },
@@ -90,8 +90,8 @@ impl Consumer {
     pub(super) async fn start(shared: Arc<Shared>) -> Result<Arc<Self>, Error> {
         let Shared { client, spec, last_queue, publisher, .. } = &*shared;
 
-        // Somebody may have replaced the queue since the last connection. But an alarm stops this
-        // request too, and may last until we empty the queue.
+        // Somebody may have replaced the queue since the last connection. An alarm blocks this
+        // request, and may last until we empty the queue, so we then use the previous answer.
         let result = management::get_queue(client, &spec.queue).await;
         let queue = result.or_else(|error| match error.kind {
             ErrorKind::Throttled => last_queue.lock().clone().ok_or(error),
@@ -164,14 +164,14 @@ impl Consumer {
             Kind::Quorum if self.limit.is_near(counters.all_returns.saturating_add(1)) => {
                 (republish(count), true)
             }
-            // A message that kills its host is never released, so it would never get a lasting id.
-            // The crash guard needs one (C-17).
+            // The crash guard needs a stable id (C-17), but a message that kills its host is never
+            // released. So a redelivered message without an id is requeued with one first.
             Kind::Quorum => {
                 let needs_id = new_id.is_some() && counters.failed_deliveries > 0;
                 (ReleaseMethod::Requeue { new_id }, needs_id)
             }
-            // The queue has only a flag for a delivery that ended with its connection. Storing the
-            // higher count first lets the next crash count too.
+            // A classic queue has a redelivered flag, but no count. Republishing before the call
+            // adds the lost delivery to the count, and clears the flag for the next crash.
             Kind::Classic if self.shared.spec.republish => {
                 (republish(count.saturating_add(1)), counters.is_redelivered)
             }
@@ -199,8 +199,8 @@ impl Consumer {
         })
     }
 
-    /// A classic queue can't store an id, but a redrive must find the message that a scan has listed.
-    /// So its id is a hash there, with a number that tells equal messages apart.
+    /// Returns a random id, except for a dead letter in a classic queue. That queue can't store an
+    /// id, but a redrive must find the message again. So it gets a hash and a serial number.
     fn make_id(&self, payload: &[u8]) -> String {
         if self.kind == Kind::Quorum || self.shared.spec.purpose != Purpose::DeadLetters {
             return wire::new_id();
@@ -222,8 +222,8 @@ impl Consumer {
         }
     }
 
-    /// Defers the releases, and starts the removals. Returns for each settlement whether its
-    /// delivery is ours and was unsettled, and a future for the removals' confirmation.
+    /// Defers the releases. Returns whether each receipt was valid, and a future that sends the
+    /// removals and waits for their confirmation.
     pub(super) fn begin_settling(
         &self,
         batch: &[Settlement],
@@ -243,7 +243,8 @@ impl Consumer {
         (are_known, self.session.settle(removals))
     }
 
-    /// Keeps large messages from filling the delay queue, which would stop all others.
+    /// Defers a message. If the delay queue has no room for its payload, drops the payload if
+    /// possible, because a full delay queue stops receiving.
     fn release(&self, id: u32, method: ReleaseMethod, delay: Duration) {
         let Shared { spec, publisher, .. } = &*self.shared;
         let bytes = method.bytes();
@@ -253,7 +254,7 @@ impl Consumer {
             _ if self.deferred.has_room_for(bytes) => self.defer(id, method, delay),
             // It comes back as a redelivery, and is republished then.
             Kind::Classic => self.defer(id, ReleaseMethod::Requeue { new_id: None }, delay),
-            // It will never fit, and the queue would drop it after a few more returns.
+            // RabbitMQ would refuse a copy, and drop the original after a few more requeues.
             Kind::Quorum if is_too_large() => tracing::error!(
                 queue = spec.queue,
                 advice = REMOVE_LIMIT_ADVICE,
@@ -286,8 +287,8 @@ impl Consumer {
                 }
             }
 
-            // Closing the connection would return them too, but without their ids and counts. The
-            // credit goes first, so that they don't come straight back.
+            // Closing would also return the deferred messages, but lose their ids and counts. The
+            // credit is revoked first, so that RabbitMQ doesn't deliver them to us again.
             let finish = async {
                 self.return_surplus().await?;
                 self.return_all(self.deferred.take_all()).await
@@ -301,7 +302,7 @@ impl Consumer {
         repair.on_session_end(self.session.wait_for_end().await);
     }
 
-    /// Lets other hosts have the messages that came for unused credit.
+    /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
     async fn return_surplus(&self) -> Result<(), Error> {
         let surplus = self.session.take_surplus().await?;
         self.session
@@ -314,7 +315,8 @@ impl Consumer {
         self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
     }
 
-    /// Returns how to settle the delivery. `None` if it stays in the host.
+    /// Republishes the message if `method` says so, and returns how to settle the original. `None`
+    /// if republishing failed, and the host retries the message from memory.
     async fn prepare_return(&self, id: u32, method: ReleaseMethod) -> Option<(u32, DeliveryState)> {
         let copy = match method {
             ReleaseMethod::Requeue { new_id } => {

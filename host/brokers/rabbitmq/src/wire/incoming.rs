@@ -35,7 +35,7 @@ pub(crate) struct Decoded {
 pub(crate) struct Counters {
     /// A sender can set this, but only for its own message.
     pub(crate) before_republish: u32,
-    /// Since it was last published, as a quorum queue counts them.
+    /// The failed deliveries since the last publish. Only a quorum queue counts them.
     pub(crate) failed_deliveries: u32,
     /// Includes returns without a call. The queue's limit applies to this number.
     pub(crate) all_returns: u32,
@@ -129,8 +129,8 @@ fn add_properties(
         }
     }
 
-    // A dead letter keeps the origin of its original, even if it came through an exchange. For a
-    // subscription, RabbitMQ's values win, because any sender can write the header of a dead letter.
+    // A dead letter shows where the rejected message was published, not its own route. A
+    // subscription always gets RabbitMQ's values, because any sender can forge a dead letter.
     let keeps_origin = purpose == Purpose::DeadLetters && is_dead_letter(headers);
     for ((name, annotation), value) in ORIGIN.into_iter().zip(sections.origin()) {
         let current = to_text(value).filter(|_| !keeps_origin && name != ORIGINAL_USER_ID);

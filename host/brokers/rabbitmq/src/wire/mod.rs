@@ -48,7 +48,7 @@ pub(crate) const ENCODED_BODY_TYPE: &str = "amqp-1.0";
 
 /// The user that RabbitMQ has verified. Never comes from a header or an annotation.
 const USER_ID: &str = "amqp-user-id";
-/// The user that a copy names for its original. Any sender can write it.
+/// On a copy, the user that published the original. Any sender can forge it.
 const ORIGINAL_USER_ID: &str = "amqp-original-user-id";
 
 /// The headers that say who published a message, and where. A republished message keeps them in
