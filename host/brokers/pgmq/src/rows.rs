@@ -81,7 +81,7 @@ impl RowReader {
                 received.push((row, content));
             } else if Instant::now() < deadline {
                 let id: String = column(&row, "id")?;
-                match Box::pin(self.read_large(queue, &row)).await {
+                match Box::pin(self.read_large(queue, &row, deadline)).await {
                     Ok(content) => received.extend(content.map(|content| (row, content))),
                     Err(CallError { text: error, .. }) => {
                         tracing::warn!(queue = queue.name, id, error, "large message not read");
@@ -107,10 +107,15 @@ impl RowReader {
     }
 
     /// Returns `None` if the row no longer exists.
-    async fn read_large(&self, queue: &Queue, leased: &Row) -> Result<Option<Content>, CallError> {
+    async fn read_large(
+        &self,
+        queue: &Queue,
+        leased: &Row,
+        deadline: Instant,
+    ) -> Result<Option<Content>, CallError> {
         let (msg_id, id): (i64, &str) = (column(leased, "msg_id")?, column(leased, "id")?);
         let parameters = [(&msg_id as _, Type::INT8), (&id as _, Type::TEXT)];
-        let (started, timeout) = (Instant::now(), queue.timeouts.poll_margin);
+        let (started, timeout) = (Instant::now(), deadline - Instant::now());
 
         let problem = match queue.query(&self.read_statement, &parameters, timeout).await {
             Ok(rows) => match rows.first().map(decode_row).transpose()? {
@@ -123,7 +128,8 @@ impl RowReader {
             },
             Err(error) if error.kind == ErrorKind::Refused => error.text,
             Err(error) => {
-                let is_slow = started.elapsed() > timeout / 2;
+                let is_locked = error.kind == ErrorKind::Throttled;
+                let is_slow = !is_locked && started.elapsed() > queue.timeouts.poll_margin / 2;
                 if !is_slow || column::<i32>(leased, "read_ct")? < MAX_SLOW_READS {
                     return Err(error);
                 }

@@ -72,7 +72,10 @@ pub(super) fn to_error(error: Value<'_>) -> Error {
         _ => ErrorKind::Unavailable,
     };
     let text = description.or(condition).unwrap_or("the server closed the connection");
-    let status = (condition == Some("amqp:internal-error")).then_some(INTERNAL_ERROR);
+    // RabbitMQ uses the same condition when it shuts down, or when an operator closes the connection.
+    let is_crash =
+        condition == Some("amqp:internal-error") && !text.starts_with("Connection forced");
+    let status = is_crash.then_some(INTERNAL_ERROR);
     Error { kind, text: shorten(&text.replace('\n', " "), MAX_ERROR_BYTES), status }
 }
 
@@ -99,4 +102,25 @@ impl Output {
 /// Compares two of AMQP's counters, which wrap around.
 pub(super) fn is_before(first: u32, second: u32) -> bool {
     second.wrapping_sub(first).cast_signed() > 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_shuts_down_is_not_taken_for_a_crashed_session() {
+        for (text, status) in [
+            ("Session error: function_clause", Some(INTERNAL_ERROR)),
+            (
+                "Connection forced: \"broker forced connection closure with reason 'shutdown'\"",
+                None,
+            ),
+        ] {
+            let mut bytes = Vec::new();
+            Field::List(&[Field::Symbol("amqp:internal-error"), Field::Text(text)])
+                .write(&mut bytes);
+            assert_eq!(to_error(Value::take(&mut &*bytes).unwrap()).status, status, "{text}");
+        }
+    }
 }

@@ -55,7 +55,9 @@ pub(crate) async fn run_if_due(
 }
 
 impl Repair {
-    pub(crate) fn on_session_end(&mut self, error: Error) {
+    pub(crate) fn on_session_end(&mut self, error: Error, has_delivered: bool) {
+        // The queue has moved on, so a new crash has another cause.
+        self.is_unexplained &= !has_delivered;
         self.crash = Some(error).filter(|error| error.status == Some(INTERNAL_ERROR));
         self.failed_passes.clear();
     }

@@ -58,6 +58,7 @@ pub(super) struct Consumer {
     deferred: DelayQueue<(u32, ReleaseMethod)>,
     /// The ids from `make_id` that are in use. Requeuing a dead letter frees its id.
     derived_ids: Mutex<HashSet<String>>,
+    has_delivered: AtomicBool,
 }
 
 /// How a message goes back to its queue.
@@ -122,6 +123,7 @@ impl Consumer {
             unsettled: Mutex::default(),
             deferred: DelayQueue::default(),
             derived_ids: Mutex::default(),
+            has_delivered: false.into(),
         });
         tokio::spawn(consumer.clone().run(repair));
         Ok(consumer)
@@ -182,6 +184,7 @@ impl Consumer {
             return None;
         }
         self.unsettled.lock().insert(id, method);
+        self.has_delivered.store(true, Ordering::Relaxed);
 
         let is_counted = self.kind == Kind::Quorum || self.shared.spec.republish;
         let count = BrokerCount::Approximate(Count(count));
@@ -299,12 +302,17 @@ impl Consumer {
         // An error ends the session, which returns all its messages. The next receive reports it.
         self.session.ended().run_until_cancelled(work).await;
         self.session.ended().cancel();
-        repair.on_session_end(self.session.wait_for_end().await);
+        let error = self.session.wait_for_end().await;
+        repair.on_session_end(error, self.has_delivered.load(Ordering::Relaxed));
     }
 
     /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
     async fn return_surplus(&self) -> Result<(), Error> {
         let surplus = self.session.take_surplus().await?;
+
+        // A message that we retry from memory would lose its count.
+        let (local, surplus): (Vec<_>, Vec<_>) = surplus.into_iter().partition(|it| it.is_local);
+        local.into_iter().for_each(|it| self.session.redeliver(it.id, it.payload));
         self.session
             .settle(surplus.iter().map(|it| (it.id, DeliveryState::Released)).collect())
             .await
