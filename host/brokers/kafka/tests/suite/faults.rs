@@ -85,8 +85,9 @@ async fn a_host_waits_for_a_server_that_is_away_at_its_start() {
     let host = Setup { provision: "assume", ..setup.clone() }.connect().await;
     let (source, sink) = (host.source().await, host.sink().await);
 
+    let address = proxy.address();
     let (_, published) =
-        tokio::join!(wait_for_error(&*source, &proxy.address()), sink.publish(outgoing("a")));
+        tokio::join!(wait_for_error(&*source, &address), sink.publish(outgoing("a")));
     assert!(matches!(published, Err(PublishError::Unavailable(..))), "{published:?}");
 
     proxy.network().restore().await;
