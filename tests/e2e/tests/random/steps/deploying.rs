@@ -185,8 +185,12 @@ impl<'a> Tenant<'a> {
             }
             self.roll_back_again();
         } else if output.code != 0 {
-            // Behind a backlog, the canary may get too few messages for a verdict.
-            self.deploy_new();
+            // Behind a backlog, the canary may get too few messages for a verdict. If that comes
+            // during the next deployment, the host refuses the deployment as a conflict.
+            let next = Version::build(self.run, Kind::Good);
+            if self.change(&next, &["deploy", &next.file]).code != 0 {
+                self.deploy(&next);
+            }
         }
     }
 }
