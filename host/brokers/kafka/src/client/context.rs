@@ -15,7 +15,7 @@ use rdkafka::types::RDKafkaRespErr;
 use rdkafka::util::millis_to_epoch;
 use rdkafka::{ClientContext, TopicPartitionList};
 
-use super::error::{Code, Error, from_kafka};
+use super::error::{Code, Error, from_code, from_kafka};
 use super::ffi;
 
 /// The client reads its token again before this time is over. So we needn't know when the token
@@ -46,6 +46,12 @@ struct State {
     is_closing: bool,
 }
 
+impl State {
+    fn recent_cause(&self) -> Option<&Error> {
+        self.cause.as_ref().filter(|(at, _)| at.elapsed() < MAX_CAUSE_AGE).map(|(_, cause)| cause)
+    }
+}
+
 impl Context {
     pub(super) fn new(token: Option<Secret>) -> Self {
         Self { token, state: Arc::default() }
@@ -54,13 +60,12 @@ impl Context {
     /// A request that can't get a connection only times out, even if the password is wrong. This
     /// adds the reason.
     pub(crate) fn explain(&self, error: Error) -> Error {
-        let state = self.state.lock();
-        match state.cause.as_ref().filter(|(at, _)| at.elapsed() < MAX_CAUSE_AGE) {
-            Some((_, cause)) if error.kind == ErrorKind::Unavailable => match cause.kind {
+        match self.state.lock().recent_cause() {
+            Some(cause) if error.kind == ErrorKind::Unavailable => match cause.kind {
                 ErrorKind::Denied => cause.clone(),
                 _ => Error { text: format!("{}; last cause: {}", error.text, cause.text), ..error },
             },
-            Some((_, cause)) if error.status == cause.status => cause.clone(),
+            Some(cause) if error.status == cause.status => cause.clone(),
             _ => error,
         }
     }
@@ -115,8 +120,17 @@ impl ClientContext for Context {
     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
 
     /// The host reports an outage once. The client would log each attempt to connect.
-    fn log(&self, _: RDKafkaLogLevel, facility: &str, text: &str) {
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         tracing::debug!(facility, text, "librdkafka logged");
+
+        // A server that expects TLS or a password just disconnects, and the client only logs that.
+        if facility == "FAIL" && matches!(level, RDKafkaLogLevel::Warning | RDKafkaLogLevel::Info) {
+            let mut state = self.state.lock();
+            if state.recent_cause().is_none_or(|cause| cause.kind != ErrorKind::Denied) {
+                let error = from_code(Code::BrokerTransportFailure);
+                state.cause = Some((Instant::now(), Error { text: text.to_owned(), ..error }));
+            }
+        }
     }
 
     fn error(&self, error: KafkaError, reason: &str) {

@@ -18,7 +18,7 @@ use pumphouse_broker_common::{ErrorKind, Timeouts};
 use pumphouse_contract::{Clock, with_causes};
 use pumphouse_reader::SecretError;
 use rdkafka::admin::AdminClient;
-use rdkafka::config::FromClientConfigAndContext;
+use rdkafka::config::{FromClientConfigAndContext, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::producer::{FutureProducer, Producer as _};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
@@ -33,6 +33,7 @@ pub(crate) type Consumer = BaseConsumer<Context>;
 
 const COMMON: &[(&str, &str)] = &[
     ("client.id", "pumphouse"),
+    ("log.thread.name", "false"),
     // Only `provision = "create"` creates a topic (C-13).
     ("allow.auto.create.topics", "false"),
     // With the default of 30 s, a publish to a missing topic would only time out.
@@ -181,6 +182,7 @@ impl Client {
         settings: &[(&str, &str)],
     ) -> Result<(T, Context), Error> {
         let mut config = self.connection_config()?;
+        config.set_log_level(RDKafkaLogLevel::Info);
         for (key, value) in COMMON.iter().chain(settings) {
             config.set(*key, *value);
         }
