@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_broker_common::ErrorKind;
 use rdkafka::producer::Producer as _;
 
 use super::error::{Code, Error, from_code, from_kafka};
@@ -64,7 +65,13 @@ impl<'a> Inspector<'a> {
         let list = partition_list(topic, partitions);
         let commits =
             ffi::commits(self.producer.inner.client().native_client(), group, &list, TIMEOUT);
-        commits.map_err(|error| self.explain(error))
+        commits.map_err(|error| {
+            // After an outage, the client may never reach the group's coordinator again.
+            if error.kind == ErrorKind::Unavailable {
+                self.client.inspector.lock().take_if(|it| Arc::ptr_eq(it, &self.producer));
+            }
+            self.explain(error)
+        })
     }
 
     /// Each partition with its offsets and the group's commit.
