@@ -127,8 +127,11 @@ impl ClientContext for Context {
         if facility == "FAIL" && matches!(level, RDKafkaLogLevel::Warning | RDKafkaLogLevel::Info) {
             let mut state = self.state.lock();
             if state.recent_cause().is_none_or(|cause| cause.kind != ErrorKind::Denied) {
-                let error = from_code(Code::BrokerTransportFailure);
-                state.cause = Some((Instant::now(), Error { text: text.to_owned(), ..error }));
+                let is_first_request = text.contains("APIVERSION_QUERY");
+                let hint = if is_first_request { "; the server may require TLS" } else { "" };
+                let mut error = from_code(Code::BrokerTransportFailure);
+                error.text = format!("{text}{hint}");
+                state.cause = Some((Instant::now(), error));
             }
         }
     }

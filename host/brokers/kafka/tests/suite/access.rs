@@ -172,7 +172,7 @@ async fn tls_checks_the_server_and_signs_in_with_the_certificate() {
             "certificate verify failed"
         ),
         assert_fails(format!("tls = {{ {trusting} }}"), "certificate"),
-        assert_fails(String::new(), "SSL"),
+        assert_fails(String::new(), "may require TLS"),
     );
 
     let not_a_key = format!("tls = {{ cert_file = {stranger:?}, key_file = {stranger:?} }}");
