@@ -138,7 +138,10 @@ fn c_17_a_message_that_kills_its_host_drops_no_neighbours() {
         host = env.start();
     }
 
-    host.wait_until_done(RECOVERY_TIMEOUT, &neighbours);
+    // A host that was killed later may have finished them.
+    host.wait_until(RECOVERY_TIMEOUT, "the neighbours", || {
+        neighbours.iter().all(|id| env.done_ids().contains(id))
+    });
     let description = take_headers(&format!("{queue}-dead"))["rejectionMessage"].to_string();
     assert!(description.contains("the host was killed during 3 earlier calls"), "{description}");
 }
