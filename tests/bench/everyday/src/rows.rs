@@ -191,7 +191,7 @@ const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> T
     }
 }
 
-pub(crate) static ROWS: [Row; 15] = [
+pub(crate) static ROWS: [Row; 17] = [
     Row {
         name: "js",
         label: "JavaScript with `fetch`",
