@@ -67,5 +67,5 @@ jobs:
           GH_REPO: ${{ github.repository }}
         run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" \
-            --notes "See CHANGELOG.md. The test suite runs only on x86-64 Linux; the other archives are untested." \
+            --notes "See CHANGELOG.md. The program needs OpenSSL 3, on macOS from Homebrew. The test suite runs only on x86-64 Linux; the other archives are untested." \
             ./*.tar.gz SHA256SUMS

@@ -129,6 +129,15 @@ groups:
           summary: "Receive requests of {{ $labels.subscription }} get no answer"
           description: "A firewall or router may drop connections to the broker."
 
+      - alert: PumphouseMessagesLost
+        # `increase` would miss a loss that a new host finds before its first scrape.
+        expr: sum by (subscription) (pumphouse_lost_messages_total unless pumphouse_lost_messages_total == pumphouse_lost_messages_total offset 1h) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Kafka deleted about {{ $value }} messages of {{ $labels.subscription }} before they were handled"
+          description: "`pumphouse status` shows their offsets. Raise the topic's retention, or handle the messages faster."
+
       - alert: PumphouseLeaseLost
         expr: sum by (subscription) (increase(pumphouse_lease_lost_total[10m])) > 0
         labels:

@@ -28,7 +28,11 @@ fn everyday(arguments: &[&str]) -> Result<()> {
         Some(binary) => std::path::absolute(binary)?,
         None => {
             let mut build = run::cargo(&["build", "--release", "-p", "pumphouse"]);
-            run::run(build.args(["--no-default-features", "--features", "sqs,pgmq,rabbitmq,kafka"]))?;
+            run::run(build.args([
+                "--no-default-features",
+                "--features",
+                "sqs,pgmq,rabbitmq,kafka",
+            ]))?;
             run::target().join("release/pumphouse")
         }
     };

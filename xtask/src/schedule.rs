@@ -29,6 +29,10 @@ const STAGES: &[&[Sequence]] = &[
             "pumphouse-sqs/",
             "pumphouse-embedded/",
             "pumphouse-dead-letters/",
+            "pumphouse-rabbitmq/",
+            "pumphouse-pgmq/",
+            "pumphouse-runtime/",
+            "pumphouse-kafka/",
         ],
     ],
     // These measure how handlers share the processors.

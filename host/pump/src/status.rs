@@ -76,13 +76,16 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     let stuck = first_problem(Binding::crash_guard_problem).or(stuck);
     let stuck = first_problem(Binding::lock_problem).or(stuck);
     let stuck = stuck.or_else(|| missing_count(context));
-    let stuck = context.subscription.source.problem().or(stuck);
     let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
-    match stall.or_else(|| blocked_reason(context)) {
+    let (condition, problem) = match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.
         Some(stall) => (Condition::Stalled, stuck.or(Some(stall))),
         None => (Condition::Running, stuck),
-    }
+    };
+
+    // Either may be the cause of the other, so the operator needs both.
+    let problems = problem.into_iter().chain(context.subscription.source.problem());
+    (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
 }
 
 fn missing_count(context: &Context) -> Option<String> {

@@ -66,6 +66,10 @@ impl Source for CountingSource {
         self.inner.settle(batch)
     }
 
+    fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
+        self.inner.wait_until_lost(receipt)
+    }
+
     fn interrupt(&self) {
         self.inner.interrupt();
     }

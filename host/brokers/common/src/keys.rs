@@ -1,6 +1,6 @@
 //! Reads the keys of the configuration that several brokers have.
 
-use std::net::Ipv6Addr;
+use std::net::{Ipv6Addr, SocketAddr};
 
 use pumphouse_reader::parser::{as_strings, is_name};
 use pumphouse_reader::{Code, Parser, Problem, Table};
@@ -63,6 +63,18 @@ pub fn addresses(usual_port: u16) -> Parser<Vec<String>> {
             ))),
         }
     })
+}
+
+/// For a connection that signs in without TLS. Warns unless all addresses in `key` are local.
+pub fn warn_about_missing_tls(table: &Table<'_>, key: &str, addresses: &[String]) {
+    let is_local = |address: &String| {
+        address.starts_with("localhost:")
+            || address.parse().is_ok_and(|address: SocketAddr| address.ip().is_loopback())
+    };
+    if !addresses.iter().all(is_local) {
+        let message = "the credentials and the messages cross the network unencrypted; set `tls = {}`, and use the server's port for TLS";
+        table.warn(key, Problem::new(Code::Exposed, message));
+    }
 }
 
 fn is_host_and_port(address: &str) -> bool {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::keys::{Tls, addresses};
+use pumphouse_broker_common::keys::{Tls, addresses, warn_about_missing_tls};
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section,
     Settings, SinkConfig, SourceConfig,
@@ -59,6 +59,10 @@ impl Broker for KafkaBroker {
             group_protocol: table.optional("group_protocol", protocols).unwrap_or_default(),
             session_timeout: table.optional("session_timeout", timeouts).unwrap_or(SESSION_TIMEOUT),
         };
+
+        if settings.sasl.is_some() && settings.tls.is_none() {
+            warn_about_missing_tls(table, "bootstrap_servers", &settings.bootstrap_servers);
+        }
 
         let servers = settings.bootstrap_servers.clone();
         Section { servers, settings: Settings::new(settings), ..Section::default() }

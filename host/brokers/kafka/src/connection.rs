@@ -8,7 +8,7 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
 use crate::client::Client;
-use crate::dead_letters::Reader;
+use crate::dead_letters::DeadLetterReader;
 use crate::provision::{self, TopicSettings};
 use crate::settings::{Role, SourceSpec, TopicSpec};
 use crate::sink::TopicSink;
@@ -67,7 +67,7 @@ impl Connection for Kafka {
             let topic = &reader.endpoint.name;
             provision::check_exists(&self.client, topic).await?;
 
-            let reader = Reader::open(self.client.clone(), topic.clone()).await;
+            let reader = DeadLetterReader::open(self.client.clone(), topic.clone()).await;
             let resource = format!("topic {topic}");
             let reader = reader
                 .map_err(|error| error.into_provision_error(&resource, "reading its offsets"))?;

@@ -14,18 +14,18 @@ pub(crate) struct Commit {
     pub(crate) metadata: String,
 }
 
-pub(crate) struct Writer {
+pub(crate) struct Encoder {
     offset: i64,
     bytes: Vec<u8>,
 }
 
-impl Writer {
+impl Encoder {
     /// The text repeats the offset. Some tools change a commit's offset and keep its text, which
     /// would then describe other records.
     pub(crate) fn new(offset: i64) -> Self {
-        let mut writer = Self { offset, bytes: Vec::new() };
-        writer.number(offset.cast_unsigned());
-        writer
+        let mut encoder = Self { offset, bytes: Vec::new() };
+        encoder.number(offset.cast_unsigned());
+        encoder
     }
 
     /// Uses one byte for each seven bits.
@@ -53,14 +53,14 @@ impl Writer {
 }
 
 /// Its methods return `None` if the text is damaged.
-pub(crate) struct Reader(std::vec::IntoIter<u8>);
+pub(crate) struct Decoder(std::vec::IntoIter<u8>);
 
-impl Reader {
-    /// `None` unless a [`Writer`] has made the text, with this tag and for this offset.
+impl Decoder {
+    /// `None` unless a [`Encoder`] has made the text, with this tag and for this offset.
     pub(crate) fn new(commit: &Commit, tag: &str) -> Option<Self> {
         let bytes = BASE64_STANDARD_NO_PAD.decode(commit.metadata.strip_prefix(tag)?).ok()?;
-        let mut reader = Self(bytes.into_iter());
-        (reader.offset_after(0)? == commit.offset).then_some(reader)
+        let mut decoder = Self(bytes.into_iter());
+        (decoder.offset_after(0)? == commit.offset).then_some(decoder)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

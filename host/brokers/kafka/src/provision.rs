@@ -15,6 +15,8 @@ use crate::settings::{Role, SourceSpec, TopicSpec};
 const SERVER_DEFAULT: i32 = -1;
 /// 30 days. The store remembers a removal for 31, so a removed dead letter can't come back.
 const DEAD_LETTER_RETENTION_MS: &str = "2592000000";
+/// Kafka denies a question about this group if it hides groups from us.
+const UNKNOWN_GROUP: &str = "any-other-group";
 /// The servers learn about a new topic one after another.
 const CREATION_CHECKS: u32 = 50;
 const CREATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -92,8 +94,8 @@ pub(crate) async fn check_exists(client: &Arc<Client>, topic: &str) -> Result<()
     }
 }
 
-/// Finds another group with an offset in the topic. It can't find one that we may not describe, or
-/// a reader that never commits.
+/// Finds another group with an offset in the topic. It can't find a reader that never commits.
+/// Fails unless we may describe all groups.
 pub(crate) async fn other_group(
     client: &Arc<Client>,
     spec: &SourceSpec,
@@ -102,7 +104,8 @@ pub(crate) async fn other_group(
     let find = move |client: &Client| {
         let inspector = client.inspector()?;
         let partitions = inspector.partitions(&topic)?;
-        for other in inspector.groups()?.into_iter().filter(|other| *other != group) {
+        let groups = inspector.groups()?.into_iter().chain([UNKNOWN_GROUP.to_owned()]);
+        for other in groups.filter(|other| *other != group) {
             if !inspector.commits(&other, &topic, partitions.iter().map(|it| it.number))?.is_empty()
             {
                 return Ok(Some(format!("group {other}")));
@@ -114,7 +117,7 @@ pub(crate) async fn other_group(
     client
         .run(find)
         .await
-        .map_err(|error| error.into_provision_error(&resource, "listing its groups"))
+        .map_err(|error| error.into_provision_error(&resource, "describing all groups"))
 }
 
 async fn call<T: Send + 'static>(

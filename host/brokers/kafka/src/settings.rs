@@ -29,7 +29,7 @@ pub(crate) enum Sasl {
 /// How the members of a group divide its partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum GroupProtocol {
-    /// Needs Kafka 4. A rebalance stops only the partitions that move.
+    /// Needs Kafka 4. A rebalance affects only the members whose partitions move.
     #[default]
     Consumer,
     /// No member can commit while a rebalance waits for a dead one.
@@ -37,7 +37,7 @@ pub(crate) enum GroupProtocol {
 }
 
 /// A consumer group that reads a topic.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SourceSpec {
     pub(crate) topic: String,
     pub(crate) group: String,
@@ -45,7 +45,7 @@ pub(crate) struct SourceSpec {
 }
 
 /// Where a group begins that has no offset in its topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
     Earliest,
     Latest,

@@ -10,7 +10,7 @@ use rdkafka::producer::FutureRecord;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::error::{Code, Error, from_code, from_kafka};
-use crate::client::{Client, Producer};
+use crate::client::{Client, SharedClient};
 use crate::settings::{Role, SYSTEM, TopicSpec};
 use crate::wire::{Parts, message_id};
 use crate::{dead_letters, source};
@@ -40,7 +40,7 @@ impl TopicSink {
         Self { client, spec, max_message_bytes, _renewal: renewal }
     }
 
-    async fn send(&self, producer: &Producer, message: &Outgoing) -> Result<String, Error> {
+    async fn send(&self, producer: &SharedClient, message: &Outgoing) -> Result<String, Error> {
         let Parts { key, value, headers } = Parts::new(message);
         let add = |all: OwnedHeaders, (key, value): &(String, Option<Vec<u8>>)| {
             all.insert(Header { key, value: value.as_deref() })
@@ -69,7 +69,7 @@ impl TopicSink {
         let producer = self.client.producer().await?;
         let result =
             with_timeout(self.client.timeouts.publish, self.send(&producer, message)).await;
-        result.map_err(|error| self.client.explain(&producer, error))
+        result.map_err(|error| self.client.handle_error(&producer, error))
     }
 }
 

@@ -3,6 +3,7 @@
 //! A record can have what a message can't: a binary key, and null instead of a body or of a
 //! header's value. The message shows these in a way that a copy turns back into the original.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -98,11 +99,12 @@ impl Parts {
     pub(crate) fn new(message: &Outgoing) -> Self {
         let is_null = message.body.is_empty() && message.headers.get(NULL_BODY).is_some();
         let null_headers = message.headers.iter().filter(|(name, _)| *name == NULL_HEADER);
-        let null_headers: Vec<_> = null_headers.filter_map(|(_, value)| value.as_str()).collect();
+        let null_headers: HashSet<_> =
+            null_headers.filter_map(|(_, value)| value.as_str()).collect();
 
         let mut headers = Vec::new();
         let mut add = |name: &str, value: &[u8]| {
-            let is_null = value.is_empty() && null_headers.contains(&name);
+            let is_null = value.is_empty() && null_headers.contains(name);
             headers.push((name.to_owned(), (!is_null).then(|| value.to_vec())));
         };
         if let Some(content_type) = &message.content_type {

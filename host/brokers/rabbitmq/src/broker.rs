@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::keys::{Tls, addresses, require_both_or_neither, require_with};
+use pumphouse_broker_common::keys::{
+    Tls, addresses, require_both_or_neither, require_with, warn_about_missing_tls,
+};
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
     NativePolicy, OpenError, Provision, Resource, Section, Settings, SinkConfig, SourceConfig,
@@ -65,6 +67,9 @@ impl Broker for RabbitmqBroker {
             tls: Tls::read(&table.table("tls")),
             max_silence: self.max_silence,
         };
+        if settings.user.is_some() && settings.tls.is_none() {
+            warn_about_missing_tls(table, "addresses", &settings.addresses);
+        }
 
         Section {
             // Each virtual host has its own queues.
@@ -154,7 +159,6 @@ impl Broker for RabbitmqBroker {
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
-        rules::check_passwords(subscriptions, report);
         for subscription in subscriptions {
             rules::check_dead_letter_limits(subscription, report);
             rules::review(subscription, report);

@@ -1,15 +1,12 @@
 //! The rules for a subscription that involve several keys.
 
-use std::collections::BTreeSet;
-use std::net::SocketAddr;
-
 use pumphouse_broker_common::{Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;
 use pumphouse_reader::{Code, Problem, Report};
 
 use crate::limit::Limit;
 use crate::management::Queue;
-use crate::settings::{ClientSettings, Purpose, SinkSpec, SourceSpec};
+use crate::settings::{Purpose, SinkSpec, SourceSpec};
 
 /// Tells a source what its subscription needs, and checks that.
 pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
@@ -57,34 +54,6 @@ pub(crate) fn check_dead_letter_limits(subscription: &SubscriptionView<'_>, repo
             let key = format!("{}.{key}.rabbitmq.policy_delivery_limit", subscription.path);
             let message = format!("the dead-letter commands won't work: {problem}");
             report.warn(&key, Problem::new(Code::Unsupported, message));
-        }
-    }
-}
-
-/// Warns once about each connection that sends its password to another machine without TLS.
-pub(crate) fn check_passwords(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>) {
-    let is_local = |address: &String| {
-        address.starts_with("localhost:")
-            || address.parse().is_ok_and(|address: SocketAddr| address.ip().is_loopback())
-    };
-    let endpoints = subscriptions.iter().flat_map(|it| {
-        let sinks = it.sinks.iter().map(|(_, sink)| &sink.endpoint);
-        sinks.chain(it.publishes_to.iter().map(|(_, to)| *to)).chain([&it.source.endpoint])
-    });
-
-    let mut warned = BTreeSet::new();
-    for Endpoint { connection, .. } in endpoints {
-        if let Ok(ClientSettings { addresses, user: Some(_), tls: None, .. }) =
-            connection.settings()
-            && !addresses.iter().all(is_local)
-            && warned.insert(&connection.name)
-        {
-            let key = match &connection.name {
-                Some(name) => format!("rabbitmq.connections.{name}.addresses"),
-                None => "rabbitmq.addresses".to_owned(),
-            };
-            let message = "the password and the messages cross the network unencrypted; set `tls = {}`, and use the server's port for TLS";
-            report.warn(&key, Problem::new(Code::Exposed, message));
         }
     }
 }

@@ -230,6 +230,11 @@ impl<'a> Table<'a> {
         self.report.error(&join(&self.path, key), problem);
     }
 
+    /// Reports a warning at a key's value.
+    pub fn warn(&self, key: &str, problem: Problem) {
+        self.report.warn(&join(&self.path, key), problem);
+    }
+
     /// Reports an error at the key itself.
     pub fn key_error(&self, key: &str, problem: Problem) {
         self.report.key_error(&join(&self.path, key), problem);

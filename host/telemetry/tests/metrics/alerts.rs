@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::scrape::{Scrape, encode_all_metrics};
 
 /// Keywords and functions of the query language that the rules use.
-const KEYWORDS: &str = "absent and by delta for group_left histogram_quantile ignoring increase max min on or rate sum unless";
+const KEYWORDS: &str = "absent and by delta for group_left histogram_quantile ignoring increase max min offset on or rate sum unless";
 
 struct Alert {
     name: String,

@@ -68,6 +68,7 @@ fn host_with_every_problem() -> String {
     let two_days = Some(Duration::from_hours(48));
     let depth = Depth { messages: Some(1), oldest_age: two_days };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
+    metrics.set_source_stats(ORDERS.name, 0, 0, 1);
     let mut stuck = status(ORDERS.name, Condition::Waiting);
     stuck.oldest_in_progress = two_days;
     metrics.encode(&HostStatus {

@@ -121,7 +121,7 @@ fn one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill() {
         most_in_flight = most_in_flight.max(host.metrics().sum("pumphouse_inflight", &[]));
         env.delivery_counts(&ids[BAD]).len() > 1 && env.done_ids().len() > 4 * KEYS
     });
-    assert!(most_in_flight >= 25.0, "only {most_in_flight} records were in progress");
+    assert!(most_in_flight >= 45.0, "only {most_in_flight} records were in progress");
     host.kill();
 
     let host = env.start();

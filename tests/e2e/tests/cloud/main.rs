@@ -30,7 +30,7 @@ use lifecycle::tests_on;
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
     pumphouse_e2e::run_all(
-        6,
+        8,
         &[
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),

@@ -17,6 +17,7 @@ use rdkafka::{ClientContext, TopicPartitionList};
 
 use super::error::{Code, Error, from_code, from_kafka};
 use super::ffi;
+use crate::settings::{ClientSettings, Sasl};
 
 /// The client reads its token again before this time is over. So we needn't know when the token
 /// expires, which may be sooner than it claims.
@@ -35,6 +36,7 @@ pub(crate) enum Rebalance {
 #[derive(Clone)]
 pub(crate) struct Context {
     token: Option<Secret>,
+    uses_tls: bool,
     state: Arc<Mutex<State>>,
 }
 
@@ -53,13 +55,17 @@ impl State {
 }
 
 impl Context {
-    pub(super) fn new(token: Option<Secret>) -> Self {
-        Self { token, state: Arc::default() }
+    pub(super) fn new(settings: &ClientSettings) -> Self {
+        let token = match &settings.sasl {
+            Some(Sasl::Token(token)) => Some(token.clone()),
+            _ => None,
+        };
+        Self { token, uses_tls: settings.tls.is_some(), state: Arc::default() }
     }
 
     /// A request that can't get a connection only times out, even if the password is wrong. This
     /// adds the reason.
-    pub(crate) fn explain(&self, error: Error) -> Error {
+    pub(crate) fn with_cause(&self, error: Error) -> Error {
         match self.state.lock().recent_cause() {
             Some(cause) if error.kind == ErrorKind::Unavailable => match cause.kind {
                 ErrorKind::Denied => cause.clone(),
@@ -107,13 +113,21 @@ impl Context {
     /// `None` unless the client signs in with a token.
     fn read_token(&self) -> Option<Result<OAuthToken, String>> {
         let token = self.token.as_ref()?.resolve().map_err(|error| with_causes(&error));
-        Some(token.map(|token| OAuthToken {
-            token: token.trim().to_owned(),
+        Some(token.and_then(|token| check_token(token.trim())).map(|token| OAuthToken {
+            token,
             // The client needs one, but doesn't send it.
             principal_name: "pumphouse".to_owned(),
             lifetime_ms: millis_to_epoch(SystemTime::now() + TOKEN_LIFETIME),
         }))
     }
+}
+
+/// The client's own error for such a token would quote it.
+fn check_token(token: &str) -> Result<String, String> {
+    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err("the token has a space, or a character that isn't printable ASCII".to_owned());
+    }
+    Ok(token.to_owned())
 }
 
 impl ClientContext for Context {
@@ -127,8 +141,8 @@ impl ClientContext for Context {
         if facility == "FAIL" && matches!(level, RDKafkaLogLevel::Warning | RDKafkaLogLevel::Info) {
             let mut state = self.state.lock();
             if state.recent_cause().is_none_or(|cause| cause.kind != ErrorKind::Denied) {
-                let is_first_request = text.contains("APIVERSION_QUERY");
-                let hint = if is_first_request { "; the server may require TLS" } else { "" };
+                let may_need_tls = !self.uses_tls && text.contains("APIVERSION_QUERY");
+                let hint = if may_need_tls { "; the server may require TLS" } else { "" };
                 let mut error = from_code(Code::BrokerTransportFailure);
                 error.text = format!("{text}{hint}");
                 state.cause = Some((Instant::now(), error));

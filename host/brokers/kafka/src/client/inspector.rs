@@ -9,7 +9,7 @@ use pumphouse_broker_common::ErrorKind;
 use rdkafka::producer::Producer as _;
 
 use super::error::{Code, Error, from_code, from_kafka};
-use super::{Client, Producer, ffi, partition_list};
+use super::{Client, SharedClient, ffi, partition_list};
 use crate::metadata::Commit;
 
 /// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
@@ -17,27 +17,27 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(crate) struct Inspector<'a> {
     client: &'a Client,
-    producer: Arc<Producer>,
+    producer: Arc<SharedClient>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Partition {
+pub(crate) struct PartitionInfo {
     pub(crate) number: i32,
     pub(crate) has_leader: bool,
 }
 
 impl<'a> Inspector<'a> {
-    pub(super) fn new(client: &'a Client, producer: Arc<Producer>) -> Self {
+    pub(super) fn new(client: &'a Client, producer: Arc<SharedClient>) -> Self {
         Self { client, producer }
     }
 
-    fn explain(&self, error: Error) -> Error {
-        self.client.explain(&self.producer, error)
+    fn handle_error(&self, error: Error) -> Error {
+        self.client.handle_error(&self.producer, error)
     }
 
-    pub(crate) fn partitions(&self, topic: &str) -> Result<Vec<Partition>, Error> {
+    pub(crate) fn partitions(&self, topic: &str) -> Result<Vec<PartitionInfo>, Error> {
         let metadata = self.producer.inner.client().fetch_metadata(Some(topic), TIMEOUT);
-        let metadata = metadata.map_err(|error| self.explain(from_kafka(error)))?;
+        let metadata = metadata.map_err(|error| self.handle_error(from_kafka(error)))?;
 
         let topic = metadata.topics().first().ok_or_else(|| from_code(Code::UnknownTopic))?;
         if let Some(code) = topic.error() {
@@ -45,14 +45,14 @@ impl<'a> Inspector<'a> {
         }
         let partitions = topic.partitions().iter();
         Ok(partitions
-            .map(|it| Partition { number: it.id(), has_leader: it.leader() >= 0 })
+            .map(|it| PartitionInfo { number: it.id(), has_leader: it.leader() >= 0 })
             .collect())
     }
 
     /// The offsets that a partition has.
     pub(crate) fn offsets(&self, topic: &str, partition: i32) -> Result<Range<i64>, Error> {
         let offsets = self.producer.inner.client().fetch_watermarks(topic, partition, TIMEOUT);
-        offsets.map(|(start, end)| start..end).map_err(|error| self.explain(from_kafka(error)))
+        offsets.map(|(start, end)| start..end).map_err(|error| self.handle_error(from_kafka(error)))
     }
 
     /// What a group has committed, by partition.
@@ -70,7 +70,7 @@ impl<'a> Inspector<'a> {
             if error.kind == ErrorKind::Unavailable {
                 self.client.inspector.lock().take_if(|it| Arc::ptr_eq(it, &self.producer));
             }
-            self.explain(error)
+            self.handle_error(error)
         })
     }
 
@@ -83,16 +83,16 @@ impl<'a> Inspector<'a> {
         let partitions = self.partitions(topic)?;
         // The commits first, so that none is beyond the end of its partition.
         let mut commits = self.commits(group, topic, partitions.iter().map(|it| it.number))?;
-        let read = |it: &Partition| {
+        let read = |it: &PartitionInfo| {
             Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))
         };
         partitions.iter().map(read).collect()
     }
 
-    /// The groups that we are allowed to see.
+    /// The groups that we are allowed to see. Kafka omits the others without an error.
     pub(crate) fn groups(&self) -> Result<Vec<String>, Error> {
         let list = self.producer.inner.client().fetch_group_list(None, TIMEOUT);
-        let list = list.map_err(|error| self.explain(from_kafka(error)))?;
+        let list = list.map_err(|error| self.handle_error(from_kafka(error)))?;
         Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
     }
 }

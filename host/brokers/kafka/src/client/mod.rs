@@ -1,6 +1,6 @@
 //! Creates librdkafka's clients for one cluster.
 //!
-//! Each client has several threads, so all sinks of a connection share one [`Producer`], and all
+//! Each client has several threads, so all sinks of a connection share one producer, and all
 //! questions about topics and groups go through one [`Inspector`]. A client reads its password and
 //! its certificates when it's created. One that is denied gets replaced, so they can be rotated.
 //!
@@ -51,13 +51,15 @@ const PRODUCER: &[(&str, &str)] = &[
     // A key goes to the partition that Java's producers choose.
     ("partitioner", "murmur2_random"),
     ("linger.ms", "0"),
+    // A record may only fit into its topic because its sender compressed it. Its copy must fit too.
+    ("compression.type", "zstd"),
     // The server decides what is too large. It refuses a whole batch, so batches stay small.
-    ("message.max.bytes", "100000000"),
+    ("message.max.bytes", "1000000000"),
     ("batch.size", "16384"),
 ];
 
-/// Kafka's tools reset a group to the end that includes open transactions. With the other end, such
-/// an offset would look like one of a deleted topic.
+/// Kafka's tools reset a group to the end that includes open transactions. With `read_committed`,
+/// that offset would be past the end, and look like a truncation.
 const INSPECTOR: &[(&str, &str)] = &[("isolation.level", "read_uncommitted")];
 
 const CONSUMER: &[(&str, &str)] = &[
@@ -79,9 +81,9 @@ pub(crate) struct Client {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) timeouts: Timeouts,
     pub(crate) settings: ClientSettings,
-    producer: Mutex<Option<Arc<Producer>>>,
+    producer: Mutex<Option<Arc<SharedClient>>>,
     /// A separate client, because an idempotent producer fails if it may not write to any topic.
-    inspector: Mutex<Option<Arc<Producer>>>,
+    inspector: Mutex<Option<Arc<SharedClient>>>,
 }
 
 impl Client {
@@ -103,44 +105,49 @@ impl Client {
         result.map_err(|error| Error::unavailable(error.to_string()))?
     }
 
-    pub(crate) async fn producer(self: &Arc<Self>) -> Result<Arc<Producer>, Error> {
+    pub(crate) async fn producer(self: &Arc<Self>) -> Result<Arc<SharedClient>, Error> {
         if let Some(producer) = self.producer.try_lock().and_then(|it| it.clone()) {
             return Ok(producer);
         }
         self.run(|client| {
             let timeout = client.timeouts.publish.as_millis().to_string();
-            client
-                .shared(&client.producer, &[PRODUCER, &[("message.timeout.ms", &timeout)]].concat())
+            client.get_or_create(
+                &client.producer,
+                &[PRODUCER, &[("message.timeout.ms", &timeout)]].concat(),
+            )
         })
         .await
     }
 
     /// Blocks.
     pub(crate) fn inspector(&self) -> Result<Inspector<'_>, Error> {
-        Ok(Inspector::new(self, self.shared(&self.inspector, INSPECTOR)?))
+        Ok(Inspector::new(self, self.get_or_create(&self.inspector, INSPECTOR)?))
     }
 
-    fn shared(
+    fn get_or_create(
         &self,
-        slot: &Mutex<Option<Arc<Producer>>>,
+        slot: &Mutex<Option<Arc<SharedClient>>>,
         settings: &[(&str, &str)],
-    ) -> Result<Arc<Producer>, Error> {
+    ) -> Result<Arc<SharedClient>, Error> {
         let mut slot = slot.lock();
         if let Some(producer) = &*slot {
             return Ok(producer.clone());
         }
         let (inner, context): (FutureProducer<Context>, _) = self.create(settings)?;
-        let producer =
-            Producer { _last_owner: DropInBackground::new(inner.clone()), inner, context };
+        let producer = SharedClient {
+            _drop_in_background: DropInBackground::new(inner.clone()),
+            inner,
+            context,
+        };
         Ok(slot.insert(Arc::new(producer)).clone())
     }
 
-    /// Explains the error of a shared client. Replaces that client if it can't recover.
-    pub(crate) fn explain(&self, producer: &Arc<Producer>, error: Error) -> Error {
+    /// Adds the cause to an error of a shared client. Replaces that client if it can't recover.
+    pub(crate) fn handle_error(&self, producer: &Arc<SharedClient>, error: Error) -> Error {
         let fatal = fatal_error(producer.inner.client());
         let is_fatal = fatal.is_some();
         let has_timed_out = error.kind == ErrorKind::Unavailable;
-        let error = fatal.unwrap_or_else(|| producer.context.explain(error));
+        let error = fatal.unwrap_or_else(|| producer.context.with_cause(error));
 
         if is_fatal || (has_timed_out && error.kind == ErrorKind::Denied) {
             for slot in [&self.producer, &self.inspector] {
@@ -187,10 +194,7 @@ impl Client {
             config.set(*key, *value);
         }
 
-        let context = Context::new(match &self.settings.sasl {
-            Some(Sasl::Token(token)) => Some(token.clone()),
-            _ => None,
-        });
+        let context = Context::new(&self.settings);
         Ok((config.create_with_context(context.clone()).map_err(from_kafka)?, context))
     }
 
@@ -240,11 +244,11 @@ impl Client {
 }
 
 /// A client with a thread that serves its callbacks.
-pub(crate) struct Producer {
+pub(crate) struct SharedClient {
     pub(crate) inner: FutureProducer<Context>,
     context: Context,
     /// Declared after `inner`, so that it's dropped later.
-    _last_owner: DropInBackground,
+    _drop_in_background: DropInBackground,
 }
 
 /// Drops a client on a new thread. That waits for the client's threads, and so for name lookups.

@@ -23,6 +23,7 @@ use pumphouse_contract::{BrokerCount, Delivery, Lease, Receipt};
 use rdkafka::Message as _;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::KafkaError;
+use tokio::time::sleep;
 
 use self::removed::Removed;
 use crate::client::error::{Code, Error, from_kafka};
@@ -34,9 +35,11 @@ use crate::wire::Record;
 
 /// Kafka forgets the offsets of a group without members, by default a week after their commit.
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
+/// A host may never run for a whole hour.
+const FIRST_RENEWAL_DELAY: Duration = Duration::from_mins(1);
 const POLL_TIME: Duration = Duration::from_millis(100);
 
-const FULL: &str = "Kafka can't delete a record, and the list of removed ones is full until older dead letters are redriven or discarded";
+const FULL: &str = "Kafka can't delete a record, and the list of removed dead letters is full; redrive or discard older ones first";
 
 pub(crate) const CAPABILITIES: Capabilities =
     Capabilities { count_advances: false, ordering: Ordering::None, ..source::CAPABILITIES };
@@ -64,13 +67,13 @@ pub(crate) fn depth(client: &Client, topic: &str) -> Result<u64, Error> {
 /// That may overwrite a job's commit. Then the store still knows the removal, and the next job
 /// repeats it.
 pub(crate) async fn renew_regularly(client: Arc<Client>, topic: String) {
+    sleep(FIRST_RENEWAL_DELAY).await;
     loop {
-        tokio::time::sleep(RENEWAL_INTERVAL).await;
-
         let name = topic.clone();
         if let Err(Error { text: error, .. }) = client.run(move |it| renew(it, &name)).await {
             tracing::warn!(topic, error, "list of removed dead letters not renewed");
         }
+        sleep(RENEWAL_INTERVAL).await;
     }
 }
 
@@ -81,30 +84,30 @@ fn renew(client: &Client, topic: &str) -> Result<(), Error> {
     if commits.is_empty() { Ok(()) } else { commit(&client.consumer(&group)?, topic, &commits) }
 }
 
-/// Nobody polls the consumer during a long redrive.
+/// Renews the token first, because nothing polls the consumer during a long redrive.
 fn commit(consumer: &Consumer, topic: &str, commits: &[(i32, Commit)]) -> Result<(), Error> {
     consumer.context().renew_token(consumer.client().native_client())?;
     client::commit(consumer, topic, commits)
 }
 
-pub(crate) struct Reader {
+pub(crate) struct DeadLetterReader {
     client: Arc<Client>,
     topic: String,
     cursor: Arc<Mutex<Cursor>>,
     /// Declared after `cursor`, so that it's dropped later.
-    _last_owner: DropInBackground,
+    _drop_in_background: DropInBackground,
 }
 
 /// All its methods block.
 struct Cursor {
     consumer: Consumer,
     topic: String,
-    partitions: BTreeMap<i32, Partition>,
+    partitions: BTreeMap<i32, PartitionCursor>,
     /// Why it can't read any further.
     failure: Option<Error>,
 }
 
-struct Partition {
+struct PartitionCursor {
     removed: Removed,
     /// The offset to read next.
     position: i64,
@@ -112,7 +115,7 @@ struct Partition {
     needs_commit: bool,
 }
 
-impl Partition {
+impl PartitionCursor {
     /// Counts offsets without a record as removed, such as the markers of transactions. They would
     /// stay in the depth forever.
     fn skip_to(&mut self, offset: i64) {
@@ -123,11 +126,16 @@ impl Partition {
     }
 }
 
-impl Reader {
+impl DeadLetterReader {
     pub(crate) async fn open(client: Arc<Client>, topic: String) -> Result<Self, Error> {
         let name = topic.clone();
         let cursor = Arc::new(Mutex::new(client.run(|it| Cursor::open(it, name)).await?));
-        Ok(Self { client, topic, _last_owner: DropInBackground::new(cursor.clone()), cursor })
+        Ok(Self {
+            client,
+            topic,
+            _drop_in_background: DropInBackground::new(cursor.clone()),
+            cursor,
+        })
     }
 }
 
@@ -138,7 +146,7 @@ impl Cursor {
             let position = removed.offset();
             partitions.insert(
                 number,
-                Partition { removed, position, is_at_end: false, needs_commit: false },
+                PartitionCursor { removed, position, is_at_end: false, needs_commit: false },
             );
         }
 
@@ -167,7 +175,7 @@ impl Cursor {
             } else if is_done {
                 break;
             } else if !is_at_end && last_progress.elapsed() > timeout {
-                return Err(self.consumer.context().explain(Error::timed_out(timeout)));
+                return Err(self.consumer.context().with_cause(Error::timed_out(timeout)));
             }
         }
 
@@ -204,7 +212,9 @@ impl Cursor {
                     Some(Code::BrokerTransportFailure | Code::AllBrokersDown | Code::Resolve) => {
                         Ok(false)
                     }
-                    _ => Err(self.failure.insert(self.consumer.context().explain(error)).clone()),
+                    _ => {
+                        Err(self.failure.insert(self.consumer.context().with_cause(error)).clone())
+                    }
                 };
             }
         }
@@ -252,7 +262,7 @@ impl Cursor {
     }
 }
 
-impl Source for Reader {
+impl Source for DeadLetterReader {
     fn capabilities(&self) -> &Capabilities {
         &CAPABILITIES
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::metadata::{Commit, MAX_LENGTH, Reader, Writer};
+use crate::metadata::{Commit, Decoder, Encoder, MAX_LENGTH};
 
 const TAG: &str = "pumphouse-removed-1:";
 /// Removing the first record must always work, although a higher offset may need a longer text.
@@ -79,23 +79,23 @@ impl Removed {
     }
 
     pub(super) fn to_commit(&self) -> Commit {
-        let mut writer = Writer::new(self.offset);
+        let mut encoder = Encoder::new(self.offset);
         let mut previous = self.offset;
         for range in &self.ranges {
-            writer.offset_after(previous, range.start);
-            writer.offset_after(range.start, range.end);
+            encoder.offset_after(previous, range.start);
+            encoder.offset_after(range.start, range.end);
             previous = range.end;
         }
-        writer.finish(TAG)
+        encoder.finish(TAG)
     }
 }
 
 fn read_ranges(commit: &Commit) -> Option<Vec<Range<i64>>> {
-    let mut reader = Reader::new(commit, TAG)?;
+    let mut decoder = Decoder::new(commit, TAG)?;
     let mut ranges: Vec<Range<i64>> = Vec::new();
-    while !reader.is_empty() {
-        let start = reader.offset_after(ranges.last().map_or(commit.offset, |last| last.end))?;
-        ranges.push(start..reader.offset_after(start)?);
+    while !decoder.is_empty() {
+        let start = decoder.offset_after(ranges.last().map_or(commit.offset, |last| last.end))?;
+        ranges.push(start..decoder.offset_after(start)?);
     }
     Some(ranges)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 
-use crate::metadata::{Commit, Reader, Writer};
+use crate::metadata::{Commit, Decoder, Encoder};
 
 /// Even with the largest counts and delays, this many heads fit into a commit.
 pub(super) const MAX_HEADS: usize = 200;
@@ -64,11 +64,13 @@ impl Checkpoint {
         unread.saturating_add(listed)
     }
 
-    /// How many unsettled records are gone if the partition now begins at `start`. Omits followers
-    /// if some may be left, and counts gaps after `next` too.
+    /// How many unsettled records are gone if the partition now begins at `start`. This is an
+    /// estimate: the followers' offsets are unknown, and an offset may have no record.
     pub(super) fn lost_before(&self, start: i64) -> u64 {
         if start < self.next {
-            return self.heads.iter().filter(|head| head.offset < start).count() as u64;
+            let heads = self.heads.iter().filter(|head| head.offset < start).count() as u64;
+            let max_remaining = self.next.abs_diff(start);
+            return heads.max(self.unsettled().saturating_sub(max_remaining));
         }
         self.unsettled().saturating_add(start.abs_diff(self.next))
     }
@@ -79,22 +81,22 @@ impl Checkpoint {
 
     pub(super) fn to_commit(&self) -> Commit {
         let mut previous = self.offset();
-        let mut writer = Writer::new(previous);
-        writer.offset_after(previous, self.next);
-        writer.number(self.followers);
-        writer.number(self.written_at.0);
+        let mut encoder = Encoder::new(previous);
+        encoder.offset_after(previous, self.next);
+        encoder.number(self.followers);
+        encoder.number(self.written_at.0);
 
         for SavedHead { offset, key, deliveries, delay } in self.heads.iter().copied() {
-            writer.offset_after(previous, offset);
-            writer
+            encoder.offset_after(previous, offset);
+            encoder
                 .number(u64::from(deliveries.min(MAX_DELIVERIES)) << 1 | u64::from(key.is_some()));
-            writer.number((delay.min(MAX_DELAY).as_millis() as u64).div_ceil(DELAY_UNIT));
+            encoder.number((delay.min(MAX_DELAY).as_millis() as u64).div_ceil(DELAY_UNIT));
             if let Some(key) = key {
-                writer.hash(key);
+                encoder.hash(key);
             }
             previous = offset;
         }
-        writer.finish(TAG)
+        encoder.finish(TAG)
     }
 
     /// Ignores the metadata of another program. That may repeat records, but never skips one.
@@ -103,18 +105,18 @@ impl Checkpoint {
     }
 
     fn read(commit: &Commit) -> Option<Self> {
-        let mut reader = Reader::new(commit, TAG)?;
-        let mut checkpoint = Self::at(reader.offset_after(commit.offset)?);
-        checkpoint.followers = reader.number()?;
-        checkpoint.written_at = Timestamp(reader.number()?);
+        let mut decoder = Decoder::new(commit, TAG)?;
+        let mut checkpoint = Self::at(decoder.offset_after(commit.offset)?);
+        checkpoint.followers = decoder.number()?;
+        checkpoint.written_at = Timestamp(decoder.number()?);
 
         let mut offset = commit.offset;
-        while !reader.is_empty() {
-            offset = reader.offset_after(offset)?;
-            let (count, delay) = (reader.number()?, reader.number()?);
+        while !decoder.is_empty() {
+            offset = decoder.offset_after(offset)?;
+            let (count, delay) = (decoder.number()?, decoder.number()?);
             checkpoint.heads.push(SavedHead {
                 offset,
-                key: if count & 1 == 1 { Some(reader.hash()?) } else { None },
+                key: if count & 1 == 1 { Some(decoder.hash()?) } else { None },
                 deliveries: (count >> 1).try_into().ok()?,
                 delay: Duration::from_millis(delay.checked_mul(DELAY_UNIT)?).min(MAX_DELAY),
             });
@@ -180,7 +182,8 @@ mod tests {
     #[test]
     fn depth_and_loss_depend_on_where_the_partition_begins() {
         let saved = Checkpoint { followers: 3, ..checkpoint(10, [(5, LARGEST); 2]) };
-        for (start, depth, lost) in [(0, 15, 0), (10, 15, 0), (11, 15, 1), (20, 10, 5), (24, 6, 9)]
+        for (start, depth, lost) in
+            [(0, 15, 0), (10, 15, 0), (11, 15, 1), (19, 15, 4), (20, 10, 5), (24, 6, 9)]
         {
             assert_eq!(
                 (saved.depth(start, 30), saved.lost_before(start)),
@@ -208,9 +211,9 @@ mod tests {
 
         #[test]
         fn damaged_metadata_never_moves_the_offset(numbers in any::<Vec<u8>>()) {
-            let mut writer = Writer::new(7);
-            numbers.into_iter().for_each(|number| writer.number(number.into()));
-            prop_assert_eq!(Checkpoint::from_commit(&writer.finish(TAG)).offset(), 7);
+            let mut encoder = Encoder::new(7);
+            numbers.into_iter().for_each(|number| encoder.number(number.into()));
+            prop_assert_eq!(Checkpoint::from_commit(&encoder.finish(TAG)).offset(), 7);
         }
     }
 }

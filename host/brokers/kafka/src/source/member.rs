@@ -4,10 +4,10 @@
 //! because Kafka accepts any member's commit for any partition. The thread never waits for a
 //! handler, so neither a slow call nor a pause makes it leave the group.
 //!
-//! A confirmed commit proves that we were a member when we sent it. The group then keeps us for a
-//! whole session, and the host relies on two thirds of that.
+//! A confirmed commit proves that we were a member when we sent it. The group keeps us for a
+//! session after our last heartbeat, and the host relies on two thirds of a session.
 //!
-//! Every unusual event has the same cure: a new client joins, and continues from the last commit.
+//! After any lasting error, a new client joins and continues from the last commit.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
@@ -15,52 +15,53 @@ use std::time::Duration;
 
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::Mono;
-use rdkafka::Message as _;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::KafkaError;
 use rdkafka::message::BorrowedMessage;
+use rdkafka::{Message as _, Offset};
 
 use super::checkpoint::Checkpoint;
-use super::state::{Partition, Shared};
+use super::state::{OwnedPartition, Shared};
 use super::window::{Now, Window};
 use crate::client::error::{Code, Error, from_kafka};
 use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
 use crate::settings::{GroupProtocol, SourceSpec, Start};
 use crate::wire::Record;
 
-/// How long calls may continue after the group has asked for their partition. Its other keys wait
-/// meanwhile.
+/// How long calls may continue after the group has asked for their partition. Meanwhile, the client
+/// fetches no records, not even for the partitions that stay.
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 /// The thread looks at its deadlines this often.
 const TICK: Duration = Duration::from_millis(100);
 /// A commit that is due waits for at most this many records.
-const MAX_READ_AT_ONCE: usize = 500;
+const MAX_POLL_BATCH: usize = 500;
+/// A seek drops what the client has fetched ahead, so fewer records are read and ignored.
+const MIN_SEEK_DISTANCE: i64 = 10_000;
+const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
 const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(50);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// After an error that needs an operator.
 const LONG_RETRY_DELAY: Duration = Duration::from_secs(5);
 
-const REMOVED: &str =
-    "the group has removed this host, which was silent for too long; it joins again";
+const SESSION_EXPIRED: &str = "the session has expired; joining the consumer group again";
 
 /// Runs until the source is closed.
 pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: &Receiver<()>) {
-    while let Err(error) = join(client, spec, shared, wakeups) {
-        let delay = if error.kind.is_retryable() { RETRY_DELAY } else { LONG_RETRY_DELAY };
-        shared.update(|state| state.member_error = Some(error));
-
-        let end = client.clock.mono().plus(delay);
-        while client.clock.mono() < end {
-            if shared.stopping.is_cancelled() {
-                return;
-            }
+    let mut retry_at = Mono::default();
+    while !shared.stopping.is_cancelled() {
+        let now = client.clock.mono();
+        if now < retry_at || shared.state.lock().is_unused(now) {
             let _ = wakeups.recv_timeout(TICK);
+        } else if let Err(error) = run_session(client, spec, shared, wakeups) {
+            let delay = if error.kind.is_retryable() { RETRY_DELAY } else { LONG_RETRY_DELAY };
+            retry_at = client.clock.mono().plus(delay);
+            shared.update(|state| state.member_error = Some(error));
         }
     }
 }
 
-/// Is a member with one client, and leaves the group at the end.
-fn join(
+/// Joins the group with a new client, works, and leaves the group.
+fn run_session(
     client: &Client,
     spec: &SourceSpec,
     shared: &Shared,
@@ -77,12 +78,12 @@ fn join(
         shared,
         consumer: &consumer,
         has_joined: false,
-        leaves_because: None,
+        leave_reason: None,
         renew_at: Mono::default(),
         retry_commit_at: Mono::default(),
         retry_rebalance_at: Mono::default(),
     };
-    let result = member.work(wakeups).map_err(|error| member.explain(error));
+    let result = member.work(wakeups).map_err(|error| member.with_cause(error));
 
     // The calls must end before the group can give their partitions to others, and closing may take
     // a while.
@@ -101,7 +102,7 @@ struct Member<'a> {
     consumer: &'a Consumer,
     has_joined: bool,
     /// If this is set, the member finishes its calls and leaves.
-    leaves_because: Option<Error>,
+    leave_reason: Option<Error>,
     /// When to commit even if nothing has changed.
     renew_at: Mono,
     retry_commit_at: Mono,
@@ -109,7 +110,7 @@ struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// An error means that the member can't keep its partitions.
+    /// Returns when the partitions are no longer needed, or with the reason why it can't keep them.
     fn work(&mut self, wakeups: &Receiver<()>) -> Result<(), Error> {
         loop {
             // The last commit must include everything that was settled before the stop.
@@ -119,8 +120,13 @@ impl Member<'_> {
             if is_stopping {
                 return Ok(());
             }
+            if self.give_up_if_unused() {
+                let SourceSpec { topic, group, .. } = self.spec;
+                tracing::info!(topic, group, "consumer group left until the next receive");
+                return Ok(());
+            }
 
-            if let Some(error) = &self.leaves_because {
+            if let Some(error) = &self.leave_reason {
                 if self.drain(|_| true) {
                     return Err(error.clone());
                 }
@@ -134,17 +140,27 @@ impl Member<'_> {
         }
     }
 
+    /// Drops the partitions under the same lock, so that no receive takes a record in between.
+    fn give_up_if_unused(&self) -> bool {
+        let mut state = self.shared.state.lock();
+        let is_unused = state.is_unused(self.client.clock.mono());
+        if is_unused {
+            state.partitions.clear();
+        }
+        is_unused
+    }
+
     fn now(&self) -> Now {
         Now { mono: self.client.clock.mono(), wall: self.client.clock.wall() }
     }
 
-    fn explain(&self, error: Error) -> Error {
+    fn with_cause(&self, error: Error) -> Error {
         let mut error = match client::fatal_error(self.consumer.client()) {
             Some(fatal) => fatal,
-            None => self.consumer.context().explain(error),
+            None => self.consumer.context().with_cause(error),
         };
         match error.status {
-            _ if error.kind == ErrorKind::Gone => return Error::unavailable(REMOVED),
+            _ if error.kind == ErrorKind::Gone => return Error::unavailable(SESSION_EXPIRED),
             Some(Code::UnsupportedVersion | Code::UnsupportedFeature)
                 if self.client.settings.group_protocol == GroupProtocol::Consumer =>
             {
@@ -161,7 +177,7 @@ impl Member<'_> {
     /// Moves fetched records into their windows. Returns whether there may be more.
     fn read(&mut self) -> Result<bool, Error> {
         let (now, mut events) = (self.now(), 0);
-        while events < MAX_READ_AT_ONCE {
+        while events < MAX_POLL_BATCH {
             match self.consumer.poll(Duration::ZERO) {
                 None => break,
                 Some(Ok(record)) => self.insert(&record, now)?,
@@ -174,7 +190,7 @@ impl Member<'_> {
         if events > 0 {
             self.shared.changed.notify_waiters();
         }
-        Ok(events == MAX_READ_AT_ONCE)
+        Ok(events == MAX_POLL_BATCH)
     }
 
     fn insert(&self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
@@ -183,13 +199,24 @@ impl Member<'_> {
         let max_bytes = state.max_window_bytes();
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
+        let before = partition.window.position().max(record.offset);
         partition.window.insert(record, now);
-        if !partition.window.is_full(max_bytes) {
-            return Ok(());
+        let (position, is_full) =
+            (partition.window.position(), partition.window.is_full(max_bytes));
+        if is_full {
+            partition.fetch_paused_at = Some(now.mono);
         }
-        partition.is_paused = true;
         drop(state);
-        self.consumer.pause(&partition_list(&self.spec.topic, [number])).map_err(from_kafka)
+
+        let topic = &self.spec.topic;
+        if position - before >= MIN_SEEK_DISTANCE {
+            // If this fails, the window ignores the records in between.
+            let _ = self.consumer.seek(topic, number, Offset::Offset(position), SEEK_TIMEOUT);
+        }
+        if is_full {
+            self.consumer.pause(&partition_list(topic, [number])).map_err(from_kafka)?;
+        }
+        Ok(())
     }
 
     fn reach_end(&self, number: i32) {
@@ -202,11 +229,13 @@ impl Member<'_> {
     }
 
     fn resume(&self) -> Result<(), Error> {
-        let mut state = self.shared.state.lock();
+        let (now, mut state) = (self.client.clock.mono(), self.shared.state.lock());
         let (max_bytes, mut numbers) = (state.max_window_bytes(), Vec::new());
         for (number, partition) in &mut state.partitions {
-            if partition.is_paused && partition.window.needs_records(max_bytes) {
-                partition.is_paused = false;
+            if let Some(paused_at) = partition.fetch_paused_at
+                && partition.window.needs_records(max_bytes, now.since(paused_at))
+            {
+                partition.fetch_paused_at = None;
                 numbers.push(*number);
             }
         }
@@ -225,21 +254,29 @@ impl Member<'_> {
             // The error doesn't name the partition. Joining again finds it, and reports a loss.
             Some(Code::AutoOffsetReset | Code::LogTruncation) => true,
             // The client would skip these records, which would look like a gap between offsets.
-            Some(
-                Code::BadMessage
-                | Code::BadCompression
-                | Code::InvalidMessage
-                | Code::NotImplemented,
-            ) => true,
+            Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
+            // Any sender can cause this. The client stays at that batch, so only its partition waits.
+            Some(Code::BadCompression) => {
+                self.report_unreadable_batch(error);
+                return Ok(());
+            }
             // The client recovers from an outage itself.
             _ => !error.kind.is_retryable(),
         };
 
-        if must_leave && self.leaves_because.is_none() {
-            self.leaves_because = Some(error);
+        if must_leave && self.leave_reason.is_none() {
+            self.leave_reason = Some(error);
             self.drain(|_| true);
         }
         Ok(())
+    }
+
+    fn report_unreadable_batch(&self, error: Error) {
+        let problem = format!(
+            "a partition waits at a batch that is damaged, or has more than 100 MB uncompressed ({}); to skip it, reset the group's offset",
+            self.consumer.context().with_cause(error).text
+        );
+        self.shared.state.lock().unreadable_batch = Some((self.client.clock.mono(), problem));
     }
 
     /// Commits the windows that have changed, or all if the lease needs a renewal.
@@ -266,7 +303,7 @@ impl Member<'_> {
         self.check_membership()?;
         if let Err(error) = result {
             self.retry_commit_at = self.client.clock.mono().plus(COMMIT_RETRY_DELAY);
-            return self.tolerate(error);
+            return self.ignore_if_retryable(error);
         }
 
         let lease = self.client.settings.session_timeout * 2 / 3;
@@ -283,16 +320,20 @@ impl Member<'_> {
 
     /// An empty group accepts a commit from a client that isn't a member, so success isn't enough.
     fn check_membership(&self) -> Result<(), Error> {
-        if self.consumer.assignment_lost() { Err(Error::unavailable(REMOVED)) } else { Ok(()) }
+        if self.consumer.assignment_lost() {
+            Err(Error::unavailable(SESSION_EXPIRED))
+        } else {
+            Ok(())
+        }
     }
 
     /// Succeeds if the same request may work later, with this client.
-    fn tolerate(&self, error: Error) -> Result<(), Error> {
+    fn ignore_if_retryable(&self, error: Error) -> Result<(), Error> {
         use Code::{IllegalGeneration, RebalanceInProgress, StaleMemberEpoch};
         match error.status {
             Some(RebalanceInProgress | IllegalGeneration | StaleMemberEpoch) => {}
             _ if error.kind.is_retryable() => {
-                let error = self.consumer.context().explain(error);
+                let error = self.consumer.context().with_cause(error);
                 self.shared.update(|state| state.member_error = Some(error));
             }
             _ => return Err(error),
@@ -319,19 +360,21 @@ impl Member<'_> {
 
         let Some(error) = failure else { return Ok(()) };
         self.retry_rebalance_at = self.client.clock.mono().plus(RETRY_DELAY);
-        self.tolerate(error)
+        self.ignore_if_retryable(error)
     }
 
     fn finish_joining(&mut self) -> Result<(), Error> {
         if !ffi::has_joined(self.consumer.client().native_client()) {
             return Ok(());
         }
-        if self.spec.start == Start::Latest {
+        // Later, missing offsets mean that the topic was created again, and all its records are new.
+        let is_first_join = !self.shared.state.lock().has_ever_joined;
+        if is_first_join && self.spec.start == Start::Latest {
             self.start_at_end()?;
         }
 
         self.has_joined = true;
-        self.shared.update(|state| (state.has_joined, state.member_error) = (true, None));
+        self.shared.update(|state| (state.has_ever_joined, state.member_error) = (true, None));
         self.shared.wake_member();
         Ok(())
     }
@@ -352,11 +395,7 @@ impl Member<'_> {
                 .push((number, Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit()));
         }
         client::commit(self.consumer, topic, &commits)?;
-        tracing::warn!(
-            topic,
-            group,
-            "group has no offsets; it skips the records that the topic has now"
-        );
+        tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
         Ok(())
     }
 
@@ -377,7 +416,7 @@ impl Member<'_> {
         state.partitions.retain(|number, _| !numbers.contains(number));
         // The client doesn't report a session that ends during a rebalance.
         if !state.partitions.is_empty() && state.owned_until <= self.client.clock.mono() {
-            return Err(Error::unavailable(REMOVED));
+            return Err(Error::unavailable(SESSION_EXPIRED));
         }
         drop(state);
 
@@ -402,7 +441,7 @@ impl Member<'_> {
         let now = self.client.clock.mono();
         self.shared.update(|state| {
             for (number, (window, loss)) in windows {
-                state.partitions.insert(number, Partition::new(window));
+                state.partitions.insert(number, OwnedPartition::new(window));
                 if let Some(Loss { records, problem }) = loss {
                     tracing::error!(topic, group, problem, "records lost");
                     state.lost_records += records;
@@ -424,7 +463,17 @@ impl Member<'_> {
         let commits =
             inspector.commits(&self.spec.group, &self.spec.topic, numbers.iter().copied())?;
 
+        let partitions = inspector.partitions(&self.spec.topic)?;
+
         let load = |&number: &i32| {
+            // Waiting for a leader would stop the other partitions too. If records are gone, the
+            // first fetch finds that out.
+            if let Some(saved) = commits.get(&number).map(Checkpoint::from_commit)
+                && partitions.iter().any(|it| it.number == number && !it.has_leader)
+            {
+                return Ok((number, (Window::new(saved, 0), None)));
+            }
+
             let offsets = inspector.offsets(&self.spec.topic, number)?;
             let (start, end) = (offsets.start, offsets.end);
             let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
@@ -438,7 +487,10 @@ impl Member<'_> {
 }
 
 /// A partition that is being given up takes no records, because its next owner reads them.
-fn active(partitions: &mut BTreeMap<i32, Partition>, number: i32) -> Option<&mut Partition> {
+fn active(
+    partitions: &mut BTreeMap<i32, OwnedPartition>,
+    number: i32,
+) -> Option<&mut OwnedPartition> {
     partitions.get_mut(&number).filter(|partition| partition.drain_deadline.is_none())
 }
 

@@ -18,12 +18,12 @@ use crate::settings::SourceSpec;
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL_AFTER_PROBLEM: Duration = Duration::from_secs(1);
 
-/// The memberships of one connection.
+/// The memberships of one connection, by topic and group.
 ///
 /// A reload opens a new source while the old one finishes its calls. They share a membership. A
 /// second member would take the partitions away, and so abort long calls.
 #[derive(Default)]
-pub(crate) struct Memberships(Mutex<HashMap<SourceSpec, Weak<Membership>>>);
+pub(crate) struct Memberships(Mutex<HashMap<(String, String), Weak<Membership>>>);
 
 impl Memberships {
     pub(super) fn get_or_start(
@@ -31,14 +31,14 @@ impl Memberships {
         client: &Arc<Client>,
         spec: &SourceSpec,
     ) -> Result<Arc<Membership>, Error> {
-        let mut all = self.0.lock();
-        if let Some(membership) = all.get(spec).and_then(Weak::upgrade) {
+        let (mut all, key) = (self.0.lock(), (spec.topic.clone(), spec.group.clone()));
+        if let Some(membership) = all.get(&key).and_then(Weak::upgrade) {
             return Ok(membership);
         }
 
         let membership = Arc::new(Membership::start(client, spec)?);
         all.retain(|_, other| other.strong_count() > 0);
-        all.insert(spec.clone(), Arc::downgrade(&membership));
+        all.insert(key, Arc::downgrade(&membership));
         Ok(membership)
     }
 }

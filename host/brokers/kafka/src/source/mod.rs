@@ -28,12 +28,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use self::checkpoint::{Checkpoint, MAX_DELAY};
 use self::membership::Membership;
 pub(crate) use self::membership::Memberships;
-use self::state::{Handle, Shared, State, Taken, Ticket};
+use self::state::{LeasedBatch, PendingCommit, ReceiptData, Shared, State};
 use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::{SYSTEM, SourceSpec, Start};
 
-/// Shorter than the pump's timeouts. A receive that the pump drops can't take back its counts.
+/// Shorter than the pump's timeouts. If the pump cancelled a receive, its counts would stay raised.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
@@ -110,11 +110,20 @@ impl GroupSource {
         Ok(membership.as_ref().map(|membership| membership.shared.clone()))
     }
 
+    /// Keeps the partitions for a session after `wait`.
+    fn stay_in_group(&self, state: &mut State, wait: Duration) {
+        if !*self.is_paused.borrow() {
+            let time = wait + self.client.settings.session_timeout;
+            state.needed_until = Some(self.client.clock.mono().plus(time));
+        }
+    }
+
     async fn try_receive(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, Error> {
         let wait_end = Instant::now() + request.wait;
         let deadline = wait_end + REQUEST_TIMEOUT;
         let Some(shared) = self.join()? else { return Ok(Vec::new()) };
         let mut is_paused = self.is_paused.subscribe();
+        self.stay_in_group(&mut shared.state.lock(), request.wait);
 
         loop {
             let changed = shared.changed.notified(); // before the test, so that none is missed
@@ -126,13 +135,13 @@ impl GroupSource {
 
             let (has_joined, next_available) = {
                 let state = shared.state.lock();
-                state.error().map_or(Ok((state.has_joined, state.next_available())), Err)?
+                state.error().map_or(Ok((state.has_ever_joined, state.next_available())), Err)?
             };
             // The host is ready after its first receive. With `start = "latest"`, records that are
             // published before it has joined are skipped.
             let end = if has_joined { wait_end } else { deadline };
             if Instant::now() >= end {
-                let joining = || Error::unavailable("the group hasn't accepted this host yet");
+                let joining = || Error::unavailable("still joining the consumer group");
                 return has_joined.then(Vec::new).ok_or_else(joining);
             }
 
@@ -151,19 +160,21 @@ impl GroupSource {
 /// Returns the records whose counts Kafka stores in time, and puts the others back.
 async fn deliver(
     shared: &Shared,
-    taken: Vec<Taken>,
+    taken: Vec<LeasedBatch>,
     lease: Lease,
     deadline: Instant,
 ) -> Result<Vec<Delivery>, Error> {
     shared.wake_member();
 
     let (mut deliveries, mut failure) = (Vec::new(), None);
-    for Taken { records, ticket } in taken {
-        if let Err(error) = confirm(shared, ticket, deadline).await {
+    for LeasedBatch { records, commit } in taken {
+        if let Err(error) = confirm(shared, commit, deadline).await {
             shared.update(|state| {
-                for (handle, _) in records {
-                    if let Some(partition) = state.partition_of(handle) {
-                        partition.window.put_back(handle.delivery);
+                for (data, _) in records {
+                    if let Some(partition) = state.partition_of(data) {
+                        partition.window.put_back(data.delivery);
+                        // The commit with the raised count may still arrive.
+                        partition.mark_changed();
                     }
                 }
             });
@@ -171,18 +182,18 @@ async fn deliver(
             continue;
         }
 
-        deliveries.extend(records.into_iter().map(|(handle, record)| {
-            let count = BrokerCount::Approximate(Count(handle.delivery.number - 1));
-            record.into_delivery(count, lease, handle.to_receipt())
+        deliveries.extend(records.into_iter().map(|(data, record)| {
+            let count = BrokerCount::Approximate(Count(data.delivery.number - 1));
+            record.into_delivery(count, lease, data.to_receipt())
         }));
     }
     failure.filter(|_| deliveries.is_empty()).map_or(Ok(deliveries), Err)
 }
 
-async fn confirm(shared: &Shared, ticket: Ticket, deadline: Instant) -> Result<(), Error> {
-    match timeout_at(deadline, ticket.wait()).await {
+async fn confirm(shared: &Shared, commit: PendingCommit, deadline: Instant) -> Result<(), Error> {
+    match timeout_at(deadline, commit.wait()).await {
         Ok(true) => Ok(()),
-        Ok(false) => Err(given_up()),
+        Ok(false) => Err(revoked_error()),
         Err(_) => {
             let silence = || Error::unavailable("a commit wasn't confirmed in time");
             Err(shared.state.lock().error().unwrap_or_else(silence))
@@ -191,21 +202,25 @@ async fn confirm(shared: &Shared, ticket: Ticket, deadline: Instant) -> Result<(
 }
 
 /// Changes the window. That stays in effect if its commit fails, and the next commit includes it.
-fn begin_settling(state: &mut State, settlement: &Settlement, now: Mono) -> Result<Ticket, Error> {
-    let handle = Handle::from_receipt(&settlement.receipt).ok_or_else(given_up)?;
-    let partition = state.partition_of(handle).ok_or_else(given_up)?;
-    if partition.window.is_superseded(handle.delivery) {
+fn begin_settling(
+    state: &mut State,
+    settlement: &Settlement,
+    now: Mono,
+) -> Result<PendingCommit, Error> {
+    let data = ReceiptData::from_receipt(&settlement.receipt).ok_or_else(revoked_error)?;
+    let partition = state.partition_of(data).ok_or_else(revoked_error)?;
+    if partition.window.is_superseded(data.delivery) {
         return Err(Error::new(ErrorKind::Gone, "its lease has ended, and it was delivered again"));
     }
 
     match settlement.action {
-        Action::Remove => partition.window.remove(handle.delivery),
-        Action::Release(delay) => partition.window.release(handle.delivery, now.plus(delay)),
+        Action::Remove => partition.window.remove(data.delivery),
+        Action::Release(delay) => partition.window.release(data.delivery, now.plus(delay)),
     }
     Ok(partition.mark_changed())
 }
 
-fn given_up() -> Error {
+fn revoked_error() -> Error {
     Error::new(ErrorKind::Gone, "this host no longer has its partition")
 }
 
@@ -231,19 +246,22 @@ impl Source for GroupSource {
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(async move {
             let Some(shared) = self.shared() else {
-                return batch.into_iter().map(|it| Err(settle_error(it, given_up()))).collect();
+                return batch
+                    .into_iter()
+                    .map(|it| Err(settle_error(it, revoked_error())))
+                    .collect();
             };
             let (now, deadline) = (self.client.clock.mono(), Instant::now() + REQUEST_TIMEOUT);
 
-            let mut tickets = Vec::new();
+            let mut commits = Vec::new();
             shared.update(|state| {
-                tickets.extend(batch.iter().map(|it| begin_settling(state, it, now)))
+                commits.extend(batch.iter().map(|it| begin_settling(state, it, now)))
             });
             shared.wake_member();
 
             let mut results = Vec::new();
-            for (settlement, ticket) in batch.into_iter().zip(tickets) {
-                let result = async { confirm(&shared, ticket?, deadline).await }.await;
+            for (settlement, commit) in batch.into_iter().zip(commits) {
+                let result = async { confirm(&shared, commit?, deadline).await }.await;
                 results.push(result.map_err(|error| settle_error(settlement, error)));
             }
             results
@@ -254,8 +272,8 @@ impl Source for GroupSource {
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let until = self.client.clock.mono().plus(lease);
         let extend = |state: &mut State| {
-            let handle = Handle::from_receipt(&receipt)?;
-            state.partition_of(handle)?.window.extend(handle.delivery, until).then_some(())
+            let data = ReceiptData::from_receipt(&receipt)?;
+            state.partition_of(data)?.window.extend(data.delivery, until).then_some(())
         };
 
         let result = self.with_state(extend).flatten().ok_or_else(|| {
@@ -270,23 +288,27 @@ impl Source for GroupSource {
     fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
         let ownership = move |state: &mut State| {
             let time_left = state.owned_until.since(self.client.clock.mono());
-            let partition = state.partition_of(Handle::from_receipt(receipt)?)?;
-            (!time_left.is_zero()).then(|| (partition.given_up.clone(), time_left))
+            let partition = state.partition_of(ReceiptData::from_receipt(receipt)?)?;
+            (!time_left.is_zero()).then(|| (partition.revoked.clone(), time_left))
         };
         Box::pin(async move {
-            while let Some((given_up, time_left)) = self.with_state(ownership).flatten() {
-                given_up.run_until_cancelled(sleep(time_left)).await;
+            while let Some((revoked, time_left)) = self.with_state(ownership).flatten() {
+                revoked.run_until_cancelled(sleep(time_left)).await;
             }
         })
     }
 
     fn interrupt(&self) {
-        self.set_paused(true);
+        self.is_paused.send_replace(true);
     }
 
     /// The member stays in its group, and keeps its windows.
     fn set_paused(&self, is_paused: bool) {
         self.is_paused.send_replace(is_paused);
+        self.with_state(|state| {
+            state.needed_until = None;
+            self.stay_in_group(state, Duration::ZERO);
+        });
     }
 
     fn buffered(&self) -> usize {
@@ -305,7 +327,7 @@ impl Source for GroupSource {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            self.set_paused(true);
+            self.interrupt();
             let membership = self.membership.lock().take();
             if let Some(last) = membership.and_then(Arc::into_inner) {
                 last.leave().await;

@@ -1,6 +1,6 @@
 //! What a source shares with the thread of its member.
 //!
-//! A receive or a settlement changes a window, wakes the thread, and waits for its [`Ticket`]. The
+//! A receive or a settlement changes a window, wakes the thread, and waits for its [`PendingCommit`]. The
 //! thread sends one commit at a time, with all changes so far.
 
 use std::collections::BTreeMap;
@@ -23,6 +23,10 @@ use crate::wire::Record;
 const MIN_WINDOW_BYTES: usize = 4 << 20;
 /// How long `status` shows a loss.
 const LOSS_SHOWN_FOR: Duration = Duration::from_hours(1);
+/// The client tries such a batch again twice a second.
+const UNREADABLE_BATCH_SHOWN_FOR: Duration = Duration::from_secs(10);
+/// `status` shows a restore that has this many offsets left.
+const LONG_RESTORE: u64 = 100_000;
 
 pub(super) struct Shared {
     pub(super) state: Mutex<State>,
@@ -46,16 +50,21 @@ impl Shared {
 
 #[derive(Default)]
 pub(super) struct State {
-    pub(super) partitions: BTreeMap<i32, Partition>,
+    pub(super) partitions: BTreeMap<i32, OwnedPartition>,
     /// Until then, the group certainly gives these partitions to nobody else.
     pub(super) owned_until: Mono,
-    /// Whether the group has accepted the member, even without a partition.
-    pub(super) has_joined: bool,
+    /// Whether the group has ever accepted this host, even without a partition.
+    pub(super) has_ever_joined: bool,
+    /// After this time, an idle member leaves its partitions to other hosts. Each receive moves it,
+    /// and a pause sets it to `None`.
+    pub(super) needed_until: Option<Mono>,
     /// Why the member can't work.
     pub(super) member_error: Option<Error>,
-    /// Why the last question about the topic failed.
+    /// The error of the last request for the topic's metadata.
     pub(super) topic_error: Option<Error>,
     pub(super) without_leader: Vec<i32>,
+    /// When a batch last failed to decompress, and why.
+    pub(super) unreadable_batch: Option<(Mono, String)>,
     pub(super) lost_records: u64,
     /// When records were last lost, and which.
     pub(super) last_loss: Option<(Mono, String)>,
@@ -63,7 +72,7 @@ pub(super) struct State {
     next_partition: usize,
 }
 
-pub(super) struct Partition {
+pub(super) struct OwnedPartition {
     pub(super) window: Window,
     /// Makes the receipts of an earlier assignment invalid.
     assignment: u64,
@@ -72,26 +81,26 @@ pub(super) struct Partition {
     confirmed_version: watch::Sender<u64>,
     /// If this is set, the partition delivers nothing more, and is given up by then.
     pub(super) drain_deadline: Option<Mono>,
-    /// Whether the client fetches no records for it.
-    pub(super) is_paused: bool,
+    /// Since when the client fetches no records for it, because the window was full.
+    pub(super) fetch_paused_at: Option<Mono>,
     /// Cancelled when the partition is dropped.
-    pub(super) given_up: CancellationToken,
+    pub(super) revoked: CancellationToken,
 }
 
 /// Waits for the commit that includes a change.
-pub(super) struct Ticket {
+pub(super) struct PendingCommit {
     version: u64,
     confirmed_version: watch::Receiver<u64>,
 }
 
-impl Ticket {
+impl PendingCommit {
     /// Returns false if the partition is given up first.
     pub(super) async fn wait(mut self) -> bool {
         self.confirmed_version.wait_for(|confirmed| *confirmed >= self.version).await.is_ok()
     }
 }
 
-impl Partition {
+impl OwnedPartition {
     pub(super) fn new(window: Window) -> Self {
         static ASSIGNMENTS: AtomicU64 = AtomicU64::new(0);
         Self {
@@ -100,15 +109,18 @@ impl Partition {
             version: 1,
             confirmed_version: watch::Sender::new(0),
             drain_deadline: None,
-            is_paused: false,
-            given_up: CancellationToken::new(),
+            fetch_paused_at: None,
+            revoked: CancellationToken::new(),
         }
     }
 
     /// Asks for a commit.
-    pub(super) fn mark_changed(&mut self) -> Ticket {
+    pub(super) fn mark_changed(&mut self) -> PendingCommit {
         self.version += 1;
-        Ticket { version: self.version, confirmed_version: self.confirmed_version.subscribe() }
+        PendingCommit {
+            version: self.version,
+            confirmed_version: self.confirmed_version.subscribe(),
+        }
     }
 
     pub(super) fn version(&self) -> u64 {
@@ -130,21 +142,21 @@ impl Partition {
     }
 }
 
-impl Drop for Partition {
+impl Drop for OwnedPartition {
     fn drop(&mut self) {
-        self.given_up.cancel();
+        self.revoked.cancel();
     }
 }
 
 /// The content of a receipt.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Handle {
+pub(super) struct ReceiptData {
     partition: i32,
     assignment: u64,
     pub(super) delivery: DeliveryId,
 }
 
-impl Handle {
+impl ReceiptData {
     pub(super) fn to_receipt(self) -> Receipt {
         let mut bytes = Vec::with_capacity(size_of::<Self>());
         bytes.put_i32(self.partition);
@@ -163,18 +175,18 @@ impl Handle {
 }
 
 /// Records of one partition that may be delivered when their counts are committed.
-pub(super) struct Taken {
-    pub(super) records: Vec<(Handle, Record)>,
-    pub(super) ticket: Ticket,
+pub(super) struct LeasedBatch {
+    pub(super) records: Vec<(ReceiptData, Record)>,
+    pub(super) commit: PendingCommit,
 }
 
 impl State {
     /// `None` if the partition was given up since that delivery.
-    pub(super) fn partition_of(&mut self, handle: Handle) -> Option<&mut Partition> {
-        self.partitions.get_mut(&handle.partition).filter(|it| it.assignment == handle.assignment)
+    pub(super) fn partition_of(&mut self, data: ReceiptData) -> Option<&mut OwnedPartition> {
+        self.partitions.get_mut(&data.partition).filter(|it| it.assignment == data.assignment)
     }
 
-    pub(super) fn take(&mut self, mut max: usize, now: Mono, until: Mono) -> Vec<Taken> {
+    pub(super) fn take(&mut self, mut max: usize, now: Mono, until: Mono) -> Vec<LeasedBatch> {
         let mut partitions = Vec::from_iter(self.partitions.iter_mut());
         partitions.retain(|(_, partition)| partition.drain_deadline.is_none());
         let first = self.next_partition.checked_rem(partitions.len()).unwrap_or(0);
@@ -183,15 +195,15 @@ impl State {
         let mut taken = Vec::new();
         for (index, (&number, partition)) in partitions.into_iter().enumerate() {
             let assignment = partition.assignment;
-            let handle = |delivery| Handle { partition: number, assignment, delivery };
+            let data = |delivery| ReceiptData { partition: number, assignment, delivery };
             let records = partition.window.take(max, now, until).into_iter();
-            let records: Vec<_> = records.map(|(id, record)| (handle(id), record)).collect();
+            let records: Vec<_> = records.map(|(id, record)| (data(id), record)).collect();
             if records.is_empty() {
                 continue;
             }
 
             max -= records.len();
-            taken.push(Taken { records, ticket: partition.mark_changed() });
+            taken.push(LeasedBatch { records, commit: partition.mark_changed() });
             self.next_partition = first + index + 1;
             if max == 0 {
                 break;
@@ -211,28 +223,48 @@ impl State {
         (MAX_BYTES / self.partitions.len().max(1)).max(MIN_WINDOW_BYTES)
     }
 
-    /// Why a receive fails. A refusal explains more than the outage that it causes.
+    /// Why a receive fails. Prefers a permanent error, because it is usually the cause.
     pub(super) fn error(&self) -> Option<Error> {
         let errors = self.topic_error.iter().chain(&self.member_error);
         errors.min_by_key(|error| error.kind.is_retryable()).cloned()
     }
 
+    /// Whether the host neither receives nor has a call, although nobody has paused it. Its store
+    /// or a destination may be away, and other hosts may be able to work.
+    pub(super) fn is_unused(&self, now: Mono) -> bool {
+        self.needed_until.is_some_and(|until| until < now)
+            && !self.partitions.values().any(|it| it.window.has_leases(now) || it.needs_commit())
+    }
+
     /// What an operator should know although receives succeed.
     pub(super) fn problem(&self, now: Mono) -> Option<String> {
-        let loss = self.last_loss.as_ref().filter(|(at, _)| now.since(*at) < LOSS_SHOWN_FOR);
-        if let Some((_, loss)) = loss {
-            return Some(loss.clone());
-        }
-        if let Some(number) = self.without_leader.iter().find(|it| self.partitions.contains_key(it))
-        {
-            return Some(format!("partition {number} has no leader, so its records wait"));
-        }
+        let recent = |event: &Option<(Mono, String)>, max_age| {
+            event.as_ref().filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())
+        };
+        let waiting = self.partitions.iter().find_map(|(number, it)| self.why_waiting(*number, it));
+        let problems = [
+            waiting,
+            recent(&self.unreadable_batch, UNREADABLE_BATCH_SHOWN_FOR),
+            recent(&self.last_loss, LOSS_SHOWN_FOR),
+        ];
+        problems.into_iter().flatten().reduce(|first, second| format!("{first}; also, {second}"))
+    }
 
-        let max_bytes = self.max_window_bytes();
-        let (number, _) = self.partitions.iter().find(|(_, it)| it.window.is_blocked(max_bytes))?;
-        Some(format!(
-            "deferred records fill the window of partition {number} ({MAX_HEADS} keys, {MAX_RECORDS} records or {} MiB); its other keys wait until some are handled or rejected",
-            max_bytes >> 20
-        ))
+    fn why_waiting(&self, number: i32, partition: &OwnedPartition) -> Option<String> {
+        let (max_bytes, left) = (self.max_window_bytes(), partition.window.left_to_restore());
+        if self.without_leader.contains(&number) {
+            Some(format!("partition {number} has no leader, so its records wait"))
+        } else if left >= LONG_RESTORE {
+            Some(format!(
+                "partition {number} waits while the host reads it again from its oldest deferred record; {left} offsets are left"
+            ))
+        } else if partition.window.is_blocked(max_bytes) {
+            Some(format!(
+                "deferred records fill the window of partition {number} ({MAX_HEADS} keys, {MAX_RECORDS} records or {} MiB); its other keys wait until some are handled or rejected",
+                max_bytes >> 20
+            ))
+        } else {
+            None
+        }
     }
 }

@@ -19,6 +19,8 @@ use crate::wire::Record;
 pub(super) const MAX_RECORDS: usize = 10_000;
 /// For all partitions of a source together.
 pub(super) const MAX_BYTES: usize = 64 << 20;
+/// A window that stays almost full reads this often.
+const REFILL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Both clocks. Delays use the monotonic one, but another host knows only the wall clock.
 #[derive(Debug, Clone, Copy)]
@@ -59,10 +61,31 @@ struct Head {
     is_leased: bool,
 }
 
+impl Head {
+    /// Whether one of its deliveries has ended without removing it.
+    fn was_deferred(&self) -> bool {
+        self.deliveries > u32::from(self.is_leased)
+    }
+}
+
 struct Restoring {
     checkpoint: Checkpoint,
     /// The offset of each key's head.
     first_of_key: HashMap<KeyHash, i64>,
+    /// The number of followers that weren't read yet.
+    missing_followers: u64,
+}
+
+impl Restoring {
+    /// The first offset from `position` on that may be unsettled. Skipping the others matters: a
+    /// record that was deferred for hours may have millions of settled ones after it.
+    fn skip_settled(&self, position: i64) -> i64 {
+        if self.missing_followers > 0 {
+            return position;
+        }
+        let mut heads = self.checkpoint.heads.iter().map(|head| head.offset);
+        heads.find(|offset| *offset >= position).unwrap_or(self.checkpoint.next)
+    }
 }
 
 fn key_of(record: &Record) -> Option<KeyHash> {
@@ -74,7 +97,11 @@ impl Window {
     pub(super) fn new(checkpoint: Checkpoint, start: i64) -> Self {
         let position = checkpoint.offset().max(start);
         let first_of_key = checkpoint.heads.iter().filter_map(|it| Some((it.key?, it.offset)));
-        let restoring = Restoring { first_of_key: first_of_key.collect(), checkpoint };
+        let restoring = Restoring {
+            first_of_key: first_of_key.collect(),
+            missing_followers: checkpoint.followers,
+            checkpoint,
+        };
         Self {
             position,
             restoring: (position < restoring.checkpoint.next).then_some(restoring),
@@ -86,8 +113,14 @@ impl Window {
         }
     }
 
+    /// The next offset that the window needs. A restore may move it far past the last record.
     pub(super) fn position(&self) -> i64 {
         self.position
+    }
+
+    /// How many offsets a restore has left. Zero if there is no restore.
+    pub(super) fn left_to_restore(&self) -> u64 {
+        self.restoring.as_ref().map_or(0, |it| it.checkpoint.next.abs_diff(self.position))
     }
 
     /// Adds the next record of the partition.
@@ -97,7 +130,7 @@ impl Window {
         }
         self.position = record.offset + 1;
 
-        let Some(restoring) = self.restoring.take() else { return self.push_backlog(record) };
+        let Some(mut restoring) = self.restoring.take() else { return self.push_backlog(record) };
         let Checkpoint { next, heads, written_at, .. } = &restoring.checkpoint;
         let key = key_of(&record);
         let saved = heads.binary_search_by_key(&record.offset, |head| head.offset);
@@ -105,21 +138,26 @@ impl Window {
 
         // No window of ours gets this large, or has a head with another key. So the checkpoint is
         // wrong, and it's safe to count the remaining records as unsettled.
-        let is_wrong = self.records > 2 * MAX_RECORDS
+        let is_checkpoint_invalid = self.records > 2 * MAX_RECORDS
             || self.bytes > 4 * MAX_BYTES
             || saved.is_some_and(|saved| saved.key != key);
-        if is_wrong || record.offset >= *next {
+        if is_checkpoint_invalid || record.offset >= *next {
             return self.push_backlog(record);
         }
 
         let head_offset = key.and_then(|key| restoring.first_of_key.get(&key));
-        if saved.is_some() || head_offset.is_some_and(|offset| *offset < record.offset) {
+        let is_follower = head_offset.is_some_and(|offset| *offset < record.offset);
+        if is_follower {
+            restoring.missing_followers = restoring.missing_followers.saturating_sub(1);
+        }
+        if saved.is_some() || is_follower {
             self.add_size(&record);
             if let (Some(head), Some(saved)) = (self.admit(record, key), saved) {
                 let delay = saved.delay.saturating_sub(now.wall.since(*written_at));
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
             }
         }
+        self.position = restoring.skip_settled(self.position);
         self.restoring = (self.position < *next).then_some(restoring);
     }
 
@@ -249,11 +287,12 @@ impl Window {
         self.restoring.is_none() && (self.records >= MAX_RECORDS || self.bytes >= max_bytes)
     }
 
-    /// Whether to read again after the window was full. Not immediately, because each pause drops
-    /// what the client has fetched ahead.
-    pub(super) fn needs_records(&self, max_bytes: usize) -> bool {
+    /// Whether to read again, `waited` after the window was full. Not immediately, because each
+    /// pause drops what the client has fetched ahead.
+    pub(super) fn needs_records(&self, max_bytes: usize, waited: Duration) -> bool {
         let is_half_empty = self.records <= MAX_RECORDS / 2 && self.bytes <= max_bytes / 2;
-        is_half_empty || (self.backlog.is_empty() && !self.is_full(max_bytes))
+        let has_room_for_other_keys = self.backlog.is_empty() && !self.is_full(max_bytes);
+        is_half_empty || (has_room_for_other_keys && waited >= REFILL_INTERVAL)
     }
 
     /// Whether records of other keys wait, because deferred records and their followers use up the
@@ -264,7 +303,7 @@ impl Window {
         } else {
             self.heads.len() >= MAX_HEADS
         };
-        has_no_room && self.heads.values().any(|head| head.deliveries > u32::from(head.is_leased))
+        has_no_room && self.heads.values().any(Head::was_deferred)
     }
 
     pub(super) fn checkpoint(&self, now: Now) -> Checkpoint {

@@ -80,12 +80,27 @@ fn followers_fill_the_window_but_not_the_checkpoint() {
     let head = take(&mut window, 2, 0)[0];
     window.release(head, at(500).mono);
 
-    assert!(window.is_blocked(MAX_BYTES) && !window.needs_records(MAX_BYTES));
+    assert!(window.is_blocked(MAX_BYTES) && !window.needs_records(MAX_BYTES, Duration::MAX));
     let checkpoint = window.checkpoint(at(0));
     assert_eq!((checkpoint.heads.len(), checkpoint.depth(0, 10_000)), (1, 10_000));
 
     window.remove(head);
-    assert!(window.needs_records(MAX_BYTES));
+    assert!(!window.needs_records(MAX_BYTES, Duration::ZERO));
+    assert!(window.needs_records(MAX_BYTES, REFILL_INTERVAL));
+}
+
+#[test]
+fn a_restore_skips_to_the_next_head_when_it_has_all_followers() {
+    let mut window = window_with([1, 2, 1, 3, 4, 5]);
+    take(&mut window, 9, 0);
+    [1, 3, 5].into_iter().for_each(|offset| window.remove(id(offset, 1)));
+
+    let mut window = Window::new(window.checkpoint(at(0)), 0);
+    for (offset, key, position) in [(0, 1, 1), (1, 2, 2), (2, 1, 4), (4, 4, 6)] {
+        window.insert(record(offset, Some(key)), at(0));
+        assert_eq!(window.position(), position);
+    }
+    assert_eq!(take(&mut window, 9, 0), [id(0, 2), id(4, 2)]);
 }
 
 #[test]

@@ -53,6 +53,14 @@ fn keys_of_a_subscription_that_cannot_work_are_errors() {
 }
 
 #[test]
+fn signing_in_without_tls_is_a_warning() {
+    let sasl = "sasl = { mechanism = 'OAUTHBEARER', token.env = 'PATH' }";
+    let exposed = [("kafka.bootstrap_servers".to_owned(), Code::Exposed)];
+    assert_eq!(warnings(&config(sasl, SOURCE, "")), exposed);
+    assert_eq!(warnings(&config(&format!("{sasl}\ntls = {{}}"), SOURCE, "")), []);
+}
+
+#[test]
 fn each_mechanism_has_its_own_keys() {
     let (user, token) = ("username = 'a', password.env = 'P'", "token.file = 't'");
     for (keys, message) in [

@@ -108,6 +108,30 @@ async fn a_token_is_read_again_before_it_expires() {
 }
 
 #[tokio::test]
+async fn a_token_with_an_invalid_character_is_not_quoted() {
+    let setup = Setup { provision: "assume", ..Setup::with_partitions(1).await };
+    let keys = "mechanism = 'OAUTHBEARER', token = FILE";
+    let (setup, _file) = sign_in(setup, keys, "\u{feff}hunter2").await;
+
+    let error = wait_for_error(&*setup.source().await, "printable ASCII").await.to_string();
+    assert!(!error.contains("hunter2"), "{error}");
+}
+
+#[tokio::test]
+async fn d_1_other_readers_are_unknown_if_groups_are_hidden() {
+    let (setup, _file) = sign_in(Setup::with_partitions(1).await, ALICE, "secret").await;
+    let deny = json!({ "do": "deny", "type": "GROUP", "name": "any-other-group", "operation": "DESCRIBE" });
+    server().await.run(deny).await.unwrap();
+
+    let host = setup.connect().await;
+    eventually_some("a refusal", async || {
+        let error = host.connection.other_reader(&host.subscription.source).await.err()?;
+        error.to_string().contains("group authorization failed").then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_missing_permission_is_reported_until_it_is_granted() {
     let test = async |protocol, kind: &str, text: &str| {
         let setup = Setup { protocol, ..Setup::with_partitions(1).await };

@@ -18,6 +18,8 @@ use tokio::sync::OnceCell;
 pub(crate) const LEASE: Duration = Duration::from_secs(600);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const PROTOCOLS: [&str; 2] = ["consumer", "classic"];
+/// Java's client puts these keys into different ones of two partitions.
+pub(crate) const KEYS: [&str; 2] = ["a", "d"];
 
 pub(crate) async fn server() -> &'static Kafka {
     static SERVER: OnceCell<Kafka> = OnceCell::const_new();

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::Count;
 use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
+use pumphouse_contract::{Count, Outgoing};
 use pumphouse_test_brokers::Kafka;
 use pumphouse_test_support::{ack, body, count, eventually_some, keyed, outgoing, release, settle};
 use serde_json::json;
 
-use crate::common::{Setup, assert_idle, assert_says, next, poll, server, take, wait_for_error};
+use crate::common::{
+    KEYS, Setup, assert_idle, assert_says, depth, next, poll, server, take, wait_for_error,
+};
 
 #[tokio::test]
 async fn retention_that_overtakes_the_group_is_reported() {
@@ -42,9 +44,10 @@ async fn retention_that_overtakes_a_running_host_is_reported() {
 
 #[tokio::test]
 async fn a_topic_that_is_created_again_is_read_from_its_beginning_with_new_ids() {
-    let setup = Setup::with_partitions(1).await;
-    let old = setup.send(&[("", "old")]).await;
+    let setup = Setup { start: "latest", ..Setup::with_partitions(1).await };
     let source = setup.source().await;
+    assert_idle(&*source).await;
+    let old = setup.send(&[("", "old")]).await;
     ack(&*source, &next(&*source).await).await;
 
     server().await.run(json!({ "do": "delete", "topic": setup.topic })).await.unwrap();
@@ -55,6 +58,25 @@ async fn a_topic_that_is_created_again_is_read_from_its_beginning_with_new_ids()
     let delivery = next(&*source).await;
     assert_eq!(body(&delivery), "new");
     assert_ne!(delivery.message.id, old[0]);
+}
+
+#[tokio::test]
+async fn a_batch_that_is_too_large_to_decompress_stops_only_its_partition() {
+    let setup = Setup::with_partitions(2).await;
+    let sink = setup.connect().await.sink().await;
+    let bomb = Outgoing { body: vec![0; 101_000_000].into(), ..keyed("", KEYS[0]) };
+    eventually_some("a publish", async || sink.publish(bomb.clone()).await.ok()).await;
+    setup.send(&[(KEYS[0], "waits")]).await;
+
+    let source = setup.source().await;
+    assert_idle(&*source).await;
+    let problem = eventually_some("a problem", async || source.problem()).await;
+    assert_says(&problem, "of message at 0");
+
+    setup.send(&[(KEYS[1], "goes on")]).await;
+    ack(&*source, &next(&*source).await).await;
+    assert_idle(&*source).await;
+    assert!(depth(&*sink).await >= 2);
 }
 
 #[tokio::test]

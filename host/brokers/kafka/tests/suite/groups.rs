@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Count;
-use pumphouse_contract::ports::{Action, SettleFailure, Source};
+use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
 use pumphouse_test_support::{
     ack, body, count, eventually, eventually_some, release, settle, within_a_minute,
 };
@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::common::{
-    PROTOCOLS, SECOND, Setup, assert_idle, assert_says, depth, next, poll, server, take,
+    KEYS, PROTOCOLS, SECOND, Setup, assert_idle, assert_says, depth, next, poll, server, take,
 };
 
 async fn with_each_protocol(partitions: u32, test: impl AsyncFn(Setup)) {
@@ -61,9 +61,6 @@ async fn c_1_only_the_unsettled_records_of_a_silent_host_return() {
     })
     .await;
 }
-
-/// Java's client puts these keys into different ones of two partitions.
-const KEYS: [&str; 2] = ["a", "d"];
 
 #[tokio::test]
 async fn a_deferred_record_keeps_its_count_and_delay_when_a_host_joins() {
@@ -135,15 +132,53 @@ async fn c_1_the_count_rises_while_hosts_come_and_go() {
 async fn a_host_stays_in_its_group_during_a_pause_and_a_long_call() {
     with_each_protocol(1, async |setup| {
         setup.send(&[("k", "long")]).await;
-        let source = setup.source().await;
-        let (delivery, members) = (next(&*source).await, setup.members().await);
+        let (busy, paused) = (setup.source().await, setup.source().await);
+        let delivery = next(&*busy).await;
+        assert_idle(&*paused).await;
+        let members = setup.members().await;
 
-        source.set_paused(true);
-        assert!(timeout(14 * SECOND, source.wait_until_lost(&delivery.receipt)).await.is_err());
-        ack(&*source, &delivery).await;
+        paused.set_paused(true);
+        assert!(timeout(15 * SECOND, busy.wait_until_lost(&delivery.receipt)).await.is_err());
         assert_eq!(setup.members().await, members);
+        ack(&*busy, &delivery).await;
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_host_that_stops_receiving_leaves_its_partitions_to_others() {
+    let setup = Setup::with_partitions(1).await;
+    let first = setup.source().await;
+    setup.send(&[("k", "1")]).await;
+    ack(&*first, &next(&*first).await).await;
+
+    let second = setup.source().await;
+    setup.send(&[("k", "2")]).await;
+    ack(&*second, &next(&*second).await).await;
+
+    second.close().await;
+    setup.send(&[("k", "3")]).await;
+    assert_eq!(body(&next(&*first).await), "3");
+}
+
+#[tokio::test]
+async fn a_takeover_seeks_past_the_settled_records_after_a_deferred_one() {
+    let setup = Setup::with_partitions(1).await;
+    setup.send(&[("k", "old")]).await;
+    setup.send(&vec![("", "settled"); 11_000]).await;
+    let first = setup.source().await;
+    release(&*first, &next(&*first).await, Duration::from_hours(1)).await;
+    for _ in 0..110 {
+        let deliveries = take(&*first, 100).await.into_iter();
+        let batch = deliveries.map(|it| Settlement { receipt: it.receipt, action: Action::Remove });
+        assert!(first.settle(batch.collect()).await.iter().all(Result::is_ok));
+    }
+    first.close().await;
+
+    setup.send(&[("k", "follows"), ("", "new")]).await;
+    let second = setup.source().await;
+    assert_eq!(body(&next(&*second).await), "new");
+    assert_idle(&*second).await;
 }
 
 #[tokio::test]

@@ -1,9 +1,10 @@
 //! Missing topics, their creation, and their limits.
 
+use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::PublishError;
+use pumphouse_contract::{Message, Outgoing};
 use pumphouse_test_brokers::unique;
 use pumphouse_test_support::{body, eventually_some, outgoing, reject_message};
 use serde_json::json;
@@ -58,6 +59,12 @@ async fn a_compacted_topic_takes_no_dead_letters_and_no_record_without_a_key() {
     assert!(matches!(result, Err(PublishError::Refused(..))), "{result:?}");
 }
 
+fn incompressible(bytes: usize) -> Outgoing {
+    let hasher = RandomState::new();
+    let body = Vec::from_iter((0..bytes).map(|index| hasher.hash_one(index) as u8));
+    Outgoing { body: body.into(), ..outgoing("") }
+}
+
 #[tokio::test]
 async fn a_record_that_is_too_large_is_refused_alone() {
     let setup = Setup::new(server().await);
@@ -65,12 +72,11 @@ async fn a_record_that_is_too_large_is_refused_alone() {
     server().await.create_topic(&format!("{}-events", setup.topic), 1, settings).await.unwrap();
     let sink = setup.connect().await.event_sink().await.unwrap();
 
-    let [fits, too_large] = [19_900, 20_000].map(|bytes| outgoing(&"x".repeat(bytes)));
+    let [fits, too_large] = [19_900, 20_000].map(incompressible);
     assert!(sink.check(&fits).is_ok());
     assert_says(&sink.check(&too_large).unwrap_err(), "the limit is 20000");
 
-    let message =
-        pumphouse_contract::Message { body: too_large.body.clone(), ..Default::default() };
+    let message = Message { body: too_large.body.clone(), ..Message::default() };
     let copy: Outgoing = reject_message(&message, Default::default(), "why");
     let results = tokio::join!(
         sink.publish(outgoing("small")),
@@ -95,10 +101,20 @@ async fn a_record_larger_than_a_fetch_arrives() {
         .create_topic(&setup.topic, 1, json!({ "max.message.bytes": "9000000" }))
         .await
         .unwrap();
-    let (host, large) = (setup.connect().await, "x".repeat(5 << 20));
+    let (host, large) = (setup.connect().await, incompressible(2 << 20));
 
-    host.sink().await.publish(outgoing(&large)).await.unwrap();
-    assert!(body(&next(&*host.source().await).await) == large);
+    host.sink().await.publish(large.clone()).await.unwrap();
+    assert!(next(&*host.source().await).await.message.body == large.body);
+}
+
+#[tokio::test]
+async fn c_11_a_record_that_only_fits_compressed_becomes_a_dead_letter() {
+    let host = Setup::new(server().await).connect().await;
+    let message = Message { body: "x".repeat(5 << 20).into(), ..Message::default() };
+
+    let copy = reject_message(&message, Default::default(), "why");
+    host.dead_letter_sink().await.unwrap().publish(copy).await.unwrap();
+    assert!(next(&*host.dead_letter_reader().await).await.message.body == message.body);
 }
 
 #[tokio::test]
