@@ -90,7 +90,8 @@ public class Node {
     static Object create(String topic, JsonNode request) throws Exception {
         var settings = new HashMap<String, String>();
         request.get("settings").properties().forEach(it -> settings.put(it.getKey(), it.getValue().asText()));
-        var spec = new NewTopic(topic, Optional.of(request.get("partitions").asInt()), Optional.empty());
+        var replicas = Optional.ofNullable(request.get("replicas")).map(JsonNode::shortValue);
+        var spec = new NewTopic(topic, Optional.of(request.get("partitions").asInt()), replicas);
         admin.createTopics(List.of(spec.configs(settings))).all().get();
 
         // The controller answers before the nodes know the topic.

@@ -15,8 +15,8 @@ use crate::settings::{Role, SourceSpec, TopicSpec};
 const SERVER_DEFAULT: i32 = -1;
 /// 30 days. The store remembers a removal for 31, so a removed dead letter can't come back.
 const DEAD_LETTER_RETENTION_MS: &str = "2592000000";
-/// Kafka denies a question about this group if it hides groups from us.
-const UNKNOWN_GROUP: &str = "any-other-group";
+/// Kafka omits groups that we may not describe. Asking for this one reveals a missing permission.
+const PROBE_GROUP: &str = "any-other-group";
 /// The servers learn about a new topic one after another.
 const CREATION_CHECKS: u32 = 50;
 const CREATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -104,7 +104,7 @@ pub(crate) async fn other_group(
     let find = move |client: &Client| {
         let inspector = client.inspector()?;
         let partitions = inspector.partitions(&topic)?;
-        let groups = inspector.groups()?.into_iter().chain([UNKNOWN_GROUP.to_owned()]);
+        let groups = inspector.groups()?.into_iter().chain([PROBE_GROUP.to_owned()]);
         for other in groups.filter(|other| *other != group) {
             if !inspector.commits(&other, &topic, partitions.iter().map(|it| it.number))?.is_empty()
             {

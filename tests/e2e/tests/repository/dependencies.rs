@@ -86,13 +86,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that only some crates may have.
-const RESTRICTED: [(&str, &[&str]); 11] = [
+const RESTRICTED: [(&str, &[&str]); 12] = [
     ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
     ("tonic", &["pumphouse-pubsub"]),
     ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
     ("rocketmq-runtime", &["pumphouse-rocketmq"]),
+    ("rdkafka", &["pumphouse-kafka"]),
     ("tokio-postgres", &["pumphouse-pgmq", "pumphouse-postgres", "pumphouse-sql"]),
     ("opentelemetry", &["pumphouse-otel"]),
     ("axum", &["pumphouse-admin"]),

@@ -53,8 +53,9 @@ const PRODUCER: &[(&str, &str)] = &[
     ("linger.ms", "0"),
     // A record may only fit into its topic because its sender compressed it. Its copy must fit too.
     ("compression.type", "zstd"),
-    // The server decides what is too large. It refuses a whole batch, so batches stay small.
-    ("message.max.bytes", "1000000000"),
+    // Before compression. The client may fail to decompress more, and so to read its dead letters.
+    ("message.max.bytes", "32000000"),
+    // A server refuses a whole batch that is too large, so batches stay small.
     ("batch.size", "16384"),
 ];
 

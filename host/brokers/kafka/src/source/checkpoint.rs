@@ -32,6 +32,8 @@ pub(super) struct Checkpoint {
     pub(super) heads: Vec<SavedHead>,
     /// The number of followers before `next`.
     pub(super) followers: u64,
+    /// No follower has a lower offset.
+    pub(super) first_follower: i64,
     /// When the delays begin.
     pub(super) written_at: Timestamp,
 }
@@ -49,7 +51,13 @@ pub(super) struct SavedHead {
 impl Checkpoint {
     /// Everything before the offset is settled, and nothing after it.
     pub(super) fn at(offset: i64) -> Self {
-        Self { next: offset, heads: Vec::new(), followers: 0, written_at: Timestamp(0) }
+        Self {
+            next: offset,
+            heads: Vec::new(),
+            followers: 0,
+            first_follower: offset,
+            written_at: Timestamp(0),
+        }
     }
 
     /// The first offset that may be unsettled.
@@ -84,6 +92,7 @@ impl Checkpoint {
         let mut encoder = Encoder::new(previous);
         encoder.offset_after(previous, self.next);
         encoder.number(self.followers);
+        encoder.offset_after(previous, self.first_follower);
         encoder.number(self.written_at.0);
 
         for SavedHead { offset, key, deliveries, delay } in self.heads.iter().copied() {
@@ -108,6 +117,7 @@ impl Checkpoint {
         let mut decoder = Decoder::new(commit, TAG)?;
         let mut checkpoint = Self::at(decoder.offset_after(commit.offset)?);
         checkpoint.followers = decoder.number()?;
+        checkpoint.first_follower = decoder.offset_after(commit.offset)?;
         checkpoint.written_at = Timestamp(decoder.number()?);
 
         let mut offset = commit.offset;
@@ -151,7 +161,12 @@ mod tests {
     #[test]
     fn the_largest_checkpoint_fits_into_a_commit() {
         let spread = checkpoint(1 << 62, [(1 << 34, LARGEST); MAX_HEADS]);
-        let largest = Checkpoint { followers: u64::MAX, written_at: Timestamp(u64::MAX), ..spread };
+        let largest = Checkpoint {
+            followers: u64::MAX,
+            first_follower: spread.next,
+            written_at: Timestamp(u64::MAX),
+            ..spread
+        };
 
         assert!(largest.to_commit().metadata.len() <= MAX_LENGTH);
     }
@@ -161,12 +176,16 @@ mod tests {
     fn the_format_stays_the_same() {
         let head = SavedHead { key: Some(0x0102_0304), deliveries: 2, ..LARGEST };
         let head = SavedHead { delay: Duration::from_millis(250), ..head };
-        let saved =
-            Checkpoint { followers: 1, written_at: Timestamp(9), ..checkpoint(7, [(5, head)]) };
+        let saved = Checkpoint {
+            followers: 1,
+            first_follower: 9,
+            written_at: Timestamp(9),
+            ..checkpoint(7, [(5, head)])
+        };
 
         assert_eq!(
             saved.to_commit(),
-            Commit { offset: 7, metadata: format!("{TAG}BwUBCQAFAwECAwQ") }
+            Commit { offset: 7, metadata: format!("{TAG}BwUBAgkABQMBAgME") }
         );
     }
 

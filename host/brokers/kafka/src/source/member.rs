@@ -35,7 +35,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 const TICK: Duration = Duration::from_millis(100);
 /// A commit that is due waits for at most this many records.
 const MAX_POLL_BATCH: usize = 500;
-/// A seek drops what the client has fetched ahead, so fewer records are read and ignored.
+/// A seek discards prefetched records, so shorter gaps are read and ignored instead.
 const MIN_SEEK_DISTANCE: i64 = 10_000;
 const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
 const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -77,7 +77,6 @@ fn run_session(
         spec,
         shared,
         consumer: &consumer,
-        has_joined: false,
         leave_reason: None,
         renew_at: Mono::default(),
         retry_commit_at: Mono::default(),
@@ -89,6 +88,8 @@ fn run_session(
     // a while.
     shared.update(|state| {
         state.partitions.clear();
+        state.unloaded.clear();
+        state.is_member = false;
         state.member_error = result.clone().err();
     });
     consumer.context().decline_rebalances(&consumer);
@@ -100,7 +101,6 @@ struct Member<'a> {
     spec: &'a SourceSpec,
     shared: &'a Shared,
     consumer: &'a Consumer,
-    has_joined: bool,
     /// If this is set, the member finishes its calls and leaves.
     leave_reason: Option<Error>,
     /// When to commit even if nothing has changed.
@@ -199,7 +199,7 @@ impl Member<'_> {
         let max_bytes = state.max_window_bytes();
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
-        let before = partition.window.position().max(record.offset);
+        let position_without_skip = partition.window.position().max(record.offset);
         partition.window.insert(record, now);
         let (position, is_full) =
             (partition.window.position(), partition.window.is_full(max_bytes));
@@ -209,7 +209,7 @@ impl Member<'_> {
         drop(state);
 
         let topic = &self.spec.topic;
-        if position - before >= MIN_SEEK_DISTANCE {
+        if position - position_without_skip >= MIN_SEEK_DISTANCE {
             // If this fails, the window ignores the records in between.
             let _ = self.consumer.seek(topic, number, Offset::Offset(position), SEEK_TIMEOUT);
         }
@@ -219,7 +219,12 @@ impl Member<'_> {
         Ok(())
     }
 
-    fn reach_end(&self, number: i32) {
+    fn reach_end(&mut self, number: i32) {
+        if self.shared.state.lock().unloaded.contains(&number) {
+            let text = format!("partition {number} has a leader again; joining again to read it");
+            return self.start_leaving(Error::unavailable(text));
+        }
+
         let end = client::position(self.consumer, &self.spec.topic, number).unwrap_or(0);
         if let Some(partition) = active(&mut self.shared.state.lock().partitions, number)
             && partition.window.reach_end(end)
@@ -248,33 +253,37 @@ impl Member<'_> {
     }
 
     fn handle_error(&mut self, error: Error) -> Result<(), Error> {
+        let cause = self.consumer.context().with_cause(error.clone()).text;
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
             // The error doesn't name the partition. Joining again finds it, and reports a loss.
             Some(Code::AutoOffsetReset | Code::LogTruncation) => true,
+            // Any sender can cause this. The client stays at that batch, so only its partition waits.
+            Some(Code::BadCompression | Code::BadMessage) if cause.contains("Decompression") => {
+                self.report_unreadable_batch(&cause);
+                false
+            }
             // The client would skip these records, which would look like a gap between offsets.
             Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
-            // Any sender can cause this. The client stays at that batch, so only its partition waits.
-            Some(Code::BadCompression) => {
-                self.report_unreadable_batch(error);
-                return Ok(());
-            }
             // The client recovers from an outage itself.
             _ => !error.kind.is_retryable(),
         };
 
-        if must_leave && self.leave_reason.is_none() {
-            self.leave_reason = Some(error);
-            self.drain(|_| true);
+        if must_leave {
+            self.start_leaving(error);
         }
         Ok(())
     }
 
-    fn report_unreadable_batch(&self, error: Error) {
+    fn start_leaving(&mut self, reason: Error) {
+        self.leave_reason.get_or_insert(reason);
+        self.drain(|_| true);
+    }
+
+    fn report_unreadable_batch(&self, cause: &str) {
         let problem = format!(
-            "a partition waits at a batch that is damaged, or has more than 100 MB uncompressed ({}); to skip it, reset the group's offset",
-            self.consumer.context().with_cause(error).text
+            "a partition waits at a batch that is damaged, or too large to decompress ({cause}); to skip it, reset the group's offset"
         );
         self.shared.state.lock().unreadable_batch = Some((self.client.clock.mono(), problem));
     }
@@ -346,10 +355,11 @@ impl Member<'_> {
             return Ok(());
         }
 
+        let is_member = self.shared.state.lock().is_member;
         let failure = match self.consumer.context().pending_rebalance() {
-            _ if !self.has_joined => self.finish_joining().err(),
+            _ if !is_member => self.finish_joining().err(),
             Some(Rebalance::Assign(numbers)) => match self.load(&numbers) {
-                Ok(windows) => return self.assign(windows),
+                Ok(windows) => return self.assign(&numbers, windows),
                 Err(error) => Some(error),
             },
             Some(Rebalance::Revoke(numbers)) if self.drain(|it| numbers.contains(it)) => {
@@ -363,18 +373,19 @@ impl Member<'_> {
         self.ignore_if_retryable(error)
     }
 
-    fn finish_joining(&mut self) -> Result<(), Error> {
+    fn finish_joining(&self) -> Result<(), Error> {
         if !ffi::has_joined(self.consumer.client().native_client()) {
             return Ok(());
         }
         // Later, missing offsets mean that the topic was created again, and all its records are new.
-        let is_first_join = !self.shared.state.lock().has_ever_joined;
-        if is_first_join && self.spec.start == Start::Latest {
+        if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {
             self.start_at_end()?;
         }
 
-        self.has_joined = true;
-        self.shared.update(|state| (state.has_ever_joined, state.member_error) = (true, None));
+        self.shared.update(|state| {
+            (state.is_member, state.has_ever_joined) = (true, true);
+            state.member_error = None;
+        });
         self.shared.wake_member();
         Ok(())
     }
@@ -414,6 +425,7 @@ impl Member<'_> {
     fn revoke(&self, numbers: Vec<i32>) -> Result<(), Error> {
         let mut state = self.shared.state.lock();
         state.partitions.retain(|number, _| !numbers.contains(number));
+        state.unloaded.retain(|number| !numbers.contains(number));
         // The client doesn't report a session that ends during a rebalance.
         if !state.partitions.is_empty() && state.owned_until <= self.client.clock.mono() {
             return Err(Error::unavailable(SESSION_EXPIRED));
@@ -428,10 +440,19 @@ impl Member<'_> {
         self.consumer.incremental_unassign(&list).map_err(from_kafka)
     }
 
-    fn assign(&self, windows: BTreeMap<i32, (Window, Option<Loss>)>) -> Result<(), Error> {
+    fn assign(
+        &self,
+        numbers: &[i32],
+        windows: BTreeMap<i32, (Window, Option<Loss>)>,
+    ) -> Result<(), Error> {
         let SourceSpec { topic, group, .. } = self.spec;
         let positions = windows.iter().map(|(number, (window, _))| (*number, window.position()));
-        let positions = client::position_list(topic, positions)?;
+        let mut positions = client::position_list(topic, positions)?;
+        // The client reports the end of such a partition when it has a leader again.
+        let unloaded = Vec::from_iter(numbers.iter().filter(|it| !windows.contains_key(it)));
+        for number in &unloaded {
+            positions.add_partition_offset(topic, **number, Offset::End).map_err(from_kafka)?;
+        }
         self.consumer.context().end_rebalance();
         self.consumer.incremental_assign(&positions).map_err(from_kafka)?;
 
@@ -440,6 +461,7 @@ impl Member<'_> {
         }
         let now = self.client.clock.mono();
         self.shared.update(|state| {
+            state.unloaded.extend(unloaded);
             for (number, (window, loss)) in windows {
                 state.partitions.insert(number, OwnedPartition::new(window));
                 if let Some(Loss { records, problem }) = loss {
@@ -454,7 +476,8 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// Reads where the previous owners have stopped.
+    /// Reads where the previous owners have stopped. Omits partitions without a leader, because
+    /// waiting for one would stop the others too.
     fn load(&self, numbers: &[i32]) -> Result<BTreeMap<i32, (Window, Option<Loss>)>, Error> {
         if numbers.is_empty() {
             return Ok(BTreeMap::new());
@@ -462,18 +485,11 @@ impl Member<'_> {
         let inspector = self.client.inspector()?;
         let commits =
             inspector.commits(&self.spec.group, &self.spec.topic, numbers.iter().copied())?;
-
         let partitions = inspector.partitions(&self.spec.topic)?;
+        let has_leader =
+            |number: &&i32| partitions.iter().all(|it| it.number != **number || it.has_leader);
 
         let load = |&number: &i32| {
-            // Waiting for a leader would stop the other partitions too. If records are gone, the
-            // first fetch finds that out.
-            if let Some(saved) = commits.get(&number).map(Checkpoint::from_commit)
-                && partitions.iter().any(|it| it.number == number && !it.has_leader)
-            {
-                return Ok((number, (Window::new(saved, 0), None)));
-            }
-
             let offsets = inspector.offsets(&self.spec.topic, number)?;
             let (start, end) = (offsets.start, offsets.end);
             let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
@@ -482,7 +498,7 @@ impl Member<'_> {
             let checkpoint = if saved.next > end { Checkpoint::at(start) } else { saved };
             Ok((number, (Window::new(checkpoint, start), loss)))
         };
-        numbers.iter().map(load).collect()
+        numbers.iter().filter(has_leader).map(load).collect()
     }
 }
 

@@ -111,10 +111,10 @@ impl GroupSource {
     }
 
     /// Keeps the partitions for a session after `wait`.
-    fn stay_in_group(&self, state: &mut State, wait: Duration) {
+    fn postpone_leaving(&self, state: &mut State, wait: Duration) {
         if !*self.is_paused.borrow() {
             let time = wait + self.client.settings.session_timeout;
-            state.needed_until = Some(self.client.clock.mono().plus(time));
+            state.leave_at = Some(self.client.clock.mono().plus(time));
         }
     }
 
@@ -123,7 +123,7 @@ impl GroupSource {
         let deadline = wait_end + REQUEST_TIMEOUT;
         let Some(shared) = self.join()? else { return Ok(Vec::new()) };
         let mut is_paused = self.is_paused.subscribe();
-        self.stay_in_group(&mut shared.state.lock(), request.wait);
+        self.postpone_leaving(&mut shared.state.lock(), request.wait);
 
         loop {
             let changed = shared.changed.notified(); // before the test, so that none is missed
@@ -133,16 +133,16 @@ impl GroupSource {
                 return deliver(&shared, taken, lease, deadline).await;
             }
 
-            let (has_joined, next_available) = {
+            let (is_member, next_available) = {
                 let state = shared.state.lock();
-                state.error().map_or(Ok((state.has_ever_joined, state.next_available())), Err)?
+                state.error().map_or(Ok((state.is_member, state.next_available())), Err)?
             };
             // The host is ready after its first receive. With `start = "latest"`, records that are
             // published before it has joined are skipped.
-            let end = if has_joined { wait_end } else { deadline };
+            let end = if is_member { wait_end } else { deadline };
             if Instant::now() >= end {
                 let joining = || Error::unavailable("still joining the consumer group");
-                return has_joined.then(Vec::new).ok_or_else(joining);
+                return is_member.then(Vec::new).ok_or_else(joining);
             }
 
             let due = next_available
@@ -306,8 +306,11 @@ impl Source for GroupSource {
     fn set_paused(&self, is_paused: bool) {
         self.is_paused.send_replace(is_paused);
         self.with_state(|state| {
-            state.needed_until = None;
-            self.stay_in_group(state, Duration::ZERO);
+            // A host that has left must not take partitions back, only to pause them.
+            if !state.is_unused(self.client.clock.mono()) {
+                state.leave_at = None;
+            }
+            self.postpone_leaving(state, Duration::ZERO);
         });
     }
 

@@ -51,13 +51,17 @@ impl Shared {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) partitions: BTreeMap<i32, OwnedPartition>,
+    /// Further partitions of ours, which had no leader when they were assigned.
+    pub(super) unloaded: Vec<i32>,
     /// Until then, the group certainly gives these partitions to nobody else.
     pub(super) owned_until: Mono,
-    /// Whether the group has ever accepted this host, even without a partition.
+    /// Whether the group has accepted the current client, even without a partition.
+    pub(super) is_member: bool,
+    /// Whether it has accepted any client of this membership.
     pub(super) has_ever_joined: bool,
-    /// After this time, an idle member leaves its partitions to other hosts. Each receive moves it,
+    /// After this time, an idle member leaves its partitions to other hosts. Each receive postpones it,
     /// and a pause sets it to `None`.
-    pub(super) needed_until: Option<Mono>,
+    pub(super) leave_at: Option<Mono>,
     /// Why the member can't work.
     pub(super) member_error: Option<Error>,
     /// The error of the last request for the topic's metadata.
@@ -230,9 +234,9 @@ impl State {
     }
 
     /// Whether the host neither receives nor has a call, although nobody has paused it. Its store
-    /// or a destination may be away, and other hosts may be able to work.
+    /// or a destination may be unavailable, and other hosts may be able to work.
     pub(super) fn is_unused(&self, now: Mono) -> bool {
-        self.needed_until.is_some_and(|until| until < now)
+        self.leave_at.is_some_and(|until| until < now)
             && !self.partitions.values().any(|it| it.window.has_leases(now) || it.needs_commit())
     }
 
@@ -242,7 +246,10 @@ impl State {
             event.as_ref().filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())
         };
         let waiting = self.partitions.iter().find_map(|(number, it)| self.why_waiting(*number, it));
+        let is_ours = |it: &&i32| self.partitions.contains_key(it) || self.unloaded.contains(it);
+        let without_leader = self.without_leader.iter().find(is_ours);
         let problems = [
+            without_leader.map(|it| format!("partition {it} has no leader, so its records wait")),
             waiting,
             recent(&self.unreadable_batch, UNREADABLE_BATCH_SHOWN_FOR),
             recent(&self.last_loss, LOSS_SHOWN_FOR),
@@ -252,9 +259,7 @@ impl State {
 
     fn why_waiting(&self, number: i32, partition: &OwnedPartition) -> Option<String> {
         let (max_bytes, left) = (self.max_window_bytes(), partition.window.left_to_restore());
-        if self.without_leader.contains(&number) {
-            Some(format!("partition {number} has no leader, so its records wait"))
-        } else if left >= LONG_RESTORE {
+        if left >= LONG_RESTORE {
             Some(format!(
                 "partition {number} waits while the host reads it again from its oldest deferred record; {left} offsets are left"
             ))

@@ -79,12 +79,11 @@ struct Restoring {
 impl Restoring {
     /// The first offset from `position` on that may be unsettled. Skipping the others matters: a
     /// record that was deferred for hours may have millions of settled ones after it.
-    fn skip_settled(&self, position: i64) -> i64 {
-        if self.missing_followers > 0 {
-            return position;
-        }
-        let mut heads = self.checkpoint.heads.iter().map(|head| head.offset);
-        heads.find(|offset| *offset >= position).unwrap_or(self.checkpoint.next)
+    fn next_needed_offset(&self, position: i64) -> i64 {
+        let Checkpoint { heads, next, first_follower, .. } = &self.checkpoint;
+        let head = heads.iter().map(|head| head.offset).find(|offset| *offset >= position);
+        let follower = (self.missing_followers > 0).then(|| position.max(*first_follower));
+        head.into_iter().chain(follower).fold(*next, i64::min)
     }
 }
 
@@ -157,7 +156,7 @@ impl Window {
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
             }
         }
-        self.position = restoring.skip_settled(self.position);
+        self.position = restoring.next_needed_offset(self.position);
         self.restoring = (self.position < *next).then_some(restoring);
     }
 
@@ -318,8 +317,11 @@ impl Window {
             deliveries: head.deliveries,
             delay: if head.is_leased { Duration::ZERO } else { head.available_at.since(now.mono) },
         };
+        let next = self.backlog.front().map_or(self.position, |record| record.offset);
+        let first_followers = self.followers.values().filter_map(VecDeque::front);
         Checkpoint {
-            next: self.backlog.front().map_or(self.position, |record| record.offset),
+            next,
+            first_follower: first_followers.map(|record| record.offset).fold(next, i64::min),
             heads: self.heads.values().map(save).collect(),
             followers: (self.records - self.backlog.len() - self.heads.len()) as u64,
             written_at: now.wall,

@@ -90,13 +90,13 @@ fn followers_fill_the_window_but_not_the_checkpoint() {
 }
 
 #[test]
-fn a_restore_skips_to_the_next_head_when_it_has_all_followers() {
+fn a_restore_skips_offsets_that_can_have_no_head_and_no_follower() {
     let mut window = window_with([1, 2, 1, 3, 4, 5]);
     take(&mut window, 9, 0);
     [1, 3, 5].into_iter().for_each(|offset| window.remove(id(offset, 1)));
 
     let mut window = Window::new(window.checkpoint(at(0)), 0);
-    for (offset, key, position) in [(0, 1, 1), (1, 2, 2), (2, 1, 4), (4, 4, 6)] {
+    for (offset, key, position) in [(0, 1, 2), (2, 1, 4), (4, 4, 6)] {
         window.insert(record(offset, Some(key)), at(0));
         assert_eq!(window.position(), position);
     }

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
 use pumphouse_contract::{Count, Outgoing};
-use pumphouse_test_brokers::Kafka;
+use pumphouse_test_brokers::{Kafka, KafkaRecord};
 use pumphouse_test_support::{ack, body, count, eventually_some, keyed, outgoing, release, settle};
+use rdkafka::ClientConfig;
+use rdkafka::producer::{FutureProducer, FutureRecord};
 use serde_json::json;
 
 use crate::common::{
@@ -65,7 +67,17 @@ async fn a_batch_that_is_too_large_to_decompress_stops_only_its_partition() {
     let setup = Setup::with_partitions(2).await;
     let sink = setup.connect().await.sink().await;
     let bomb = Outgoing { body: vec![0; 101_000_000].into(), ..keyed("", KEYS[0]) };
-    eventually_some("a publish", async || sink.publish(bomb.clone()).await.ok()).await;
+    assert!(matches!(sink.publish(bomb.clone()).await, Err(PublishError::Refused(..))));
+
+    let sender: FutureProducer = ClientConfig::new()
+        .set("bootstrap.servers", server().await.address())
+        .set("compression.type", "zstd")
+        .set("message.max.bytes", "200000000")
+        .set("partitioner", "murmur2")
+        .create()
+        .unwrap();
+    let record = FutureRecord::to(&setup.topic).key(KEYS[0]).payload(&bomb.body[..]);
+    sender.send(record, Duration::ZERO).await.map_err(|(error, _)| error).unwrap();
     setup.send(&[(KEYS[0], "waits")]).await;
 
     let source = setup.source().await;
@@ -117,10 +129,16 @@ async fn a_host_waits_for_a_server_that_is_away_at_its_start() {
     assert_eq!(body(&next(&*source).await), "a");
 }
 
+/// Both cases share a cluster, which is slow to start.
 #[tokio::test]
-async fn s_6_order_and_counts_survive_the_death_of_a_leader() {
+async fn a_leader_dies() {
     let mut cluster = Kafka::start_cluster(3).await.unwrap();
-    let setup = Setup::new(&cluster);
+    a_partition_without_a_leader_stops_no_other(&mut cluster).await;
+    s_6_order_and_counts_survive_a_new_leader(&mut cluster).await;
+}
+
+async fn s_6_order_and_counts_survive_a_new_leader(cluster: &mut Kafka) {
+    let setup = Setup::new(cluster);
     let host = setup.connect().await;
     let (source, sink) = (host.source().await, host.sink().await);
     assert_idle(&*source).await;
@@ -138,4 +156,23 @@ async fn s_6_order_and_counts_survive_the_death_of_a_leader() {
     assert!(body(&again) == "before" && count(&again) >= Count(1), "{again:?}");
     ack(&*source, &again).await;
     assert_eq!(body(&next(&*source).await), "after");
+}
+
+async fn a_partition_without_a_leader_stops_no_other(cluster: &mut Kafka) {
+    let setup = Setup::new(cluster);
+    let create = json!({ "do": "create", "topic": setup.topic, "partitions": 3, "replicas": 1, "settings": {} });
+    cluster.run(create).await.unwrap();
+    let records = Vec::from_iter((0..30).map(|key| KafkaRecord::new(&key.to_string(), "x")));
+    let ids = cluster.send(&setup.topic, &records).await.unwrap();
+    let waiting = ids.iter().filter(|id| id.split(':').nth(1) == Some("0")).count();
+    let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
+    cluster.kill(leader);
+
+    let source = setup.source().await;
+    for delivery in take(&*source, ids.len() - waiting).await {
+        ack(&*source, &delivery).await;
+    }
+    assert_says(&eventually_some("a problem", async || source.problem()).await, "0 has no leader");
+    cluster.restart().await.unwrap();
+    take(&*source, waiting).await;
 }
