@@ -7,8 +7,8 @@ use pumphouse_broker_common::{Difference, Provision, ProvisionError, none_if_mis
 use rdkafka::admin::{AdminOptions, ConfigResource, NewTopic, ResourceSpecifier, TopicReplication};
 use tokio::runtime::Handle;
 
-use crate::client::Client;
 use crate::client::error::{Code, Error, from_code, from_kafka};
+use crate::client::{Client, CommitReader};
 use crate::settings::{Role, SourceSpec, TopicSpec};
 
 /// Lets the servers choose the number of partitions or of replicas.
@@ -105,9 +105,9 @@ pub(crate) async fn other_group(
         let inspector = client.inspector()?;
         let partitions = inspector.partitions(&topic)?;
         let groups = inspector.groups()?.into_iter().chain([PROBE_GROUP.to_owned()]);
+        let commits = CommitReader::new(client, &group)?;
         for other in groups.filter(|other| *other != group) {
-            if !inspector.commits(&other, &topic, partitions.iter().map(|it| it.number))?.is_empty()
-            {
+            if !commits.read(&other, &topic, &partitions)?.is_empty() {
                 return Ok(Some(format!("group {other}")));
             }
         }

@@ -1,5 +1,6 @@
 //! Runs the host with Kafka. The test sends and reads with Java's clients.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use pumphouse_e2e::script::{done_after, sequence};
@@ -104,30 +105,40 @@ fn read_headers(topic: &str) -> Value {
 fn one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill() {
     const KEYS: usize = 100;
     const BAD: usize = KEYS + 7;
+    const CONCURRENCY: usize = 50;
     const BUDGET: u32 = 4;
 
     // The long delay lets the kill come between its deliveries.
     let kafka = Kafka::with_topic();
     let defer = |ms: u64| json!({ "do": "defer", "ms": ms });
     let bad = sequence(&[defer(0), defer(8_000), defer(0), defer(0)]);
-    let body = |number| if number == BAD { bad.clone() } else { done_after(20) };
+    // The first calls are longer, so that they overlap on a busy machine too.
+    let body = |number| match number {
+        0..CONCURRENCY => done_after(3_000),
+        BAD => bad.clone(),
+        _ => done_after(20),
+    };
     let ids = send(&kafka.topic, (0..10 * KEYS).map(|it| ((it % KEYS).to_string(), body(it))));
 
-    let config = kafka.config("10s", &format!("concurrency = 50\nmax_deliveries = {BUDGET}"));
-    let env = new_env("", &config);
+    let config =
+        kafka.config("10s", &format!("concurrency = {CONCURRENCY}\nmax_deliveries = {BUDGET}"));
+    let env = new_env(
+        "",
+        &config.replace("{ memory", &format!("{{ concurrency = {CONCURRENCY}, memory")),
+    );
     let host = env.start();
-    let mut most_in_flight = 0.0_f64;
-    host.sample_until(TIMEOUT, "the second deferral, and work on other keys", || {
-        most_in_flight = most_in_flight.max(host.metrics().sum("pumphouse_inflight", &[]));
+    host.wait_until(TIMEOUT, "the second deferral, and work on other keys", || {
         env.delivery_counts(&ids[BAD]).len() > 1 && env.done_ids().len() > 4 * KEYS
     });
-    assert!(most_in_flight >= 45.0, "only {most_in_flight} records were in progress");
-    host.kill();
+    let guest_lines = host.kill().lines().into_iter().filter(|line| line.is_from_guest());
+    let concurrent_calls = guest_lines.take_while(|line| line.field("text") != "done").count();
+    assert_eq!(concurrent_calls, CONCURRENCY);
 
     let host = env.start();
-    let mut good = ids.clone();
-    good.remove(BAD);
-    host.wait_until_done(RECOVERY_TIMEOUT, &good);
+    host.wait_until(RECOVERY_TIMEOUT, "all other records", || {
+        let done = BTreeSet::from_iter(env.done_ids());
+        ids.iter().all(|id| done.contains(id) || *id == ids[BAD])
+    });
 
     // A kill may repeat a call, but never one before the last of its key.
     let mut last_of_key = [0; KEYS];

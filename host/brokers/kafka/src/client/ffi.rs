@@ -115,7 +115,7 @@ pub(crate) fn has_joined(client: &NativeClient) -> bool {
 
 /// What a group has committed for these partitions of one topic. Blocks.
 ///
-/// The crate can only ask for a consumer's own group, and each consumer has several threads.
+/// The crate can only ask for a consumer's own group. `client` must be a consumer with a group.
 pub(super) fn commits(
     client: &NativeClient,
     group: &str,

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use pumphouse_broker_common::ErrorKind;
+use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
 
 use super::error::{Code, Error, from_code, from_kafka};
-use super::{Client, SharedClient, ffi, partition_list};
+use super::{Client, Consumer, DropInBackground, SharedClient, ffi, partition_list};
 use crate::metadata::Commit;
 
 /// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
 const TIMEOUT: Duration = Duration::from_secs(4);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub(crate) struct Inspector<'a> {
     client: &'a Client,
@@ -55,25 +56,6 @@ impl<'a> Inspector<'a> {
         offsets.map(|(start, end)| start..end).map_err(|error| self.handle_error(from_kafka(error)))
     }
 
-    /// What a group has committed, by partition.
-    pub(crate) fn commits(
-        &self,
-        group: &str,
-        topic: &str,
-        partitions: impl IntoIterator<Item = i32>,
-    ) -> Result<BTreeMap<i32, Commit>, Error> {
-        let list = partition_list(topic, partitions);
-        let commits =
-            ffi::commits(self.producer.inner.client().native_client(), group, &list, TIMEOUT);
-        commits.map_err(|error| {
-            // After an outage, the client may never reach the group's coordinator again.
-            if error.kind == ErrorKind::Unavailable {
-                self.client.inspector.lock().take_if(|it| Arc::ptr_eq(it, &self.producer));
-            }
-            self.handle_error(error)
-        })
-    }
-
     /// Each partition with its offsets and the group's commit.
     pub(crate) fn progress(
         &self,
@@ -82,7 +64,7 @@ impl<'a> Inspector<'a> {
     ) -> Result<Vec<(i32, Range<i64>, Option<Commit>)>, Error> {
         let partitions = self.partitions(topic)?;
         // The commits first, so that none is beyond the end of its partition.
-        let mut commits = self.commits(group, topic, partitions.iter().map(|it| it.number))?;
+        let mut commits = CommitReader::new(self.client, group)?.read(group, topic, &partitions)?;
         let read = |it: &PartitionInfo| {
             Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))
         };
@@ -95,4 +77,53 @@ impl<'a> Inspector<'a> {
         let list = list.map_err(|error| self.handle_error(from_kafka(error)))?;
         Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
     }
+}
+
+/// Reads the commits of any group. Use it briefly.
+///
+/// It is a separate client because of two faults in librdkafka 2.16. A client that isn't a consumer
+/// crashes if a server says that it isn't the group's coordinator. And no client notices that
+/// another group's coordinator has changed.
+pub(crate) struct CommitReader {
+    consumer: Arc<Consumer>,
+    /// Declared after `consumer`, so that it's dropped later.
+    _drop_in_background: DropInBackground,
+}
+
+impl CommitReader {
+    /// `own_group` is any group that we may describe.
+    pub(crate) fn new(client: &Client, own_group: &str) -> Result<Self, Error> {
+        let consumer = Arc::new(client.consumer(own_group)?);
+        Ok(Self { _drop_in_background: DropInBackground::new(consumer.clone()), consumer })
+    }
+
+    /// What a group has committed, by partition.
+    pub(crate) fn read(
+        &self,
+        group: &str,
+        topic: &str,
+        partitions: &[PartitionInfo],
+    ) -> Result<BTreeMap<i32, Commit>, Error> {
+        let client = self.consumer.client().native_client();
+        self.consumer.context().renew_token(client)?;
+
+        let (list, start) =
+            (partition_list(topic, partitions.iter().map(|it| it.number)), Instant::now());
+        loop {
+            match ffi::commits(client, group, &list, TIMEOUT) {
+                Err(error) if is_coordinator_starting(&error) && start.elapsed() < TIMEOUT => {
+                    std::thread::sleep(RETRY_DELAY);
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+fn is_coordinator_starting(error: &Error) -> bool {
+    use Code::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator};
+    matches!(
+        error.status,
+        Some(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator)
+    )
 }

@@ -1,7 +1,7 @@
 //! Creates librdkafka's clients for one cluster.
 //!
 //! Each client has several threads, so all sinks of a connection share one producer, and all
-//! questions about topics and groups go through one [`Inspector`]. A client reads its password and
+//! questions about topics go through one [`Inspector`]. A client reads its password and
 //! its certificates when it's created. One that is denied gets replaced, so they can be rotated.
 //!
 //! Most calls of the library block, even dropping a client.
@@ -25,6 +25,7 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
 pub(crate) use self::context::{Context, Rebalance};
 use self::error::{Error, from_kafka};
+pub(crate) use self::inspector::CommitReader;
 use self::inspector::Inspector;
 use crate::metadata::Commit;
 use crate::settings::{ClientSettings, GroupProtocol, Sasl};

@@ -24,7 +24,7 @@ use super::checkpoint::Checkpoint;
 use super::state::{OwnedPartition, Shared};
 use super::window::{Now, Window};
 use crate::client::error::{Code, Error, from_kafka};
-use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
+use crate::client::{self, Client, CommitReader, Consumer, Rebalance, ffi, partition_list};
 use crate::settings::{GroupProtocol, SourceSpec, Start};
 use crate::wire::Record;
 
@@ -395,13 +395,13 @@ impl Member<'_> {
     fn start_at_end(&self) -> Result<(), Error> {
         let SourceSpec { topic, group, .. } = self.spec;
         let inspector = self.client.inspector()?;
-        let numbers = Vec::from_iter(inspector.partitions(topic)?.iter().map(|it| it.number));
-        if !inspector.commits(group, topic, numbers.iter().copied())?.is_empty() {
+        let partitions = inspector.partitions(topic)?;
+        if !CommitReader::new(self.client, group)?.read(group, topic, &partitions)?.is_empty() {
             return Ok(());
         }
 
         let mut commits = Vec::new();
-        for number in numbers {
+        for number in partitions.iter().map(|it| it.number) {
             commits
                 .push((number, Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit()));
         }
@@ -482,15 +482,15 @@ impl Member<'_> {
         if numbers.is_empty() {
             return Ok(BTreeMap::new());
         }
+        let SourceSpec { topic, group, .. } = self.spec;
         let inspector = self.client.inspector()?;
-        let commits =
-            inspector.commits(&self.spec.group, &self.spec.topic, numbers.iter().copied())?;
-        let partitions = inspector.partitions(&self.spec.topic)?;
+        let partitions = inspector.partitions(topic)?;
+        let commits = CommitReader::new(self.client, group)?.read(group, topic, &partitions)?;
         let has_leader =
-            |number: &&i32| partitions.iter().all(|it| it.number != **number || it.has_leader);
+            |number: &&i32| partitions.iter().any(|it| it.number == **number && it.has_leader);
 
         let load = |&number: &i32| {
-            let offsets = inspector.offsets(&self.spec.topic, number)?;
+            let offsets = inspector.offsets(topic, number)?;
             let (start, end) = (offsets.start, offsets.end);
             let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
 
