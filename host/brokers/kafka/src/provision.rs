@@ -7,8 +7,8 @@ use pumphouse_broker_common::{Difference, Provision, ProvisionError, none_if_mis
 use rdkafka::admin::{AdminOptions, ConfigResource, NewTopic, ResourceSpecifier, TopicReplication};
 use tokio::runtime::Handle;
 
+use crate::client::Client;
 use crate::client::error::{Code, Error, from_code, from_kafka};
-use crate::client::{Client, CommitReader};
 use crate::settings::{Role, SourceSpec, TopicSpec};
 
 /// Lets the servers choose the number of partitions or of replicas.
@@ -104,14 +104,13 @@ pub(crate) async fn other_group(
     let find = move |client: &Client| {
         let inspector = client.inspector()?;
         let partitions = inspector.partitions(&topic)?;
-        let groups = inspector.groups()?.into_iter().chain([PROBE_GROUP.to_owned()]);
-        let commits = CommitReader::new(client, &group)?;
-        for other in groups.filter(|other| *other != group) {
-            if !commits.read(&other, &topic, &partitions)?.is_empty() {
-                return Ok(Some(format!("group {other}")));
-            }
-        }
-        Ok(None)
+        let mut others = inspector.groups()?;
+        others.push(PROBE_GROUP.to_owned());
+        others.retain(|other| *other != group);
+
+        let commits = inspector.commits_of(&group, &others, &topic, &partitions)?;
+        let reader = others.iter().zip(commits).find(|(_, commits)| !commits.is_empty());
+        Ok(reader.map(|(other, _)| format!("group {other}")))
     };
     let resource = format!("topic {}", spec.topic);
     client

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use parking_lot::Mutex;
@@ -19,6 +20,7 @@ use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Kafka;
 use serde_json::json;
 use tokio::sync::OnceCell;
+use tokio::time::sleep;
 
 const CONSUMER: Configuration =
     Configuration { max_headers: 1_000, reports_depth: true, ..Configuration::new("Kafka") };
@@ -49,6 +51,19 @@ struct Topics {
 
 fn source_key(topic: &str) -> String {
     format!("source.kafka = {{ topic = '{topic}', group = '{topic}', start = 'earliest' }}")
+}
+
+/// Tries again, because a server that has just started may answer too late on a busy machine.
+async fn count(sink: &dyn Sink) -> Result<u64> {
+    let start = Instant::now();
+    loop {
+        match sink.depth().await {
+            Err(_) if start.elapsed() < Duration::from_mins(1) => {
+                sleep(Duration::from_secs(1)).await
+            }
+            result => return result?.messages.context("no depth"),
+        }
+    }
 }
 
 impl Topics {
@@ -143,8 +158,8 @@ impl Backend for Topics {
         let (connection, readers) = self.open(queue).await?;
         let mut depth = u64::MAX;
         for reader in readers {
-            let counted = connection.open_sink(&reader.endpoint).await?.depth().await?;
-            depth = depth.min(counted.messages.context("no depth")?);
+            let sink = connection.open_sink(&reader.endpoint).await?;
+            depth = depth.min(count(&*sink).await?);
         }
         Ok(depth)
     }

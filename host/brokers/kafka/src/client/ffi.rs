@@ -113,41 +113,45 @@ pub(crate) fn has_joined(client: &NativeClient) -> bool {
     }
 }
 
-/// What a group has committed for these partitions of one topic. Blocks.
+/// What each group has committed for these partitions of one topic. Asks concurrently. Blocks.
 ///
 /// The crate can only ask for a consumer's own group. `client` must be a consumer with a group.
 pub(super) fn commits(
     client: &NativeClient,
-    group: &str,
+    groups: &[String],
     partitions: &TopicPartitionList,
     timeout: Duration,
-) -> Result<BTreeMap<i32, Commit>, Error> {
-    let group = to_c_string(group)?;
-
-    // SAFETY: the client outlives the queue and the event, and each call copies its arguments. If
-    // the answer comes after the queue is destroyed, the library drops it.
-    let event = unsafe {
-        let queue =
-            Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
-        let mut request = Owned(
-            bindings::rd_kafka_ListConsumerGroupOffsets_new(group.as_ptr(), partitions.ptr()),
-            bindings::rd_kafka_ListConsumerGroupOffsets_destroy,
-        );
-        bindings::rd_kafka_ListConsumerGroupOffsets(
-            client.ptr(),
-            &raw mut request.0,
-            1,
-            ptr::null(),
-            queue.0,
-        );
-        let event = bindings::rd_kafka_queue_poll(queue.0, saturating_i32(timeout.as_millis()));
-        Owned(event, bindings::rd_kafka_event_destroy)
+) -> Result<Vec<BTreeMap<i32, Commit>>, Error> {
+    let ask = |group: &String| {
+        let group = to_c_string(group)?;
+        // SAFETY: the client outlives the queue, and each call copies its arguments. If the answer
+        // comes after the queue is destroyed, the library drops it.
+        unsafe {
+            let queue =
+                Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
+            let mut request = Owned(
+                bindings::rd_kafka_ListConsumerGroupOffsets_new(group.as_ptr(), partitions.ptr()),
+                bindings::rd_kafka_ListConsumerGroupOffsets_destroy,
+            );
+            bindings::rd_kafka_ListConsumerGroupOffsets(
+                client.ptr(),
+                &raw mut request.0,
+                1,
+                ptr::null(),
+                queue.0,
+            );
+            Ok(queue)
+        }
     };
-    if event.0.is_null() {
-        return Err(Error::timed_out(timeout));
-    }
-    // SAFETY: the queue has only got the answer to our request.
-    unsafe { read_commits(event.0) }
+    let queues = groups.iter().map(ask).collect::<Result<Vec<_>, Error>>()?;
+
+    // SAFETY: each queue only gets the answer to its request.
+    let wait = |queue: &Owned<_>| unsafe {
+        let event = bindings::rd_kafka_queue_poll(queue.0, saturating_i32(timeout.as_millis()));
+        let event = Owned(event, bindings::rd_kafka_event_destroy);
+        if event.0.is_null() { Err(Error::timed_out(timeout)) } else { read_commits(event.0) }
+    };
+    queues.iter().map(wait).collect()
 }
 
 /// # Safety

@@ -9,7 +9,7 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
 
 use super::error::{Code, Error, from_code, from_kafka};
-use super::{Client, Consumer, DropInBackground, SharedClient, ffi, partition_list};
+use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
 use crate::metadata::Commit;
 
 /// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
@@ -64,7 +64,7 @@ impl<'a> Inspector<'a> {
     ) -> Result<Vec<(i32, Range<i64>, Option<Commit>)>, Error> {
         let partitions = self.partitions(topic)?;
         // The commits first, so that none is beyond the end of its partition.
-        let mut commits = CommitReader::new(self.client, group)?.read(group, topic, &partitions)?;
+        let mut commits = self.commits(group, topic, &partitions)?;
         let read = |it: &PartitionInfo| {
             Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))
         };
@@ -77,46 +77,46 @@ impl<'a> Inspector<'a> {
         let list = list.map_err(|error| self.handle_error(from_kafka(error)))?;
         Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
     }
-}
-
-/// Reads the commits of any group. Use it briefly.
-///
-/// It is a separate client because of two faults in librdkafka 2.16. A client that isn't a consumer
-/// crashes if a server says that it isn't the group's coordinator. And no client notices that
-/// another group's coordinator has changed.
-pub(crate) struct CommitReader {
-    consumer: Arc<Consumer>,
-    /// Declared after `consumer`, so that it's dropped later.
-    _drop_in_background: DropInBackground,
-}
-
-impl CommitReader {
-    /// `own_group` is any group that we may describe.
-    pub(crate) fn new(client: &Client, own_group: &str) -> Result<Self, Error> {
-        let consumer = Arc::new(client.consumer(own_group)?);
-        Ok(Self { _drop_in_background: DropInBackground::new(consumer.clone()), consumer })
-    }
 
     /// What a group has committed, by partition.
-    pub(crate) fn read(
+    pub(crate) fn commits(
         &self,
         group: &str,
         topic: &str,
         partitions: &[PartitionInfo],
     ) -> Result<BTreeMap<i32, Commit>, Error> {
-        let client = self.consumer.client().native_client();
-        self.consumer.context().renew_token(client)?;
+        let all = self.commits_of(group, &[group.to_owned()], topic, partitions)?;
+        Ok(all.into_iter().next().unwrap_or_default())
+    }
 
-        let (list, start) =
-            (partition_list(topic, partitions.iter().map(|it| it.number)), Instant::now());
-        loop {
-            match ffi::commits(client, group, &list, TIMEOUT) {
+    /// The commits of each of `groups`. `own_group` is any group that we may describe.
+    ///
+    /// It uses a new consumer, because of two faults in librdkafka 2.16. A client that isn't a
+    /// consumer crashes if a server says that it isn't the group's coordinator. And no client
+    /// notices that another group's coordinator has changed.
+    pub(crate) fn commits_of(
+        &self,
+        own_group: &str,
+        groups: &[String],
+        topic: &str,
+        partitions: &[PartitionInfo],
+    ) -> Result<Vec<BTreeMap<i32, Commit>>, Error> {
+        let consumer = self.client.consumer(own_group)?;
+        let client = consumer.client().native_client();
+        let list = partition_list(topic, partitions.iter().map(|it| it.number));
+
+        let start = Instant::now();
+        let result = loop {
+            let signed_in = consumer.context().renew_token(client);
+            match signed_in.and_then(|()| ffi::commits(client, groups, &list, TIMEOUT)) {
                 Err(error) if is_coordinator_starting(&error) && start.elapsed() < TIMEOUT => {
                     std::thread::sleep(RETRY_DELAY);
                 }
-                result => return result,
+                result => break result,
             }
-        }
+        };
+        drop(DropInBackground::new(consumer));
+        result
     }
 }
 

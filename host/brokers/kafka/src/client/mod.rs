@@ -25,7 +25,6 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
 pub(crate) use self::context::{Context, Rebalance};
 use self::error::{Error, from_kafka};
-pub(crate) use self::inspector::CommitReader;
 use self::inspector::Inspector;
 use crate::metadata::Commit;
 use crate::settings::{ClientSettings, GroupProtocol, Sasl};

@@ -27,7 +27,7 @@ use tokio::time::sleep;
 
 use self::removed::Removed;
 use crate::client::error::{Code, Error, from_kafka};
-use crate::client::{self, Client, CommitReader, Consumer, DropInBackground};
+use crate::client::{self, Client, Consumer, DropInBackground};
 use crate::metadata::Commit;
 use crate::settings::dead_letter_group;
 use crate::source::{self, settle_error};
@@ -78,9 +78,9 @@ pub(crate) async fn renew_regularly(client: Arc<Client>, topic: String) {
 }
 
 fn renew(client: &Client, topic: &str) -> Result<(), Error> {
-    let (partitions, group) = (client.inspector()?.partitions(topic)?, dead_letter_group(topic));
-    let commits =
-        Vec::from_iter(CommitReader::new(client, &group)?.read(&group, topic, &partitions)?);
+    let (inspector, group) = (client.inspector()?, dead_letter_group(topic));
+    let partitions = inspector.partitions(topic)?;
+    let commits = Vec::from_iter(inspector.commits(&group, topic, &partitions)?);
     if commits.is_empty() { Ok(()) } else { commit(&client.consumer(&group)?, topic, &commits) }
 }
 

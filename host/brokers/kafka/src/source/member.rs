@@ -24,7 +24,7 @@ use super::checkpoint::Checkpoint;
 use super::state::{OwnedPartition, Shared};
 use super::window::{Now, Window};
 use crate::client::error::{Code, Error, from_kafka};
-use crate::client::{self, Client, CommitReader, Consumer, Rebalance, ffi, partition_list};
+use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
 use crate::settings::{GroupProtocol, SourceSpec, Start};
 use crate::wire::Record;
 
@@ -396,7 +396,7 @@ impl Member<'_> {
         let SourceSpec { topic, group, .. } = self.spec;
         let inspector = self.client.inspector()?;
         let partitions = inspector.partitions(topic)?;
-        if !CommitReader::new(self.client, group)?.read(group, topic, &partitions)?.is_empty() {
+        if !inspector.commits(group, topic, &partitions)?.is_empty() {
             return Ok(());
         }
 
@@ -485,7 +485,7 @@ impl Member<'_> {
         let SourceSpec { topic, group, .. } = self.spec;
         let inspector = self.client.inspector()?;
         let partitions = inspector.partitions(topic)?;
-        let commits = CommitReader::new(self.client, group)?.read(group, topic, &partitions)?;
+        let commits = inspector.commits(group, topic, &partitions)?;
         let has_leader =
             |number: &&i32| partitions.iter().any(|it| it.number == **number && it.has_leader);
 
