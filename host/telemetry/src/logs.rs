@@ -9,10 +9,10 @@ mod text;
 use std::io::IsTerminal;
 
 pub use pumphouse_contract::settings::LogFormat;
+use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer};
 
 use layer::{LineLayer, Style};
 pub use limit::MAX_LINE_BYTES;
@@ -85,8 +85,11 @@ fn install(settings: &LogSettings, style: Style) -> Result<(), LogError> {
         .map_or_else(|| (settings.filter.clone(), "the configuration"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
-    let layer = LineLayer { writer: std::io::stderr, style }.with_filter(filter);
-    tracing_subscriber::registry().with(layer).try_init().map_err(LogError::AlreadyInitialized)?;
+    // The filter is global. That of a layer would drop a thread's next line after a library has
+    // called `log_enabled!`.
+    let layer = LineLayer { writer: std::io::stderr, style };
+    let subscriber = tracing_subscriber::registry().with(layer).with(filter);
+    subscriber.try_init().map_err(LogError::AlreadyInitialized)?;
     limit::limit_panics();
     Ok(())
 }

@@ -77,6 +77,8 @@ public class Node {
             case "lag" -> lag(topic, group);
             case "members" -> admin.describeConsumerGroups(List.of(group)).all().get().get(group).members().stream()
                 .map(member -> member.consumerId()).toList();
+            case "forget" -> admin.deleteConsumerGroups(admin.listGroups().all().get().stream()
+                .map(it -> it.groupId()).filter(it -> it.startsWith(group)).toList()).all().get();
             case "user" -> {
                 var scram = new ScramCredentialInfo(ScramMechanism.fromMechanismName(request.get("mechanism").asText()), 4096);
                 var user = new UserScramCredentialUpsertion(request.get("name").asText(), scram, "secret");

@@ -38,13 +38,14 @@ impl Connection for Kafka {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
+            // First, so that it gets the membership before a reload closes the old source.
             let spec = source_spec(source)?.clone();
+            let opened = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
+
             let TopicSettings { retention, max_message_bytes, .. } =
                 self.provision(&source.endpoint).await?;
-
-            let source = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
             let info = SourceInfo { retention, max_message_bytes, ..SourceInfo::default() };
-            Ok(OpenSource { source: Arc::new(source), info })
+            Ok(OpenSource { source: Arc::new(opened), info })
         })
     }
 

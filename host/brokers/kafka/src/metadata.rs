@@ -6,6 +6,9 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 /// Kafka's default for `offset.metadata.max.bytes`.
 pub(crate) const MAX_LENGTH: usize = 4_096;
 
+/// Tells a topic from an earlier one with the same name.
+pub(crate) type TopicId = u32;
+
 /// What a group has stored for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Commit {

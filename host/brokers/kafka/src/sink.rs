@@ -73,9 +73,10 @@ impl TopicSink {
     }
 }
 
-/// A compacted topic refuses a record without a key as invalid.
-fn blames_message(code: &Code) -> bool {
-    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge | Code::InvalidRecord)
+/// A compacted topic refuses a record without a key as invalid, and with it the rest of its batch.
+fn blames(code: Code, message: &Outgoing) -> bool {
+    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge)
+        || (code == Code::InvalidRecord && message.ordering_key.is_none())
 }
 
 impl Sink for TopicSink {
@@ -97,7 +98,9 @@ impl Sink for TopicSink {
                 // An error without a code is about the client, such as a certificate that it refuses.
                 let error = Error { status: error.status.or(Some(Code::Fail)), ..error };
                 let can_shrink = message.rejection.is_some();
-                error.refused_only_if(blames_message).into_publish_error(self.name(), can_shrink)
+                error
+                    .refused_only_if(|code| blames(*code, &message))
+                    .into_publish_error(self.name(), can_shrink)
             })
         })
     }

@@ -172,6 +172,15 @@ impl Backend for Topics {
         }))
     }
 
+    /// Deletes the case's groups. A redrive through the source would ask about hundreds.
+    async fn close(&self) {
+        let sources = self.sources.lock().clone();
+        for source in sources {
+            let prefix = source.trim_end_matches("source");
+            let _ = self.server.run(json!({ "do": "forget", "group": prefix })).await;
+        }
+    }
+
     /// The count isn't in a response.
     fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)

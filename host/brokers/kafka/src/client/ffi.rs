@@ -11,11 +11,11 @@ use pumphouse_broker_common::{ErrorKind, saturating_i32};
 use rdkafka::client::{NativeClient, OAuthToken};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::types::RDKafkaRespErr::{RD_KAFKA_RESP_ERR__NOENT, RD_KAFKA_RESP_ERR_NO_ERROR};
-use rdkafka::types::{RDKafkaEvent, RDKafkaRespErr};
+use rdkafka::types::{RDKafkaEvent, RDKafkaQueue, RDKafkaRespErr};
 use rdkafka::{TopicPartitionList, bindings};
 
 use super::error::{Code, Error, from_code};
-use crate::metadata::Commit;
+use crate::metadata::{Commit, TopicId};
 
 /// Frees a value of librdkafka when it's dropped.
 struct Owned<T>(*mut T, unsafe extern "C" fn(*mut T));
@@ -146,22 +146,64 @@ pub(super) fn commits(
     let queues = groups.iter().map(ask).collect::<Result<Vec<_>, Error>>()?;
 
     // SAFETY: each queue only gets the answer to its request.
-    let wait = |queue: &Owned<_>| unsafe {
+    queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
+}
+
+/// Returns the queue's next event, unless it's an error.
+fn wait_for_answer(
+    queue: &Owned<RDKafkaQueue>,
+    timeout: Duration,
+) -> Result<Owned<RDKafkaEvent>, Error> {
+    // SAFETY: the queue is alive, and the event is only read if there is one.
+    unsafe {
         let event = bindings::rd_kafka_queue_poll(queue.0, saturating_i32(timeout.as_millis()));
         let event = Owned(event, bindings::rd_kafka_event_destroy);
-        if event.0.is_null() { Err(Error::timed_out(timeout)) } else { read_commits(event.0) }
-    };
-    queues.iter().map(wait).collect()
+        if event.0.is_null() {
+            return Err(Error::timed_out(timeout));
+        }
+        check(bindings::rd_kafka_event_error(event.0)).map(|()| event)
+    }
+}
+
+/// Part of the random id that Kafka gives each new topic. Servers before 2.8 have none, so it is
+/// always 0 there. Blocks.
+pub(super) fn topic_id(
+    client: &NativeClient,
+    topic: &str,
+    timeout: Duration,
+) -> Result<TopicId, Error> {
+    let name = to_c_string(topic)?;
+
+    // SAFETY: the client outlives the queue, and each call copies its arguments. The event is the
+    // answer to our request, and owns everything that is read from it.
+    unsafe {
+        let queue =
+            Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
+        let topics = Owned(
+            bindings::rd_kafka_TopicCollection_of_topic_names([name.as_ptr()].as_mut_ptr(), 1),
+            bindings::rd_kafka_TopicCollection_destroy,
+        );
+        bindings::rd_kafka_DescribeTopics(client.ptr(), topics.0, ptr::null(), queue.0);
+
+        let (event, mut length) = (wait_for_answer(&queue, timeout)?, 0);
+        let result = bindings::rd_kafka_event_DescribeTopics_result(event.0);
+        let topics = bindings::rd_kafka_DescribeTopics_result_topics(result, &raw mut length);
+        let topic = to_slice(topics, length).and_then(<[_]>::first);
+        let topic = *topic.ok_or_else(|| from_code(Code::UnknownTopic))?;
+
+        check(bindings::rd_kafka_error_code(bindings::rd_kafka_TopicDescription_error(topic)))?;
+        let id = bindings::rd_kafka_TopicDescription_topic_id(topic);
+        Ok(bindings::rd_kafka_Uuid_least_significant_bits(id) as TopicId)
+    }
 }
 
 /// # Safety
-/// `event` is the answer to `ListConsumerGroupOffsets`.
+/// `event` is a successful answer to `ListConsumerGroupOffsets`.
 unsafe fn read_commits(event: *mut RDKafkaEvent) -> Result<BTreeMap<i32, Commit>, Error> {
     let damaged = || from_code(Code::BadMessage);
 
     // SAFETY: the event owns everything that is read here, and each array has the given length.
     unsafe {
-        check(bindings::rd_kafka_event_error(event))?;
         let result = bindings::rd_kafka_event_ListConsumerGroupOffsets_result(event);
         let mut length = 0;
         let groups =

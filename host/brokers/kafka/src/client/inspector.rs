@@ -10,10 +10,12 @@ use rdkafka::producer::Producer as _;
 
 use super::error::{Code, Error, from_code, from_kafka};
 use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
-use crate::metadata::Commit;
+use crate::metadata::{Commit, TopicId};
 
 /// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
 const TIMEOUT: Duration = Duration::from_secs(4);
+/// The client remembers this many coordinators.
+const MAX_CONCURRENT_GROUPS: usize = 10;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub(crate) struct Inspector<'a> {
@@ -48,6 +50,11 @@ impl<'a> Inspector<'a> {
         Ok(partitions
             .map(|it| PartitionInfo { number: it.id(), has_leader: it.leader() >= 0 })
             .collect())
+    }
+
+    pub(crate) fn topic_id(&self, topic: &str) -> Result<TopicId, Error> {
+        let id = ffi::topic_id(self.producer.inner.client().native_client(), topic, TIMEOUT);
+        id.map_err(|error| self.handle_error(error))
     }
 
     /// The offsets that a partition has.
@@ -105,18 +112,21 @@ impl<'a> Inspector<'a> {
         let client = consumer.client().native_client();
         let list = partition_list(topic, partitions.iter().map(|it| it.number));
 
-        let start = Instant::now();
-        let result = loop {
-            let signed_in = consumer.context().renew_token(client);
-            match signed_in.and_then(|()| ffi::commits(client, groups, &list, TIMEOUT)) {
-                Err(error) if is_coordinator_starting(&error) && start.elapsed() < TIMEOUT => {
-                    std::thread::sleep(RETRY_DELAY);
+        let ask = |groups: &[String]| {
+            let start = Instant::now();
+            loop {
+                consumer.context().renew_token(client)?;
+                match ffi::commits(client, groups, &list, TIMEOUT) {
+                    Err(error) if is_coordinator_starting(&error) && start.elapsed() < TIMEOUT => {
+                        std::thread::sleep(RETRY_DELAY);
+                    }
+                    result => return result,
                 }
-                result => break result,
             }
         };
+        let answers = groups.chunks(MAX_CONCURRENT_GROUPS).map(ask).collect::<Result<Vec<_>, _>>();
         drop(DropInBackground::new(consumer));
-        result
+        Ok(answers?.concat())
     }
 }
 

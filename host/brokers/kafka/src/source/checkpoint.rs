@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 
-use crate::metadata::{Commit, Decoder, Encoder};
+use crate::metadata::{Commit, Decoder, Encoder, TopicId};
 
 /// Even with the largest counts and delays, this many heads fit into a commit.
 pub(super) const MAX_HEADS: usize = 200;
@@ -26,6 +26,9 @@ pub(super) type KeyHash = u32;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Checkpoint {
+    /// A commit names only the topic, so it may reach a new topic with the same name. `None` if
+    /// another program has made the commit.
+    pub(super) topic_id: Option<TopicId>,
     /// Each record before this offset is settled, unless it's a head or a follower.
     pub(super) next: i64,
     /// Ordered by offset.
@@ -52,6 +55,7 @@ impl Checkpoint {
     /// Everything before the offset is settled, and nothing after it.
     pub(super) fn at(offset: i64) -> Self {
         Self {
+            topic_id: None,
             next: offset,
             heads: Vec::new(),
             followers: 0,
@@ -83,14 +87,15 @@ impl Checkpoint {
         self.unsettled().saturating_add(start.abs_diff(self.next))
     }
 
-    fn unsettled(&self) -> u64 {
+    pub(super) fn unsettled(&self) -> u64 {
         self.followers.saturating_add(self.heads.len() as u64)
     }
 
-    pub(super) fn to_commit(&self) -> Commit {
+    pub(super) fn to_commit(&self, topic_id: TopicId) -> Commit {
         let mut previous = self.offset();
         let mut encoder = Encoder::new(previous);
         encoder.offset_after(previous, self.next);
+        encoder.hash(topic_id);
         encoder.number(self.followers);
         encoder.offset_after(previous, self.first_follower);
         encoder.number(self.written_at.0);
@@ -116,6 +121,7 @@ impl Checkpoint {
     fn read(commit: &Commit) -> Option<Self> {
         let mut decoder = Decoder::new(commit, TAG)?;
         let mut checkpoint = Self::at(decoder.offset_after(commit.offset)?);
+        checkpoint.topic_id = Some(decoder.hash()?);
         checkpoint.followers = decoder.number()?;
         checkpoint.first_follower = decoder.offset_after(commit.offset)?;
         checkpoint.written_at = Timestamp(decoder.number()?);
@@ -168,7 +174,7 @@ mod tests {
             ..spread
         };
 
-        assert!(largest.to_commit().metadata.len() <= MAX_LENGTH);
+        assert!(largest.to_commit(6).metadata.len() <= MAX_LENGTH);
     }
 
     /// Hosts of different versions read each other's commits.
@@ -184,14 +190,14 @@ mod tests {
         };
 
         assert_eq!(
-            saved.to_commit(),
-            Commit { offset: 7, metadata: format!("{TAG}BwUBAgkABQMBAgME") }
+            saved.to_commit(6),
+            Commit { offset: 7, metadata: format!("{TAG}BwUAAAAGAQIJAAUDAQIDBA") }
         );
     }
 
     #[test]
     fn a_changed_offset_or_foreign_metadata_lists_nothing() {
-        let commit = checkpoint(7, [(5, LARGEST)]).to_commit();
+        let commit = checkpoint(7, [(5, LARGEST)]).to_commit(6);
         for (offset, metadata) in [(3, &*commit.metadata), (7, ""), (7, "other"), (7, TAG)] {
             let commit = Commit { offset, metadata: metadata.to_owned() };
             assert_eq!(Checkpoint::from_commit(&commit), Checkpoint::at(offset), "{metadata}");
@@ -224,8 +230,8 @@ mod tests {
             let heads = heads.into_iter().map(|(gap, key, deliveries, seconds)| {
                 (gap, SavedHead { offset: 0, key, deliveries, delay: Duration::from_secs(seconds) })
             });
-            let saved = checkpoint(first, heads);
-            prop_assert_eq!(Checkpoint::from_commit(&saved.to_commit()), saved);
+            let saved = Checkpoint { topic_id: Some(6), ..checkpoint(first, heads) };
+            prop_assert_eq!(Checkpoint::from_commit(&saved.to_commit(6)), saved);
         }
 
         #[test]

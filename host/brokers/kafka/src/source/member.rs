@@ -25,6 +25,7 @@ use super::state::{OwnedPartition, Shared};
 use super::window::{Now, Window};
 use crate::client::error::{Code, Error, from_kafka};
 use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
+use crate::metadata::TopicId;
 use crate::settings::{GroupProtocol, SourceSpec, Start};
 use crate::wire::Record;
 
@@ -77,6 +78,7 @@ fn run_session(
         spec,
         shared,
         consumer: &consumer,
+        topic_id: 0,
         leave_reason: None,
         renew_at: Mono::default(),
         retry_commit_at: Mono::default(),
@@ -93,6 +95,9 @@ fn run_session(
         state.member_error = result.clone().err();
     });
     consumer.context().decline_rebalances(&consumer);
+    // Otherwise, a member without partitions wouldn't leave a classic group. All others would wait
+    // for the end of its session.
+    consumer.unsubscribe();
     result
 }
 
@@ -101,6 +106,8 @@ struct Member<'a> {
     spec: &'a SourceSpec,
     shared: &'a Shared,
     consumer: &'a Consumer,
+    /// The topic's id when this member joined.
+    topic_id: TopicId,
     /// If this is set, the member finishes its calls and leaves.
     leave_reason: Option<Error>,
     /// When to commit even if nothing has changed.
@@ -116,6 +123,7 @@ impl Member<'_> {
             // The last commit must include everything that was settled before the stop.
             let is_stopping = self.shared.stopping.is_cancelled();
             let has_more = self.read()?;
+            self.check_topic_id();
             self.commit()?;
             if is_stopping {
                 return Ok(());
@@ -137,6 +145,19 @@ impl Member<'_> {
             if !has_more {
                 let _ = wakeups.recv_timeout(TICK);
             }
+        }
+    }
+
+    /// The client would continue at its old offsets in a topic that is created again. Our commits
+    /// have the old id, so the next owner starts at the beginning and reports the loss.
+    fn check_topic_id(&mut self) {
+        let state = self.shared.state.lock();
+        let has_changed = state.is_member && state.topic_id.is_some_and(|id| id != self.topic_id);
+        drop(state);
+
+        if has_changed && self.leave_reason.is_none() {
+            self.renew_at = Mono::default();
+            self.start_leaving(Error::unavailable("the topic was created again"));
         }
     }
 
@@ -300,7 +321,7 @@ impl Member<'_> {
             (now.mono >= self.renew_at, Vec::new(), Vec::new());
         for (number, partition) in &self.shared.state.lock().partitions {
             if is_renewal || partition.needs_commit() {
-                commits.push((*number, partition.window.checkpoint(now).to_commit()));
+                commits.push((*number, partition.window.checkpoint(now).to_commit(self.topic_id)));
                 versions.push((*number, partition.version()));
             }
         }
@@ -373,10 +394,12 @@ impl Member<'_> {
         self.ignore_if_retryable(error)
     }
 
-    fn finish_joining(&self) -> Result<(), Error> {
+    fn finish_joining(&mut self) -> Result<(), Error> {
         if !ffi::has_joined(self.consumer.client().native_client()) {
             return Ok(());
         }
+        self.topic_id = self.client.inspector()?.topic_id(&self.spec.topic)?;
+
         // Later, missing offsets mean that the topic was created again, and all its records are new.
         if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {
             self.start_at_end()?;
@@ -384,7 +407,7 @@ impl Member<'_> {
 
         self.shared.update(|state| {
             (state.is_member, state.has_ever_joined) = (true, true);
-            state.member_error = None;
+            (state.member_error, state.topic_id) = (None, Some(self.topic_id));
         });
         self.shared.wake_member();
         Ok(())
@@ -402,8 +425,10 @@ impl Member<'_> {
 
         let mut commits = Vec::new();
         for number in partitions.iter().map(|it| it.number) {
-            commits
-                .push((number, Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit()));
+            commits.push((
+                number,
+                Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit(self.topic_id),
+            ));
         }
         client::commit(self.consumer, topic, &commits)?;
         tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
@@ -494,9 +519,12 @@ impl Member<'_> {
             let (start, end) = (offsets.start, offsets.end);
             let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
 
-            let loss = Loss::of(&saved, number, start, end);
-            let checkpoint = if saved.next > end { Checkpoint::at(start) } else { saved };
-            Ok((number, (Window::new(checkpoint, start), loss)))
+            if saved.next > end || saved.topic_id.is_some_and(|id| id != self.topic_id) {
+                let loss = Loss::of_replaced_records(&saved, number);
+                return Ok((number, (Window::new(Checkpoint::at(start), start), Some(loss))));
+            }
+            let loss = Loss::of_retention(&saved, number, start);
+            Ok((number, (Window::new(saved, start), loss)))
         };
         numbers.iter().filter(has_leader).map(load).collect()
     }
@@ -517,16 +545,15 @@ struct Loss {
 }
 
 impl Loss {
-    fn of(saved: &Checkpoint, partition: i32, start: i64, end: i64) -> Option<Self> {
-        if saved.next > end {
-            let problem = format!(
-                "partition {partition} ends at offset {end}, but the group had reached {}: it was truncated or created again, so the host reads it from its beginning",
-                saved.next
-            );
-            let records = saved.heads.iter().filter(|head| head.offset >= end).count() as u64;
-            return Some(Self { records, problem });
-        }
+    fn of_replaced_records(saved: &Checkpoint, partition: i32) -> Self {
+        let problem = format!(
+            "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
+            saved.next
+        );
+        Self { records: saved.unsettled(), problem }
+    }
 
+    fn of_retention(saved: &Checkpoint, partition: i32, start: i64) -> Option<Self> {
         let records = saved.lost_before(start);
         (records > 0).then(|| Self {
             records,

@@ -26,6 +26,10 @@ const CHECK_INTERVAL_AFTER_PROBLEM: Duration = Duration::from_secs(1);
 pub(crate) struct Memberships(Mutex<HashMap<(String, String), Weak<Membership>>>);
 
 impl Memberships {
+    pub(super) fn get(&self, spec: &SourceSpec) -> Option<Arc<Membership>> {
+        self.0.lock().get(&(spec.topic.clone(), spec.group.clone()))?.upgrade()
+    }
+
     pub(super) fn get_or_start(
         &self,
         client: &Arc<Client>,
@@ -87,20 +91,26 @@ impl Drop for Membership {
     }
 }
 
-/// A consumer is silent if its topic is missing or a leader is away, and looks like an idle one.
+/// A consumer doesn't report that its topic is missing or replaced, or that a leader is away.
 async fn check_regularly(client: Arc<Client>, topic: String, shared: Arc<Shared>) {
     loop {
         let topic = topic.clone();
-        let (partitions, error) =
-            match client.run(move |it| it.inspector()?.partitions(&topic)).await {
-                Ok(partitions) => (partitions, None),
-                Err(error) => (Vec::new(), Some(error)),
-            };
+        let describe = move |client: &Client| {
+            let inspector = client.inspector()?;
+            Ok((inspector.partitions(&topic)?, inspector.topic_id(&topic).ok()))
+        };
+        let (partitions, topic_id, error) = match client.run(describe).await {
+            Ok((partitions, topic_id)) => (partitions, topic_id, None),
+            Err(error) => (Vec::new(), None, Some(error)),
+        };
         let without_leader = partitions.iter().filter(|it| !it.has_leader).map(|it| it.number);
         let without_leader = Vec::from_iter(without_leader);
 
         let is_healthy = error.is_none() && without_leader.is_empty();
-        shared.update(|state| (state.topic_error, state.without_leader) = (error, without_leader));
+        shared.update(|state| {
+            (state.topic_error, state.without_leader) = (error, without_leader);
+            state.topic_id = topic_id;
+        });
         sleep(if is_healthy { CHECK_INTERVAL } else { CHECK_INTERVAL_AFTER_PROBLEM }).await;
     }
 }

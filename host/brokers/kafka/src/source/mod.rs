@@ -72,8 +72,8 @@ pub(crate) struct GroupSource {
     client: Arc<Client>,
     spec: SourceSpec,
     memberships: Arc<Memberships>,
-    /// Starts with the first receive. A member that doesn't receive would keep its partitions from
-    /// other hosts.
+    /// Starts with the first receive, unless a reload takes it over. A member that doesn't receive
+    /// would keep its partitions from other hosts.
     membership: Mutex<Option<Arc<Membership>>>,
     is_paused: watch::Sender<bool>,
 }
@@ -85,10 +85,11 @@ impl GroupSource {
         memberships: Arc<Memberships>,
     ) -> Self {
         Self {
+            membership: Mutex::new(memberships.get(&spec)),
             client,
             spec,
             memberships,
-            membership: Mutex::default(),
+
             is_paused: watch::Sender::new(false),
         }
     }

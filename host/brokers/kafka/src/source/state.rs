@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::checkpoint::MAX_HEADS;
 use super::window::{DeliveryId, MAX_BYTES, MAX_RECORDS, Window};
 use crate::client::error::Error;
+use crate::metadata::TopicId;
 use crate::wire::Record;
 
 /// Even one of many partitions needs room for a few large records.
@@ -66,6 +67,8 @@ pub(super) struct State {
     pub(super) member_error: Option<Error>,
     /// The error of the last request for the topic's metadata.
     pub(super) topic_error: Option<Error>,
+    /// The topic's id at the last request.
+    pub(super) topic_id: Option<TopicId>,
     pub(super) without_leader: Vec<i32>,
     /// When a batch last failed to decompress, and why.
     pub(super) unreadable_batch: Option<(Mono, String)>,

@@ -283,7 +283,11 @@ impl Window {
 
     /// Whether reading must stop. A restore needs all its records, so it goes on.
     pub(super) fn is_full(&self, max_bytes: usize) -> bool {
-        self.restoring.is_none() && (self.records >= MAX_RECORDS || self.bytes >= max_bytes)
+        // One huge record that is deferred must not hold up all other keys.
+        let largest_head = || self.heads.values().map(|it| it.record.size()).max().unwrap_or(0);
+        let has_too_many_bytes =
+            self.bytes >= max_bytes && self.bytes - largest_head() >= max_bytes;
+        self.restoring.is_none() && (self.records >= MAX_RECORDS || has_too_many_bytes)
     }
 
     /// Whether to read again, `waited` after the window was full. Not immediately, because each
@@ -320,6 +324,7 @@ impl Window {
         let next = self.backlog.front().map_or(self.position, |record| record.offset);
         let first_followers = self.followers.values().filter_map(VecDeque::front);
         Checkpoint {
+            topic_id: None,
             next,
             first_follower: first_followers.map(|record| record.offset).fold(next, i64::min),
             heads: self.heads.values().map(save).collect(),

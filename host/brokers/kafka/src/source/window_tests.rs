@@ -90,6 +90,17 @@ fn followers_fill_the_window_but_not_the_checkpoint() {
 }
 
 #[test]
+fn one_huge_head_does_not_fill_the_window() {
+    let mut window = window_with([1, 2]);
+    let max_bytes = record(0, Some(1)).size();
+    assert!(window.is_full(max_bytes));
+
+    let taken = take(&mut window, 2, 0);
+    window.remove(taken[0]);
+    assert!(!window.is_full(max_bytes));
+}
+
+#[test]
 fn a_restore_skips_offsets_that_can_have_no_head_and_no_follower() {
     let mut window = window_with([1, 2, 1, 3, 4, 5]);
     take(&mut window, 9, 0);
@@ -171,7 +182,7 @@ struct Model {
 
 impl Model {
     fn commit(&mut self) {
-        let commit = self.window.checkpoint(at(self.now)).to_commit();
+        let commit = self.window.checkpoint(at(self.now)).to_commit(0);
         self.stored = (Checkpoint::from_commit(&commit), self.settled.clone());
     }
 

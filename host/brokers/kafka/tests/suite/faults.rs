@@ -63,6 +63,31 @@ async fn a_topic_that_is_created_again_is_read_from_its_beginning_with_new_ids()
 }
 
 #[tokio::test]
+async fn a_topic_that_is_replaced_unnoticed_loses_none_of_its_new_records() {
+    let (setup, proxy) = Setup::with_partitions(1).await.with_proxy().await;
+    setup.send(&[("a", "settled"), ("b", "in a call")]).await;
+    let source = setup.source().await;
+    let deliveries = take(&*source, 2).await;
+    ack(&*source, &deliveries[0]).await;
+
+    proxy.network().take_down().await;
+    server().await.run(json!({ "do": "delete", "topic": setup.topic })).await.unwrap();
+    let create = async || server().await.create_topic(&setup.topic, 1, json!({})).await.ok();
+    eventually_some("the new topic", create).await;
+    let send =
+        async || server().await.send(&setup.topic, &vec![KafkaRecord::new("", "x"); 3]).await.ok();
+    let mut missing = eventually_some("the new records", send).await;
+    proxy.network().restore().await;
+    let _ = settle(&*source, &deliveries[1], Action::Remove).await;
+
+    while !missing.is_empty() {
+        let delivery = next(&*source).await;
+        missing.retain(|id| *id != delivery.message.id);
+        let _ = settle(&*source, &delivery, Action::Remove).await;
+    }
+}
+
+#[tokio::test]
 async fn a_batch_that_is_too_large_to_decompress_stops_only_its_partition() {
     let setup = Setup::with_partitions(2).await;
     let sink = setup.connect().await.sink().await;

@@ -182,6 +182,21 @@ async fn a_takeover_seeks_past_the_settled_records_after_a_deferred_one() {
 }
 
 #[tokio::test]
+async fn a_host_without_a_partition_leaves_when_it_stops() {
+    with_each_protocol(1, async |setup| {
+        let (owner, other) = (setup.source().await, setup.source().await);
+        setup.send(&[("k", "a")]).await;
+        let _call = next(&*owner).await;
+        assert_idle(&*other).await;
+        assert_eq!(setup.members().await.len(), 2);
+
+        other.close().await;
+        assert_eq!(setup.members().await.len(), 1);
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_reload_keeps_the_membership_and_the_calls() {
     let setup = Setup::with_partitions(1).await;
     setup.send(&[("a", "old"), ("b", "new")]).await;
@@ -191,10 +206,9 @@ async fn a_reload_keeps_the_membership_and_the_calls() {
     old.interrupt();
 
     let new = host.source().await;
-    let delivery = next(&*new).await;
     ack(&*old, &call).await;
     old.close().await;
-    ack(&*new, &delivery).await;
+    ack(&*new, &next(&*new).await).await;
     assert_eq!(setup.members().await, members);
 
     within_a_minute(new.close()).await;

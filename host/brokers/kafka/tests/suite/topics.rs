@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::ports::PublishError;
 use pumphouse_contract::{Message, Outgoing};
 use pumphouse_test_brokers::unique;
-use pumphouse_test_support::{body, eventually_some, outgoing, reject_message};
+use pumphouse_test_support::{body, eventually_some, keyed, outgoing, reject_message};
 use serde_json::json;
 
 use crate::common::{
@@ -55,8 +55,11 @@ async fn a_compacted_topic_takes_no_dead_letters_and_no_record_without_a_key() {
     let host = setup.connect().await;
 
     assert_says(&host.dead_letter_sink().await.err().unwrap(), "it is compacted");
-    let result = host.event_sink().await.unwrap().publish(outgoing("a")).await;
-    assert!(matches!(result, Err(PublishError::Refused(..))), "{result:?}");
+    let sink = host.event_sink().await.unwrap();
+    let (without_key, same_batch) =
+        tokio::join!(sink.publish(outgoing("a")), sink.publish(keyed("b", "k")));
+    assert!(matches!(without_key, Err(PublishError::Refused(..))), "{without_key:?}");
+    assert!(matches!(same_batch, Ok(_) | Err(PublishError::Unavailable(..))), "{same_batch:?}");
 }
 
 fn incompressible(bytes: usize) -> Outgoing {
