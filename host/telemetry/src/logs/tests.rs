@@ -26,7 +26,7 @@ fn capture(format: LogFormat, is_terminal: bool, filter: &str, log: impl FnOnce(
     let layer =
         LineLayer { writer: move || writer.clone(), style: style(format, is_terminal, false) };
     let filter = parse_filter("client=error", filter).unwrap();
-    let subscriber = tracing_subscriber::registry().with(layer.with_filter(filter));
+    let subscriber = tracing_subscriber::registry().with(layer).with(filter);
     tracing::subscriber::with_default(subscriber, log);
     let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "{text:?}");
