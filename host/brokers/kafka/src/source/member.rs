@@ -152,13 +152,18 @@ impl Member<'_> {
     /// have the old id, so the next owner starts at the beginning and reports the loss.
     fn check_topic_id(&mut self) {
         let state = self.shared.state.lock();
-        let has_changed = state.is_member && state.topic_id.is_some_and(|id| id != self.topic_id);
+        let has_changed = state.is_member && self.is_other_topic(state.topic_id);
         drop(state);
 
         if has_changed && self.leave_reason.is_none() {
             self.renew_at = Mono::default();
             self.start_leaving(Error::unavailable("the topic was created again"));
         }
+    }
+
+    /// An old server gives every topic the id 0, and a real one after its upgrade.
+    fn is_other_topic(&self, id: Option<TopicId>) -> bool {
+        id.is_some_and(|id| id != self.topic_id && id != 0 && self.topic_id != 0)
     }
 
     /// Drops the partitions under the same lock, so that no receive takes a record in between.
@@ -214,8 +219,10 @@ impl Member<'_> {
         Ok(events == MAX_POLL_BATCH)
     }
 
-    fn insert(&self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
+    fn insert(&mut self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
         let (number, record) = (record.partition(), Record::read(record));
+        self.leave_if_unloaded(number);
+
         let mut state = self.shared.state.lock();
         let max_bytes = state.max_window_bytes();
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
@@ -240,12 +247,16 @@ impl Member<'_> {
         Ok(())
     }
 
-    fn reach_end(&mut self, number: i32) {
+    /// The client has heard from this partition, so it has a leader.
+    fn leave_if_unloaded(&mut self, number: i32) {
         if self.shared.state.lock().unloaded.contains(&number) {
             let text = format!("partition {number} has a leader again; joining again to read it");
-            return self.start_leaving(Error::unavailable(text));
+            self.start_leaving(Error::unavailable(text));
         }
+    }
 
+    fn reach_end(&mut self, number: i32) {
+        self.leave_if_unloaded(number);
         let end = client::position(self.consumer, &self.spec.topic, number).unwrap_or(0);
         if let Some(partition) = active(&mut self.shared.state.lock().partitions, number)
             && partition.window.reach_end(end)
@@ -473,7 +484,7 @@ impl Member<'_> {
         let SourceSpec { topic, group, .. } = self.spec;
         let positions = windows.iter().map(|(number, (window, _))| (*number, window.position()));
         let mut positions = client::position_list(topic, positions)?;
-        // The client reports the end of such a partition when it has a leader again.
+        // The client reports the end or a new record of such a partition when it has a leader again.
         let unloaded = Vec::from_iter(numbers.iter().filter(|it| !windows.contains_key(it)));
         for number in &unloaded {
             positions.add_partition_offset(topic, **number, Offset::End).map_err(from_kafka)?;
@@ -519,7 +530,7 @@ impl Member<'_> {
             let (start, end) = (offsets.start, offsets.end);
             let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
 
-            if saved.next > end || saved.topic_id.is_some_and(|id| id != self.topic_id) {
+            if saved.next > end || self.is_other_topic(saved.topic_id) {
                 let loss = Loss::of_replaced_records(&saved, number);
                 return Ok((number, (Window::new(Checkpoint::at(start), start), Some(loss))));
             }

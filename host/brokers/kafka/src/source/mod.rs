@@ -332,6 +332,10 @@ impl Source for GroupSource {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             self.interrupt();
+            // Ends our pause. A source that has taken over the membership may never receive.
+            let leave_at = self.client.clock.mono().plus(self.client.settings.session_timeout);
+            self.with_state(|state| _ = state.leave_at.get_or_insert(leave_at));
+
             let membership = self.membership.lock().take();
             if let Some(last) = membership.and_then(Arc::into_inner) {
                 last.leave().await;
