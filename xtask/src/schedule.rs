@@ -29,12 +29,10 @@ const STAGES: &[&[Sequence]] = &[
             "pumphouse-sqs/",
             "pumphouse-embedded/",
             "pumphouse-dead-letters/",
-            "pumphouse-rabbitmq/",
-            "pumphouse-pgmq/",
-            "pumphouse-runtime/",
-            "pumphouse-kafka/",
         ],
     ],
+    // It starts four servers.
+    &[&["pumphouse-kafka/"]],
     // These measure how handlers share the processors.
     &[&["pumphouse-sandbox/", "pumphouse-hostile/"]],
     &[&["pumphouse-rocketmq/"], &[ALL_OTHERS]],
