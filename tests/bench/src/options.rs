@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(Group::ALL.len() - 1));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(14));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 
