@@ -9,6 +9,11 @@ pub(crate) const MAX_LENGTH: usize = 4_096;
 /// Tells a topic from an earlier one with the same name.
 pub(crate) type TopicId = u32;
 
+/// An old server gives every topic the id 0, and a real one after its upgrade.
+pub(crate) fn are_different_topics(first: TopicId, second: TopicId) -> bool {
+    first != second && first != 0 && second != 0
+}
+
 /// What a group has stored for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Commit {
@@ -88,5 +93,17 @@ impl Decoder {
 
     pub(crate) fn hash(&mut self) -> Option<u32> {
         (0..4).try_fold(0, |hash, _| Some(hash << 8 | u32::from(self.0.next()?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_id_may_belong_to_any_topic() {
+        let pairs = [(1, 2), (1, 1), (0, 2), (1, 0)];
+        let results = pairs.map(|(first, second)| are_different_topics(first, second));
+        assert_eq!(results, [true, false, false, false]);
     }
 }

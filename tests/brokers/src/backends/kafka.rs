@@ -210,6 +210,12 @@ impl Kafka {
         }
     }
 
+    /// Deletes a killed node's files of a topic's first partition.
+    pub fn erase_records(&self, node: usize, topic: &str) -> Result<(), Error> {
+        let folder = self.folder.path().join(format!("{node}/data/{topic}-0"));
+        fs::remove_dir_all(&folder).map_err(Error::path("removing", &folder))
+    }
+
     /// Starts the nodes that were killed, with their data, and waits until all answer.
     pub async fn restart(&mut self) -> Result<(), Error> {
         let commands = self.nodes.iter().enumerate().map(|(id, node)| self.prepare(id, node));

@@ -31,6 +31,8 @@ pub(super) struct Checkpoint {
     pub(super) topic_id: Option<TopicId>,
     /// Each record before this offset is settled, unless it's a head or a follower.
     pub(super) next: i64,
+    /// Identifies the last record before `next`, if that is known.
+    pub(super) last_record: Option<Fingerprint>,
     /// Ordered by offset.
     pub(super) heads: Vec<SavedHead>,
     /// The number of followers before `next`.
@@ -39,6 +41,15 @@ pub(super) struct Checkpoint {
     pub(super) first_follower: i64,
     /// When the delays begin.
     pub(super) written_at: Timestamp,
+}
+
+/// Distinguishes a record from one that takes its offset after a truncation, such as an unclean
+/// election.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Fingerprint {
+    pub(super) offset: i64,
+    /// A hash of the message's id.
+    pub(super) hash: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +68,7 @@ impl Checkpoint {
         Self {
             topic_id: None,
             next: offset,
+            last_record: None,
             heads: Vec::new(),
             followers: 0,
             first_follower: offset,
@@ -99,6 +111,14 @@ impl Checkpoint {
         encoder.number(self.followers);
         encoder.offset_after(previous, self.first_follower);
         encoder.number(self.written_at.0);
+        match self.last_record {
+            Some(Fingerprint { offset, hash }) => {
+                encoder.offset_after(offset, self.next);
+                encoder.hash(hash);
+            }
+            // A record's distance from `next` is at least 1.
+            None => encoder.number(0),
+        }
 
         for SavedHead { offset, key, deliveries, delay } in self.heads.iter().copied() {
             encoder.offset_after(previous, offset);
@@ -125,6 +145,13 @@ impl Checkpoint {
         checkpoint.followers = decoder.number()?;
         checkpoint.first_follower = decoder.offset_after(commit.offset)?;
         checkpoint.written_at = Timestamp(decoder.number()?);
+        checkpoint.last_record = match decoder.number()? {
+            0 => None,
+            distance => {
+                let offset = checkpoint.next.checked_sub_unsigned(distance)?;
+                Some(Fingerprint { offset, hash: decoder.hash()? })
+            }
+        };
 
         let mut offset = commit.offset;
         while !decoder.is_empty() {
@@ -171,6 +198,7 @@ mod tests {
             followers: u64::MAX,
             first_follower: spread.next,
             written_at: Timestamp(u64::MAX),
+            last_record: Some(Fingerprint { offset: 0, hash: u32::MAX }),
             ..spread
         };
 
@@ -186,12 +214,13 @@ mod tests {
             followers: 1,
             first_follower: 9,
             written_at: Timestamp(9),
+            last_record: Some(Fingerprint { offset: 10, hash: 0x0506_0708 }),
             ..checkpoint(7, [(5, head)])
         };
 
         assert_eq!(
             saved.to_commit(6),
-            Commit { offset: 7, metadata: format!("{TAG}BwUAAAAGAQIJAAUDAQIDBA") }
+            Commit { offset: 7, metadata: format!("{TAG}BwUAAAAGAQIJAgUGBwgABQMBAgME") }
         );
     }
 
@@ -222,6 +251,7 @@ mod tests {
         #[test]
         fn a_commit_keeps_its_checkpoint(
             first in 0..1_i64 << 60,
+            last_hash in any::<Option<u32>>(),
             heads in prop::collection::vec(
                 (1..1_i64 << 30, any::<Option<u32>>(), 0..=MAX_DELIVERIES, 0..43_200_u64),
                 0..=MAX_HEADS,
@@ -230,7 +260,8 @@ mod tests {
             let heads = heads.into_iter().map(|(gap, key, deliveries, seconds)| {
                 (gap, SavedHead { offset: 0, key, deliveries, delay: Duration::from_secs(seconds) })
             });
-            let saved = Checkpoint { topic_id: Some(6), ..checkpoint(first, heads) };
+            let last_record = last_hash.map(|hash| Fingerprint { offset: first - 1, hash });
+            let saved = Checkpoint { topic_id: Some(6), last_record, ..checkpoint(first, heads) };
             prop_assert_eq!(Checkpoint::from_commit(&saved.to_commit(6)), saved);
         }
 

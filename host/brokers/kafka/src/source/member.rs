@@ -21,11 +21,12 @@ use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset};
 
 use super::checkpoint::Checkpoint;
+use super::load::{self, LoadedPartitions, Loss};
 use super::state::{OwnedPartition, Shared};
 use super::window::{Now, Window};
 use crate::client::error::{Code, Error, from_kafka};
 use crate::client::{self, Client, Consumer, Rebalance, ffi, partition_list};
-use crate::metadata::TopicId;
+use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::{GroupProtocol, SourceSpec, Start};
 use crate::wire::Record;
 
@@ -152,18 +153,14 @@ impl Member<'_> {
     /// have the old id, so the next owner starts at the beginning and reports the loss.
     fn check_topic_id(&mut self) {
         let state = self.shared.state.lock();
-        let has_changed = state.is_member && self.is_other_topic(state.topic_id);
+        let has_changed = state.is_member
+            && state.topic_id.is_some_and(|id| are_different_topics(id, self.topic_id));
         drop(state);
 
         if has_changed && self.leave_reason.is_none() {
             self.renew_at = Mono::default();
             self.start_leaving(Error::unavailable("the topic was created again"));
         }
-    }
-
-    /// An old server gives every topic the id 0, and a real one after its upgrade.
-    fn is_other_topic(&self, id: Option<TopicId>) -> bool {
-        id.is_some_and(|id| id != self.topic_id && id != 0 && self.topic_id != 0)
     }
 
     /// Drops the partitions under the same lock, so that no receive takes a record in between.
@@ -227,6 +224,14 @@ impl Member<'_> {
         let max_bytes = state.max_window_bytes();
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
+        if partition.window.is_replacement(&record) {
+            let loss = Loss::of_replaced_records(&partition.window.checkpoint(now), number);
+            drop(state);
+            // The next member finds the same record, and tries again.
+            self.read_from_beginning(number, loss).unwrap_or_else(|it| self.start_leaving(it));
+            return Ok(());
+        }
+
         let position_without_skip = partition.window.position().max(record.offset);
         partition.window.insert(record, now);
         let (position, is_full) =
@@ -244,6 +249,21 @@ impl Member<'_> {
         if is_full {
             self.consumer.pause(&partition_list(topic, [number])).map_err(from_kafka)?;
         }
+        Ok(())
+    }
+
+    /// Reads a truncated partition again, because Kafka doesn't say where its new records begin.
+    fn read_from_beginning(&self, number: i32, loss: Loss) -> Result<(), Error> {
+        let topic = &self.spec.topic;
+        let start = self.client.inspector()?.offsets(topic, number)?.start;
+        let seek = self.consumer.seek(topic, number, Offset::Offset(start), SEEK_TIMEOUT);
+        seek.map_err(from_kafka)?;
+
+        let window = Window::new(Checkpoint::at(start), start);
+        self.shared.update(|state| {
+            state.partitions.insert(number, OwnedPartition::new(window));
+            loss.report(self.spec, state, self.client.clock.mono());
+        });
         Ok(())
     }
 
@@ -390,10 +410,12 @@ impl Member<'_> {
         let is_member = self.shared.state.lock().is_member;
         let failure = match self.consumer.context().pending_rebalance() {
             _ if !is_member => self.finish_joining().err(),
-            Some(Rebalance::Assign(numbers)) => match self.load(&numbers) {
-                Ok(windows) => return self.assign(&numbers, windows),
-                Err(error) => Some(error),
-            },
+            Some(Rebalance::Assign(numbers)) => {
+                match load::partitions(self.client, self.spec, self.topic_id, &numbers) {
+                    Ok(windows) => return self.assign(&numbers, windows),
+                    Err(error) => Some(error),
+                }
+            }
             Some(Rebalance::Revoke(numbers)) if self.drain(|it| numbers.contains(it)) => {
                 return self.revoke(numbers);
             }
@@ -413,7 +435,7 @@ impl Member<'_> {
 
         // Later, missing offsets mean that the topic was created again, and all its records are new.
         if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {
-            self.start_at_end()?;
+            load::start_at_end(self.client, self.spec, self.topic_id, self.consumer)?;
         }
 
         self.shared.update(|state| {
@@ -421,28 +443,6 @@ impl Member<'_> {
             (state.member_error, state.topic_id) = (None, Some(self.topic_id));
         });
         self.shared.wake_member();
-        Ok(())
-    }
-
-    /// `start = "latest"` applies once, to all partitions. One that is added later is read from its
-    /// beginning, because its first records arrive before the group learns about it.
-    fn start_at_end(&self) -> Result<(), Error> {
-        let SourceSpec { topic, group, .. } = self.spec;
-        let inspector = self.client.inspector()?;
-        let partitions = inspector.partitions(topic)?;
-        if !inspector.commits(group, topic, &partitions)?.is_empty() {
-            return Ok(());
-        }
-
-        let mut commits = Vec::new();
-        for number in partitions.iter().map(|it| it.number) {
-            commits.push((
-                number,
-                Checkpoint::at(inspector.offsets(topic, number)?.end).to_commit(self.topic_id),
-            ));
-        }
-        client::commit(self.consumer, topic, &commits)?;
-        tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
         Ok(())
     }
 
@@ -476,11 +476,7 @@ impl Member<'_> {
         self.consumer.incremental_unassign(&list).map_err(from_kafka)
     }
 
-    fn assign(
-        &self,
-        numbers: &[i32],
-        windows: BTreeMap<i32, (Window, Option<Loss>)>,
-    ) -> Result<(), Error> {
+    fn assign(&self, numbers: &[i32], windows: LoadedPartitions) -> Result<(), Error> {
         let SourceSpec { topic, group, .. } = self.spec;
         let positions = windows.iter().map(|(number, (window, _))| (*number, window.position()));
         let mut positions = client::position_list(topic, positions)?;
@@ -500,44 +496,14 @@ impl Member<'_> {
             state.unloaded.extend(unloaded);
             for (number, (window, loss)) in windows {
                 state.partitions.insert(number, OwnedPartition::new(window));
-                if let Some(Loss { records, problem }) = loss {
-                    tracing::error!(topic, group, problem, "records lost");
-                    state.lost_records += records;
-                    state.last_loss = Some((now, problem));
+                if let Some(loss) = loss {
+                    loss.report(self.spec, state, now);
                 }
             }
         });
         // Nothing else would wake the thread for the first commit of an empty partition.
         self.shared.wake_member();
         Ok(())
-    }
-
-    /// Reads where the previous owners have stopped. Omits partitions without a leader, because
-    /// waiting for one would stop the others too.
-    fn load(&self, numbers: &[i32]) -> Result<BTreeMap<i32, (Window, Option<Loss>)>, Error> {
-        if numbers.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let SourceSpec { topic, group, .. } = self.spec;
-        let inspector = self.client.inspector()?;
-        let partitions = inspector.partitions(topic)?;
-        let commits = inspector.commits(group, topic, &partitions)?;
-        let has_leader =
-            |number: &&i32| partitions.iter().any(|it| it.number == **number && it.has_leader);
-
-        let load = |&number: &i32| {
-            let offsets = inspector.offsets(topic, number)?;
-            let (start, end) = (offsets.start, offsets.end);
-            let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
-
-            if saved.next > end || self.is_other_topic(saved.topic_id) {
-                let loss = Loss::of_replaced_records(&saved, number);
-                return Ok((number, (Window::new(Checkpoint::at(start), start), Some(loss))));
-            }
-            let loss = Loss::of_retention(&saved, number, start);
-            Ok((number, (Window::new(saved, start), loss)))
-        };
-        numbers.iter().filter(has_leader).map(load).collect()
     }
 }
 
@@ -547,32 +513,4 @@ fn active(
     number: i32,
 ) -> Option<&mut OwnedPartition> {
     partitions.get_mut(&number).filter(|partition| partition.drain_deadline.is_none())
-}
-
-/// Records that were gone before the group had settled them.
-struct Loss {
-    records: u64,
-    problem: String,
-}
-
-impl Loss {
-    fn of_replaced_records(saved: &Checkpoint, partition: i32) -> Self {
-        let problem = format!(
-            "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
-            saved.next
-        );
-        Self { records: saved.unsettled(), problem }
-    }
-
-    fn of_retention(saved: &Checkpoint, partition: i32, start: i64) -> Option<Self> {
-        let records = saved.lost_before(start);
-        (records > 0).then(|| Self {
-            records,
-            problem: format!(
-                "about {records} records of partition {partition}, from offset {} to {}, were deleted before they were handled; raise the topic's retention",
-                saved.offset(),
-                start - 1
-            ),
-        })
-    }
 }

@@ -7,6 +7,7 @@
 //! `state.rs` connects it with this file.
 
 mod checkpoint;
+mod load;
 mod member;
 mod membership;
 mod state;
@@ -89,7 +90,6 @@ impl GroupSource {
             client,
             spec,
             memberships,
-
             is_paused: watch::Sender::new(false),
         }
     }

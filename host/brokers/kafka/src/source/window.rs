@@ -3,8 +3,8 @@
 //! A record that was read waits in the *backlog* until a receive reaches it. It then becomes a head
 //! and is delivered, or it follows the head of its key. `checkpoint.rs` defines these words.
 //!
-//! A new window first *restores* the previous owner's. It reads the partition again from the first
-//! head, keeps the heads and their followers, and skips the rest.
+//! A new window first *restores* the previous owner's. It reads the heads and their followers
+//! again, and skips the settled records. Only the last of those is read too, to notice a truncation.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -13,7 +13,7 @@ use std::time::Duration;
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{Mono, Timestamp};
 
-use super::checkpoint::{Checkpoint, KeyHash, MAX_HEADS, SavedHead};
+use super::checkpoint::{Checkpoint, Fingerprint, KeyHash, MAX_HEADS, SavedHead};
 use crate::wire::Record;
 
 pub(super) const MAX_RECORDS: usize = 10_000;
@@ -42,6 +42,8 @@ pub(super) struct Window {
     position: i64,
     restoring: Option<Restoring>,
     backlog: VecDeque<Record>,
+    /// For the checkpoint. Each record that leaves the backlog replaces it.
+    last_record: Option<Fingerprint>,
     /// By offset.
     heads: BTreeMap<i64, Head>,
     /// Has an entry for the key of each head.
@@ -77,13 +79,19 @@ struct Restoring {
 }
 
 impl Restoring {
-    /// The first offset from `position` on that may be unsettled. Skipping the others matters: a
-    /// record that was deferred for hours may have millions of settled ones after it.
+    /// The first offset from `position` on that the restore must read. Skipping the others matters:
+    /// a record that was deferred for hours may have millions of settled ones after it.
     fn next_needed_offset(&self, position: i64) -> i64 {
-        let Checkpoint { heads, next, first_follower, .. } = &self.checkpoint;
+        let Checkpoint { heads, next, first_follower, last_record, .. } = &self.checkpoint;
         let head = heads.iter().map(|head| head.offset).find(|offset| *offset >= position);
         let follower = (self.missing_followers > 0).then(|| position.max(*first_follower));
-        head.into_iter().chain(follower).fold(*next, i64::min)
+        let last = last_record.map(|last| last.offset).filter(|offset| *offset >= position);
+        [head, follower, last].into_iter().flatten().fold(*next, i64::min)
+    }
+
+    fn head_at(&self, offset: i64) -> Option<SavedHead> {
+        let heads = &self.checkpoint.heads;
+        heads.get(heads.binary_search_by_key(&offset, |head| head.offset).ok()?).copied()
     }
 }
 
@@ -91,10 +99,21 @@ fn key_of(record: &Record) -> Option<KeyHash> {
     record.message.ordering_key.as_deref().map(|key| IdHash::of(key).0 as KeyHash)
 }
 
+fn fingerprint_of(record: &Record) -> Fingerprint {
+    Fingerprint { offset: record.offset, hash: IdHash::of(&record.message.id).0 as u32 }
+}
+
 impl Window {
     /// The partition must then be read from [`Self::position`]. `start` is its oldest offset.
-    pub(super) fn new(checkpoint: Checkpoint, start: i64) -> Self {
-        let position = checkpoint.offset().max(start);
+    pub(super) fn new(mut checkpoint: Checkpoint, start: i64) -> Self {
+        let last_record = checkpoint.last_record.filter(|last| last.offset >= start);
+        let mut position = checkpoint.offset().max(start);
+        if let Some(last) = last_record {
+            position = position.min(last.offset);
+            // The offsets in between had no records. After a truncation, they may have new ones.
+            checkpoint.next = last.offset + 1;
+        }
+
         let first_of_key = checkpoint.heads.iter().filter_map(|it| Some((it.key?, it.offset)));
         let restoring = Restoring {
             first_of_key: first_of_key.collect(),
@@ -105,6 +124,7 @@ impl Window {
             position,
             restoring: (position < restoring.checkpoint.next).then_some(restoring),
             backlog: VecDeque::new(),
+            last_record,
             heads: BTreeMap::new(),
             followers: HashMap::new(),
             records: 0,
@@ -122,7 +142,17 @@ impl Window {
         self.restoring.as_ref().map_or(0, |it| it.checkpoint.next.abs_diff(self.position))
     }
 
-    /// Adds the next record of the partition.
+    /// Whether a different record was at this offset when the checkpoint was made. The checkpoint
+    /// then says nothing about the records that the partition has now.
+    pub(super) fn is_replacement(&self, record: &Record) -> bool {
+        let Some(restoring) = &self.restoring else { return false };
+        let last = restoring.checkpoint.last_record.filter(|last| last.offset == record.offset);
+
+        last.is_some_and(|last| last != fingerprint_of(record))
+            || restoring.head_at(record.offset).is_some_and(|head| head.key != key_of(record))
+    }
+
+    /// Adds the next record of the partition, which must not be [a replacement](Self::is_replacement).
     pub(super) fn insert(&mut self, record: Record, now: Now) {
         if record.offset < self.position {
             return;
@@ -130,17 +160,13 @@ impl Window {
         self.position = record.offset + 1;
 
         let Some(mut restoring) = self.restoring.take() else { return self.push_backlog(record) };
-        let Checkpoint { next, heads, written_at, .. } = &restoring.checkpoint;
-        let key = key_of(&record);
-        let saved = heads.binary_search_by_key(&record.offset, |head| head.offset);
-        let saved = saved.ok().and_then(|index| heads.get(index));
+        let Checkpoint { next, written_at, .. } = restoring.checkpoint;
+        let (key, saved) = (key_of(&record), restoring.head_at(record.offset));
 
-        // No window of ours gets this large, or has a head with another key. So the checkpoint is
-        // wrong, and it's safe to count the remaining records as unsettled.
-        let is_checkpoint_invalid = self.records > 2 * MAX_RECORDS
-            || self.bytes > 4 * MAX_BYTES
-            || saved.is_some_and(|saved| saved.key != key);
-        if is_checkpoint_invalid || record.offset >= *next {
+        // No window of ours gets this large. So the checkpoint is wrong, and it's safe to count the
+        // remaining records as unsettled.
+        let is_checkpoint_invalid = self.records > 2 * MAX_RECORDS || self.bytes > 4 * MAX_BYTES;
+        if is_checkpoint_invalid || record.offset >= next {
             return self.push_backlog(record);
         }
 
@@ -152,12 +178,12 @@ impl Window {
         if saved.is_some() || is_follower {
             self.add_size(&record);
             if let (Some(head), Some(saved)) = (self.admit(record, key), saved) {
-                let delay = saved.delay.saturating_sub(now.wall.since(*written_at));
+                let delay = saved.delay.saturating_sub(now.wall.since(written_at));
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
             }
         }
         self.position = restoring.next_needed_offset(self.position);
-        self.restoring = (self.position < *next).then_some(restoring);
+        self.restoring = (self.position < next).then_some(restoring);
     }
 
     /// Notes that the partition has no more records for now. It may end with offsets that aren't
@@ -216,6 +242,7 @@ impl Window {
         let mut taken: Vec<_> = available.take(max).map(lease).collect();
         while taken.len() < max && self.heads.len() < MAX_HEADS {
             let Some(record) = self.backlog.pop_front() else { break };
+            self.last_record = Some(fingerprint_of(&record));
             let key = key_of(&record);
             taken.extend(self.admit(record, key).map(lease));
         }
@@ -326,6 +353,8 @@ impl Window {
         Checkpoint {
             topic_id: None,
             next,
+            // A restore may have ended before it reached this record.
+            last_record: self.last_record.filter(|last| last.offset < next),
             first_follower: first_followers.map(|record| record.offset).fold(next, i64::min),
             heads: self.heads.values().map(save).collect(),
             followers: (self.records - self.backlog.len() - self.heads.len()) as u64,

@@ -107,7 +107,7 @@ fn a_restore_skips_offsets_that_can_have_no_head_and_no_follower() {
     [1, 3, 5].into_iter().for_each(|offset| window.remove(id(offset, 1)));
 
     let mut window = Window::new(window.checkpoint(at(0)), 0);
-    for (offset, key, position) in [(0, 1, 2), (2, 1, 4), (4, 4, 6)] {
+    for (offset, key, position) in [(0, 1, 2), (2, 1, 4), (4, 4, 5), (5, 5, 6)] {
         window.insert(record(offset, Some(key)), at(0));
         assert_eq!(window.position(), position);
     }
@@ -115,14 +115,34 @@ fn a_restore_skips_offsets_that_can_have_no_head_and_no_follower() {
 }
 
 #[test]
-fn a_checkpoint_of_other_records_skips_nothing() {
+fn a_restore_notices_records_that_the_previous_owner_did_not_see() {
     let mut window = window_with([1, 2, 3]);
     take(&mut window, 3, 0);
-    window.remove(id(1, 1));
+    [1, 2].into_iter().for_each(|offset| window.remove(id(offset, 1)));
+    let window = Window::new(window.checkpoint(at(0)), 0);
+
+    let message = Message { id: "sent later".to_owned(), ..Message::default() };
+    for (name, record, expected) in [
+        ("the head", record(0, Some(1)), false),
+        ("a head with another key", record(0, Some(9)), true),
+        ("the last record", record(2, Some(3)), false),
+        ("a last one with another id", Record { message: message.into(), ..record(2, None) }, true),
+        ("a new record", record(3, Some(3)), false),
+    ] {
+        assert_eq!(window.is_replacement(&record), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_record_at_the_offset_of_a_lost_transaction_marker_is_new() {
+    let mut window = window_with([1]);
+    take(&mut window, 1, 0);
+    window.remove(id(0, 1));
+    window.reach_end(2);
 
     let mut window = Window::new(window.checkpoint(at(0)), 0);
-    (0..3).for_each(|offset| window.insert(record(offset, None), at(0)));
-    assert_eq!(take(&mut window, 9, 0), [id(0, 1), id(1, 1), id(2, 1)]);
+    (0..2).for_each(|offset| window.insert(record(offset, Some(1)), at(0)));
+    assert_eq!(take(&mut window, 9, 0), [id(1, 1)]);
 }
 
 #[derive(Debug, Clone)]
@@ -189,7 +209,9 @@ impl Model {
     fn read(&mut self, max: usize) {
         let unread = Vec::from_iter(self.log.range(self.window.position()..));
         for (offset, key) in unread.iter().take(max) {
-            self.window.insert(record(**offset, **key), at(self.now));
+            let record = record(**offset, **key);
+            assert!(!self.window.is_replacement(&record), "{record:?}");
+            self.window.insert(record, at(self.now));
         }
         if unread.len() < max {
             self.window.reach_end(self.window.position());

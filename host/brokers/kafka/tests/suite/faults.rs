@@ -154,11 +154,12 @@ async fn a_host_waits_for_a_server_that_is_away_at_its_start() {
     assert_eq!(body(&next(&*source).await), "a");
 }
 
-/// Both cases share a cluster, which is slow to start.
+/// The cases share a cluster, which is slow to start.
 #[tokio::test]
 async fn a_leader_dies() {
     let mut cluster = Kafka::start_cluster(3).await.unwrap();
     a_partition_without_a_leader_stops_no_other(&mut cluster).await;
+    records_that_replace_lost_ones_are_not_skipped(&mut cluster).await;
     s_6_order_and_counts_survive_a_new_leader(&mut cluster).await;
 }
 
@@ -200,4 +201,30 @@ async fn a_partition_without_a_leader_stops_no_other(cluster: &mut Kafka) {
     assert_says(&eventually_some("a problem", async || source.problem()).await, "0 has no leader");
     cluster.restart().await.unwrap();
     take(&*source, waiting).await;
+}
+
+/// As after an unclean election, the topic keeps its id and uses its offsets again.
+async fn records_that_replace_lost_ones_are_not_skipped(cluster: &mut Kafka) {
+    let setup = Setup::new(cluster);
+    let create = json!({ "do": "create", "topic": setup.topic, "partitions": 1, "replicas": 1, "settings": {} });
+    cluster.run(create).await.unwrap();
+    cluster.send(&setup.topic, &vec![KafkaRecord::new("", "old"); 2]).await.unwrap();
+    let source = setup.source().await;
+    for delivery in take(&*source, 2).await {
+        ack(&*source, &delivery).await;
+    }
+    source.close().await;
+
+    let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
+    cluster.kill(leader);
+    cluster.erase_records(leader, &setup.topic).unwrap();
+    cluster.restart().await.unwrap();
+    let ids = cluster.send(&setup.topic, &vec![KafkaRecord::new("", "new"); 3]).await.unwrap();
+    assert_eq!(ids[0].split(':').nth(2), Some("0"), "the offsets are used again");
+
+    let source = setup.source().await;
+    let deliveries = take(&*source, 3).await;
+    assert_eq!(Vec::from_iter(deliveries.iter().map(|it| it.message.id.clone())), ids);
+    assert_says(&source.problem().unwrap(), "partition 0 was truncated or created again");
+    source.close().await;
 }

@@ -216,6 +216,19 @@ async fn a_reload_keeps_the_membership_and_the_calls() {
 }
 
 #[tokio::test]
+async fn a_pause_ends_with_its_source() {
+    let setup = Setup::with_partitions(1).await;
+    let host = setup.connect().await;
+    let old = host.source().await;
+    assert_idle(&*old).await;
+    old.set_paused(true);
+
+    let _never_receives = host.source().await;
+    old.close().await;
+    setup.wait_for_members(0).await;
+}
+
+#[tokio::test]
 async fn latest_skips_only_what_the_topic_had_at_first() {
     with_each_protocol(1, async |setup| {
         let setup = Setup { start: "latest", ..setup };

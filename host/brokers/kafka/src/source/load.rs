@@ -1,0 +1,110 @@
+//! Finds where a partition's new owner continues, and what was lost before. All calls block.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::Mono;
+
+use super::checkpoint::Checkpoint;
+use super::state::State;
+use super::window::Window;
+use crate::client::error::Error;
+use crate::client::{self, Client, Consumer};
+use crate::metadata::{TopicId, are_different_topics};
+use crate::settings::SourceSpec;
+
+/// The window and the loss of each partition.
+pub(super) type LoadedPartitions = BTreeMap<i32, (Window, Option<Loss>)>;
+
+/// Reads where the previous owners have stopped. Omits partitions without a leader, because waiting
+/// for one would stop the others too.
+pub(super) fn partitions(
+    client: &Client,
+    SourceSpec { topic, group, .. }: &SourceSpec,
+    topic_id: TopicId,
+    numbers: &[i32],
+) -> Result<LoadedPartitions, Error> {
+    if numbers.is_empty() {
+        return Ok(LoadedPartitions::new());
+    }
+    let inspector = client.inspector()?;
+    let partitions = inspector.partitions(topic)?;
+    let commits = inspector.commits(group, topic, &partitions)?;
+    let has_leader =
+        |number: &&i32| partitions.iter().any(|it| it.number == **number && it.has_leader);
+
+    let load_one = |&number: &i32| {
+        let offsets = inspector.offsets(topic, number)?;
+        let (start, end) = (offsets.start, offsets.end);
+        let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
+
+        if saved.next > end || saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id)) {
+            let loss = Loss::of_replaced_records(&saved, number);
+            return Ok((number, (Window::new(Checkpoint::at(start), start), Some(loss))));
+        }
+        let loss = Loss::of_retention(&saved, number, start);
+        Ok((number, (Window::new(saved, start), loss)))
+    };
+    numbers.iter().filter(has_leader).map(load_one).collect()
+}
+
+/// Commits the end of all partitions, unless the group has a commit.
+///
+/// `start = "latest"` applies only once. A partition that is added later is read from its beginning,
+/// because its first records arrive before the group learns about it.
+pub(super) fn start_at_end(
+    client: &Client,
+    SourceSpec { topic, group, .. }: &SourceSpec,
+    topic_id: TopicId,
+    consumer: &Consumer,
+) -> Result<(), Error> {
+    let inspector = client.inspector()?;
+    let partitions = inspector.partitions(topic)?;
+    if !inspector.commits(group, topic, &partitions)?.is_empty() {
+        return Ok(());
+    }
+
+    let mut commits = Vec::new();
+    for number in partitions.iter().map(|it| it.number) {
+        let end = inspector.offsets(topic, number)?.end;
+        commits.push((number, Checkpoint::at(end).to_commit(topic_id)));
+    }
+    client::commit(consumer, topic, &commits)?;
+    tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
+    Ok(())
+}
+
+/// Records that were gone before the group had settled them.
+pub(super) struct Loss {
+    records: u64,
+    problem: String,
+}
+
+impl Loss {
+    pub(super) fn of_replaced_records(saved: &Checkpoint, partition: i32) -> Self {
+        let problem = format!(
+            "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
+            saved.next
+        );
+        Self { records: saved.unsettled(), problem }
+    }
+
+    fn of_retention(saved: &Checkpoint, partition: i32, start: i64) -> Option<Self> {
+        let records = saved.lost_before(start);
+        (records > 0).then(|| Self {
+            records,
+            problem: format!(
+                "about {records} records of partition {partition}, from offset {} to {}, were deleted before they were handled; raise the topic's retention",
+                saved.offset(),
+                start - 1
+            ),
+        })
+    }
+
+    /// Logs and counts the loss, and shows it in `status`.
+    pub(super) fn report(self, spec: &SourceSpec, state: &mut State, now: Mono) {
+        let Self { records, problem } = self;
+        tracing::error!(topic = spec.topic, group = spec.group, problem, "records lost");
+        state.lost_records += records;
+        state.last_loss = Some((now, problem));
+    }
+}
