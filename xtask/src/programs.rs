@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::cache::search_path;
 use crate::guests;
 use crate::run::{cargo, output, root, target};
-use crate::summary::{Counts, Report, TestNames};
+use crate::summary::{Counts, Report, TestNames, failures_in};
 use crate::times::Times;
 use crate::tools::{Missing, Tool};
 
@@ -133,7 +133,8 @@ impl Program {
         let text = String::from_utf8_lossy(&text);
         let result = failure.as_deref().unwrap_or("ok");
         println!("\n== {} after {} s: {result}\n{text}", self.name, times.wall.as_secs());
-        Report { program: self.name, counts: Counts::parse(&text), times, failure }
+        let (counts, failed_tests) = (Counts::parse(&text), failures_in(&text));
+        Report { program: self.name, counts, times, failure, failed_tests }
     }
 
     fn skip(&mut self, missing: &[Missing]) {

@@ -12,6 +12,9 @@ use crate::tools::{Missing, Tests, Tool};
 /// The end of an installer's output usually has the error.
 const MAX_CAUSE_LINES: usize = 3;
 
+/// The summary repeats this much of a program's failures, because a long log may be cut.
+const MAX_FAILURE_LINES: usize = 60;
+
 /// Quicker programs are left out of the table of times.
 const MIN_SHOWN_TIME: Duration = Duration::from_secs(1);
 
@@ -47,12 +50,21 @@ impl Counts {
     }
 }
 
+/// The beginning of what a test program says about its failed tests. Each line ends with a newline.
+pub(crate) fn failures_in(output: &str) -> String {
+    let lines = output.lines().skip_while(|line| *line != "failures:").skip(1);
+    let lines = lines.filter(|line| !line.is_empty()).take(MAX_FAILURE_LINES);
+    lines.flat_map(|line| ["  ", line, "\n"]).collect()
+}
+
 /// The result of one test program.
 pub(crate) struct Report {
     pub(crate) program: String,
     pub(crate) counts: Counts,
     pub(crate) times: Times,
     pub(crate) failure: Option<String>,
+    /// See [`failures_in`].
+    pub(crate) failed_tests: String,
 }
 
 /// The result of all test programs.
@@ -132,6 +144,7 @@ impl Display for Summary {
         for report in &self.reports {
             if let Some(failure) = &report.failure {
                 writeln!(f, "\nFailed: {}: {failure}", report.program)?;
+                f.write_str(&report.failed_tests)?;
             }
         }
         self.missing.iter().try_for_each(|missing| self.write_missing(f, missing))
@@ -156,8 +169,13 @@ mod tests {
         }
         let [wall, processor, idle] = [10, 4, 15].map(Duration::from_secs);
         let times = Times { wall, processor: Some(processor), idle: Some(idle) };
-        let report =
-            Report { program: "a/b".into(), counts: Counts::parse(OUTPUT), times, failure: None };
+        let report = Report {
+            program: "a/b".into(),
+            counts: Counts::parse(OUTPUT),
+            times,
+            failure: None,
+            failed_tests: failures_in(OUTPUT),
+        };
         let missing = Missing { tool: &samples::PUBSUB, cause: "no java".into() };
         Summary { reports: vec![report], tools, missing: vec![missing], names }
     }
@@ -200,6 +218,17 @@ Missing: the Pub/Sub emulator
 
         summary.verdict(false).unwrap_err();
         assert!(summary.to_string().contains("Failed: a/b: signal: 11"));
+    }
+
+    #[test]
+    fn the_summary_names_a_failed_test_and_its_cause() {
+        let mut summary = without_pubsub();
+        summary.reports[0].failure = Some("exit status: 1".into());
+        summary.reports[0].failed_tests =
+            failures_in("test a ... FAILED\n\nfailures:\n\n---- a ----\ntimed out\n");
+
+        let text = summary.to_string();
+        assert!(text.contains("a/b: exit status: 1\n  ---- a ----\n  timed out\n"), "{text}");
     }
 
     #[test]
