@@ -95,6 +95,10 @@ impl Broker for Topics {
         records.iter().map(to_stored).collect()
     }
 
+    fn max_busy_hosts(&self) -> usize {
+        PARTITIONS as usize
+    }
+
     fn network(&self, queue: Queue) -> &Network {
         if queue == Queue::Events {
             self.events_proxies[0].network()

@@ -119,6 +119,11 @@ pub(crate) trait Broker: Sync {
     /// All messages in a destination, after the hosts have ended.
     fn read(&self, queue: Queue) -> Vec<Stored>;
 
+    /// How many hosts can get messages from one source. Any others stay idle.
+    fn max_busy_hosts(&self) -> usize {
+        usize::MAX
+    }
+
     /// The connections through which the hosts reach a queue.
     fn network(&self, _: Queue) -> &Network {
         unreachable!("this broker has no network")

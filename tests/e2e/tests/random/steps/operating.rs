@@ -122,13 +122,19 @@ pub(super) fn pause(run: &Run<'_>, random: &mut StdRng) {
     assert!(happens_within(RECOVERY_TIMEOUT, || send("resume")), "can't resume");
 }
 
-/// Waits until a handler on every host has seen the new secret.
+/// Waits until a handler on every busy host has seen the new secret.
 pub(super) fn rotate_secret(run: &Run<'_>, _: &mut StdRng) {
     run.operator.lock().secret_rotations += 1;
     let field = format!(r#"\"secret_length\":{},"#, write_secret(run));
 
-    for machine in &run.machines {
-        if !happens_within(RECOVERY_TIMEOUT, || machine.recent_log().contains(&field)) {
+    let idle_hosts = run.machines.len().saturating_sub(run.broker.max_busy_hosts());
+    let mut waiting = Vec::from_iter(&run.machines);
+    let has_arrived = happens_within(RECOVERY_TIMEOUT, || {
+        waiting.retain(|machine| !machine.recent_log().contains(&field));
+        waiting.len() <= idle_hosts
+    });
+    if !has_arrived {
+        for machine in waiting {
             run.report(Promise::Deploying, "a rotated secret didn't arrive", machine.env.admin());
         }
     }
