@@ -215,11 +215,7 @@ async fn native_limit_ends_retries(fixture: Fixture) -> Result<Verdict> {
         return check_calls_end(&queues, &host).await;
     }
     queues.wait_for_depth(Role::Native, 1).await?;
-    let calls = host.calls.len();
-    ensure!(calls > 3 && calls <= 5, "expected 4 or 5 calls, saw {calls}");
-    ensure!(!errors(&host, COPY_FAILED, "m")?.is_empty(), "no error was logged");
-    sleep(Duration::from_secs(10)).await;
-    ensure_eq("calls after ten more seconds", host.calls.len(), calls)?;
+    check_calls_stay_within_limit(&host).await?;
     host.stop().await?;
     check_no_metadata(&queues).await?;
     Ok(Holds)
@@ -229,16 +225,20 @@ async fn native_limit_ends_retries(fixture: Fixture) -> Result<Verdict> {
 /// at the source.
 async fn check_calls_end(queues: &Queues, host: &Host) -> Result<Verdict> {
     host.wait_for_calls("m", 4).await?;
-    sleep(Duration::from_secs(3)).await;
-    let calls = host.calls.len();
-    ensure!(calls <= 5, "expected 4 or 5 calls, saw {calls}");
-    ensure!(!errors(host, COPY_FAILED, "m")?.is_empty(), "no error was logged");
-    sleep(Duration::from_secs(10)).await;
-    ensure_eq("calls after ten more seconds", host.calls.len(), calls)?;
+    check_calls_stay_within_limit(host).await?;
     ensure_eq("messages that the server moved", queues.depth(Role::Native).await?, 0)?;
     ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
     host.stop().await?;
     Ok(NotApplicable)
+}
+
+/// Counts only at the end, because the fifth delivery may still be on its way to the host.
+async fn check_calls_stay_within_limit(host: &Host) -> Result<()> {
+    sleep(Duration::from_secs(10)).await;
+    let calls = host.calls.len();
+    ensure!(calls > 3 && calls <= 5, "expected 4 or 5 calls, saw {calls}");
+    ensure!(!errors(host, COPY_FAILED, "m")?.is_empty(), "no error was logged");
+    Ok(())
 }
 
 async fn check_no_metadata(queues: &Queues) -> Result<()> {
