@@ -40,9 +40,9 @@ pub struct Configuration {
     pub republishes: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
-    /// How long after the end of its wait a receive is abandoned, if a busy machine can stall for
-    /// that long. Its messages are then lost on their way, so a trial that fails runs once more.
-    pub receive_margin: Option<Duration>,
+    /// A request that is this late may time out, or outlast a short lease. If the trial then fails,
+    /// it runs once more.
+    pub min_stall: Duration,
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.
     pub withholds_expired: bool,
@@ -73,7 +73,7 @@ impl Configuration {
             leases_expire: true,
             republishes: false,
             min_lease: Duration::from_secs(2),
-            receive_margin: None,
+            min_stall: Duration::from_secs(2),
             withholds_expired: false,
             reports_depth: false,
             reports_age: false,

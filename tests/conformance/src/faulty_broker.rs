@@ -12,7 +12,7 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{BoxFuture, Sink};
 use pumphouse_reader::{Report, Table};
 
-use crate::timeouts::ReceiveTimeouts;
+use crate::stalls::Stalls;
 use crate::wrappers::{FaultySink, RecordingSource, SinkFaults, SourceFaults};
 
 /// The failures to simulate in one host.
@@ -33,7 +33,7 @@ impl Faults {
 pub(crate) struct FaultyBroker {
     pub(crate) inner: Arc<dyn Broker>,
     pub(crate) faults: Arc<Faults>,
-    pub(crate) timeouts: Arc<ReceiveTimeouts>,
+    pub(crate) stalls: Arc<Stalls>,
 }
 
 impl Broker for FaultyBroker {
@@ -85,8 +85,8 @@ impl Broker for FaultyBroker {
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
         Box::pin(async {
             let inner = self.inner.connect(config, context).await?;
-            let (faults, timeouts) = (self.faults.clone(), self.timeouts.clone());
-            Ok(Arc::new(FaultyConnection { inner, faults, timeouts }) as Arc<dyn Connection>)
+            let (faults, stalls) = (self.faults.clone(), self.stalls.clone());
+            Ok(Arc::new(FaultyConnection { inner, faults, stalls }) as Arc<dyn Connection>)
         })
     }
 }
@@ -94,7 +94,7 @@ impl Broker for FaultyBroker {
 struct FaultyConnection {
     inner: Arc<dyn Connection>,
     faults: Arc<Faults>,
-    timeouts: Arc<ReceiveTimeouts>,
+    stalls: Arc<Stalls>,
 }
 
 impl Connection for FaultyConnection {
@@ -117,8 +117,8 @@ impl Connection for FaultyConnection {
             }
 
             let inner = self.inner.open_sink(&sink).await?;
-            Ok(Arc::new(FaultySink { inner, faults: self.faults.sink(&sink.name) })
-                as Arc<dyn Sink>)
+            let (faults, stalls) = (self.faults.sink(&sink.name), self.stalls.clone());
+            Ok(Arc::new(FaultySink { inner, faults, stalls }) as Arc<dyn Sink>)
         })
     }
 
@@ -132,7 +132,7 @@ impl Connection for FaultyConnection {
                 source: RecordingSource::new(
                     source,
                     self.faults.readers.clone(),
-                    self.timeouts.clone(),
+                    self.stalls.clone(),
                 ),
                 info,
             })

@@ -20,7 +20,7 @@ use crate::backend::{Backend, QueueNames, QueueOptions, QueueSettings, Role};
 use crate::configuration::{Configuration, Dispatch};
 use crate::host::{Host, HostOptions};
 use crate::shared::Shared;
-use crate::timeouts::ReceiveTimeouts;
+use crate::stalls::Stalls;
 use crate::wrappers::RecordingSource;
 
 /// Time limit for events that must happen.
@@ -41,7 +41,7 @@ struct Inner {
     backend: Box<dyn Backend>,
     next_number: AtomicU32,
     hosts: Mutex<Vec<Arc<Host>>>,
-    timeouts: Arc<ReceiveTimeouts>,
+    stalls: Arc<Stalls>,
 }
 
 impl Fixture {
@@ -60,7 +60,7 @@ impl Fixture {
             backend,
             next_number: AtomicU32::new(0),
             hosts: Mutex::default(),
-            timeouts: Arc::new(ReceiveTimeouts::new(configuration.receive_margin)),
+            stalls: Arc::new(Stalls::new(configuration.min_stall)),
         }))
     }
 
@@ -80,8 +80,8 @@ impl Fixture {
         &*self.0.backend
     }
 
-    pub(crate) fn timeouts(&self) -> Arc<ReceiveTimeouts> {
-        self.0.timeouts.clone()
+    pub(crate) fn stalls(&self) -> Arc<Stalls> {
+        self.0.stalls.clone()
     }
 
     pub(crate) fn address(&self, queue: &str) -> Address {
@@ -198,7 +198,7 @@ impl Queues {
 
     pub(crate) async fn source(&self) -> Result<Arc<dyn Source>> {
         let source = self.backend().source(&self.names).await.context("opening the source")?;
-        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.stalls()))
     }
 
     pub(crate) async fn sink(&self, role: Role) -> Result<Arc<dyn Sink>> {
@@ -209,7 +209,7 @@ impl Queues {
     pub(crate) async fn direct_source(&self, role: Role) -> Result<Arc<dyn Source>> {
         let source = self.backend().reader(&self.queue(role)).await;
         let source = source.context("opening a queue without the proxy")?;
-        Ok(RecordingSource::new(source, Arc::default(), self.fixture.timeouts()))
+        Ok(RecordingSource::new(source, Arc::default(), self.fixture.stalls()))
     }
 
     pub(crate) async fn facts(&self) -> Result<QueueSettings> {

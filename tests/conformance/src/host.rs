@@ -22,7 +22,7 @@ use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
 use crate::recorder::{Call, Calls, Events, RecordingHandler};
-use crate::timeouts::ReceiveTimeouts;
+use crate::stalls::Stalls;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
 /// How long a call may take. Short leases would otherwise abort calls on a busy machine.
@@ -73,7 +73,7 @@ impl Host {
             name: name.clone(),
             options,
             source_faults,
-            timeouts: queues.fixture.timeouts(),
+            stalls: queues.fixture.stalls(),
             events: events.clone(),
             started,
         };
@@ -252,7 +252,7 @@ fn read_config(
     let broker = FaultyBroker {
         inner: queues.fixture.backend().broker(),
         faults: faults.clone(),
-        timeouts: queues.fixture.timeouts(),
+        stalls: queues.fixture.stalls(),
     };
     let brokers = Brokers::new().with(broker);
     let text = options.to_toml(queues);
@@ -270,7 +270,7 @@ struct Recording {
     name: String,
     options: HostOptions,
     source_faults: Arc<SourceFaults>,
-    timeouts: Arc<ReceiveTimeouts>,
+    stalls: Arc<Stalls>,
     events: Arc<Events>,
     started: mpsc::UnboundedSender<Arc<RecordingSource>>,
 }
@@ -284,7 +284,7 @@ impl Recording {
         let source = RecordingSource::new(
             subscription.source.clone(),
             self.source_faults.clone(),
-            self.timeouts.clone(),
+            self.stalls.clone(),
         );
         subscription.source = source.clone();
         let deadline = self.options.lease().deadline / self.options.bindings.len().max(1) as u32;

@@ -33,8 +33,8 @@ mod options;
 mod recorder;
 mod results;
 mod shared;
+mod stalls;
 mod suite;
-mod timeouts;
 mod wrappers;
 
 pub use allocations::count as count_allocations;

@@ -25,8 +25,9 @@ use crate::shared::Shared;
 /// has those of a whole run.
 const SLOWEST_CASE: &str = "at least once";
 
-/// Number of concurrent trials. They spend most of their time waiting.
-const CONCURRENCY: usize = 30;
+/// Number of concurrent trials. They mostly wait, but this many keep two cores busy. More would
+/// only make the brokers stall.
+const CONCURRENCY: usize = 20;
 
 /// A trial that takes longer is stuck.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(180);
@@ -91,8 +92,8 @@ impl Suite {
     /// Runs only a sample of the trials. It is the same in every run.
     ///
     /// `group_of` gets the title of a case and a configuration, and names a group of configurations
-    /// that behave alike in this case. For each dispatch mode, the case then runs on only one
-    /// configuration and server of each group.
+    /// that behave alike in this case. The case then runs once for each group: on one configuration
+    /// and server, in one dispatch mode.
     pub fn sample(&mut self, group_of: impl Fn(&str, Configuration) -> String + 'static) {
         self.group_of = Some(Box::new(group_of));
     }
@@ -156,12 +157,14 @@ impl Suite {
         let title = case.title();
         let name = group_of(&title, target.configuration);
         let is_member = |other: &&Arc<Target>| group_of(&title, other.configuration) == name;
-        let group: Vec<_> = self.targets.iter().filter(is_member).collect();
+        let members = self.targets.iter().filter(is_member);
+        let trials = Vec::from_iter(members.flat_map(|it| Dispatch::BOTH.map(|mode| (it, mode))));
 
-        // The members take turns. The title decides whose turn it is, so that a new case doesn't
-        // change the trials of the others. The second dispatch mode gets the next member.
-        let turn = title.bytes().map(usize::from).sum::<usize>() + dispatch as usize;
-        group.get(turn % group.len()).is_some_and(|chosen| Arc::ptr_eq(chosen, target))
+        // The trials take turns. The title decides whose turn it is, so that a new case doesn't
+        // change the trials of the others. The group's name gives other groups the other mode.
+        let turn = title.bytes().chain(name.bytes()).map(usize::from).sum::<usize>();
+        let chosen = trials.get(turn % trials.len());
+        chosen.is_some_and(|(member, mode)| Arc::ptr_eq(member, target) && *mode == dispatch)
     }
 }
 
@@ -206,13 +209,13 @@ impl Runner {
 
     async fn run_case(&self, trial: &TrialSpec) -> Result<Verdict> {
         let fixture = self.new_fixture(trial, format!("t{}", trial.number)).await?;
-        let timeouts = fixture.timeouts();
+        let stalls = fixture.stalls();
         match run_once(trial.case, fixture).await {
-            Err(error) if timeouts.has_occurred() => {
+            Err(error) if stalls.has_occurred() => {
                 // Without a report, nobody would notice that this happens too often.
                 let name = trial.name();
                 let _ =
-                    writeln!(stderr(), "{name} runs again, because a receive timed out: {error:#}");
+                    writeln!(stderr(), "{name} runs again, because the broker stalled: {error:#}");
 
                 let fixture = self.new_fixture(trial, format!("r{}", trial.number)).await?;
                 run_once(trial.case, fixture).await

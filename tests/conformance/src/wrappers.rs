@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
@@ -17,7 +17,7 @@ use pumphouse_contract::{Delivery, Message, Outgoing, Receipt, TextError};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
-use crate::timeouts::ReceiveTimeouts;
+use crate::stalls::Stalls;
 
 /// One settlement and the source's answer.
 #[derive(Debug, Clone)]
@@ -67,16 +67,16 @@ pub(crate) struct RecordingSource {
     inner: Arc<dyn Source>,
     records: Mutex<Records>,
     pub(crate) faults: Arc<SourceFaults>,
-    timeouts: Arc<ReceiveTimeouts>,
+    stalls: Arc<Stalls>,
 }
 
 impl RecordingSource {
     pub(crate) fn new(
         inner: Arc<dyn Source>,
         faults: Arc<SourceFaults>,
-        timeouts: Arc<ReceiveTimeouts>,
+        stalls: Arc<Stalls>,
     ) -> Arc<Self> {
-        Arc::new(Self { inner, records: Mutex::default(), faults, timeouts })
+        Arc::new(Self { inner, records: Mutex::default(), faults, stalls })
     }
 
     pub(crate) fn requests(&self) -> Vec<ReceiveRequest> {
@@ -112,13 +112,7 @@ impl RecordingSource {
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         self.records.lock().requests.push(request);
-        let started = Instant::now();
-        let received = self.inner.receive(request).await;
-        if received.as_ref().ok().is_none_or(Vec::is_empty) {
-            self.timeouts.record_empty(request.wait, started.elapsed());
-        }
-
-        let mut received = received?;
+        let mut received = self.stalls.watch(request.wait, self.inner.receive(request)).await?;
         if received.is_empty() || decrement(&self.faults.drop_responses) {
             return Ok(Vec::new());
         }
@@ -156,8 +150,11 @@ impl RecordingSource {
             }
             answers.push(answer);
         }
-        let results =
-            if forwarded.is_empty() { Vec::new() } else { self.inner.settle(forwarded).await };
+        let results = if forwarded.is_empty() {
+            Vec::new()
+        } else {
+            self.stalls.watch(Duration::ZERO, self.inner.settle(forwarded)).await
+        };
         let mut real = results.into_iter();
         let answers: Vec<_> =
             answers.into_iter().filter_map(|answer| answer.or_else(|| real.next())).collect();
@@ -256,6 +253,7 @@ pub(crate) struct SinkFaults {
 pub(crate) struct FaultySink {
     pub(crate) inner: Arc<dyn Sink>,
     pub(crate) faults: Arc<SinkFaults>,
+    pub(crate) stalls: Arc<Stalls>,
 }
 
 impl FaultySink {
@@ -268,7 +266,7 @@ impl FaultySink {
         if decrement(&self.faults.refuse) {
             return Err(self.error("simulated failure"));
         }
-        let published = self.inner.publish(message).await;
+        let published = self.stalls.watch(Duration::ZERO, self.inner.publish(message)).await;
         while self.faults.holds_confirmations.load(Ordering::SeqCst) {
             sleep(Duration::from_millis(5)).await;
         }

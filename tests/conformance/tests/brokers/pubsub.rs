@@ -57,8 +57,8 @@ const PULL: Configuration = Configuration {
     min_delivery_limit: 5,
     has_optional_counter: true,
     min_lease: SHORT_LEASE,
-    // The emulator waits until a second before a pull's deadline, so the margin can't be longer.
-    receive_margin: Some(Duration::from_secs(1)),
+    // The emulator waits until a second before a pull's deadline, so a pull times out this soon.
+    min_stall: Duration::from_secs(1),
     ..Configuration::new("Pub/Sub pull")
 };
 /// At the delivery limit, the emulator fails every later pull with an internal error.
