@@ -48,6 +48,7 @@ const BACKGROUND: Sequence = &[
     "pumphouse-e2e/repository",
     "guests/",
     "documentation/",
+    "without-features/",
 ];
 
 /// Runs every program once.
