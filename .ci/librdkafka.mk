@@ -1,2 +1,2 @@
-# librdkafka ignores Cargo's profile, and always optimizes with debug information. `.ci/run` lets make read this file.
+# librdkafka ignores Cargo's profile, and always optimizes with debug information. `.ci/run` loads this file through MAKEFILES.
 rd%.o: CFLAGS += -O0 -g0

@@ -39,8 +39,9 @@ pub(crate) fn build() -> Result<Vec<Program>> {
     let mut programs: Vec<_> = messages.filter_map(|message| Program::of(&message)).collect();
     programs.push(Program::cargo("guests/all", "guests", &["test"]));
     programs.push(Program::cargo("documentation/all", ".", &["test", "--doc", "--workspace"]));
-    // The quickstart and the lints reuse this build.
-    let without_features = ["test", "--package", "pumphouse", "--no-default-features"];
+    // The quickstart and the lints reuse this build. `--bins` keeps it from replacing the program
+    // that other tests run.
+    let without_features = ["test", "--bins", "--package", "pumphouse", "--no-default-features"];
     programs.push(Program::cargo("without-features/pumphouse", ".", &without_features));
     Ok(programs)
 }

@@ -19,7 +19,7 @@ impl Stalls {
         Self { min_stall, has_occurred: AtomicBool::new(false) }
     }
 
-    /// Runs a request that may wait for this long on purpose.
+    /// Runs a request, and records a stall if it exceeds `wait` by `min_stall`.
     pub(crate) async fn watch<T>(&self, wait: Duration, request: impl Future<Output = T>) -> T {
         let _guard = Guard { stalls: self, deadline: Instant::now() + wait + self.min_stall };
         request.await

@@ -161,7 +161,7 @@ impl Suite {
         let trials = Vec::from_iter(members.flat_map(|it| Dispatch::BOTH.map(|mode| (it, mode))));
 
         // The trials take turns. The title decides whose turn it is, so that a new case doesn't
-        // change the trials of the others. The group's name gives other groups the other mode.
+        // change the trials of the others. Because of the name, brokers differ in their mode.
         let turn = title.bytes().chain(name.bytes()).map(usize::from).sum::<usize>();
         let chosen = trials.get(turn % trials.len());
         chosen.is_some_and(|(member, mode)| Arc::ptr_eq(member, target) && *mode == dispatch)

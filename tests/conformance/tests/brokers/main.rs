@@ -4,7 +4,7 @@
 //! | variable | effect |
 //! |---|---|
 //! | `PUMPHOUSE_SKIP=sqs,pubsub,rocketmq` | ignores the trials of these brokers |
-//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but not on all of its configurations |
+//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations |
 //! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; skipped brokers keep their columns |
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of

@@ -1,4 +1,4 @@
-//! Finds where a partition's new owner continues, and what was lost before. All calls block.
+//! Finds where a partition's new owner continues, and which records were lost. All calls block.
 
 use std::collections::BTreeMap;
 

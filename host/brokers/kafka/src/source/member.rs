@@ -227,7 +227,7 @@ impl Member<'_> {
         if partition.window.is_replacement(&record) {
             let loss = Loss::of_replaced_records(&partition.window.checkpoint(now), number);
             drop(state);
-            // The next member finds the same record, and tries again.
+            // If this fails, we join again, and notice the truncation again.
             self.read_from_beginning(number, loss).unwrap_or_else(|it| self.start_leaving(it));
             return Ok(());
         }

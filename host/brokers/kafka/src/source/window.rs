@@ -4,7 +4,7 @@
 //! and is delivered, or it follows the head of its key. `checkpoint.rs` defines these words.
 //!
 //! A new window first *restores* the previous owner's. It reads the heads and their followers
-//! again, and skips the settled records. Only the last of those is read too, to notice a truncation.
+//! again, and skips the settled records. It also reads the last record, to notice a truncation.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -110,7 +110,7 @@ impl Window {
         let mut position = checkpoint.offset().max(start);
         if let Some(last) = last_record {
             position = position.min(last.offset);
-            // The offsets in between had no records. After a truncation, they may have new ones.
+            // The offsets from there to `next` had no records. After a truncation, they may have.
             checkpoint.next = last.offset + 1;
         }
 
