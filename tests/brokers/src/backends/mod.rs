@@ -68,7 +68,7 @@ pub const BACKENDS: &[Backend] = &[
         broker: Some("kafka"),
         servers: &[kafka::KIND],
         advice: "install Maven and a JDK 17 or later",
-        other_tests: &[],
+        other_tests: &[("pumphouse-kafka/pumphouse_kafka", "client::ffi::")],
     },
     Backend {
         title: "PostgreSQL",
