@@ -11,11 +11,16 @@ use pumphouse_broker_common::{ErrorKind, saturating_i32};
 use rdkafka::client::{NativeClient, OAuthToken};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::types::RDKafkaRespErr::{RD_KAFKA_RESP_ERR__NOENT, RD_KAFKA_RESP_ERR_NO_ERROR};
-use rdkafka::types::{RDKafkaEvent, RDKafkaQueue, RDKafkaRespErr};
+use rdkafka::types::{
+    RDKafkaAdminOp, RDKafkaAdminOptions, RDKafkaEvent, RDKafkaQueue, RDKafkaRespErr,
+};
 use rdkafka::{TopicPartitionList, bindings};
 
 use super::error::{Code, Error, from_code};
 use crate::metadata::{Commit, TopicId};
+
+/// The highest that librdkafka allows.
+const MAX_REQUEST_TIMEOUT_MS: i32 = 3_600_000;
 
 /// Frees a value of librdkafka when it's dropped.
 struct Owned<T>(*mut T, unsafe extern "C" fn(*mut T));
@@ -116,12 +121,14 @@ pub(crate) fn has_joined(client: &NativeClient) -> bool {
 /// What each group has committed for these partitions of one topic. Asks concurrently. Blocks.
 ///
 /// The crate can only ask for a consumer's own group. `client` must be a consumer with a group.
+/// Drop it after a timeout, because that ends its requests.
 pub(super) fn commits(
     client: &NativeClient,
     groups: &[String],
     partitions: &TopicPartitionList,
     timeout: Duration,
 ) -> Result<Vec<BTreeMap<i32, Commit>>, Error> {
+    let options = without_timeout(client)?;
     let ask = |group: &String| {
         let group = to_c_string(group)?;
         // SAFETY: the client outlives the queue, and each call copies its arguments. If the answer
@@ -137,7 +144,7 @@ pub(super) fn commits(
                 client.ptr(),
                 &raw mut request.0,
                 1,
-                ptr::null(),
+                options.0,
                 queue.0,
             );
             Ok(queue)
@@ -147,6 +154,30 @@ pub(super) fn commits(
 
     // SAFETY: each queue only gets the answer to its request.
     queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
+}
+
+/// Options with which a request for commits outlasts even a frozen host.
+///
+/// librdkafka 2.16 uses freed memory and aborts if such a request times out, and its coordinator is
+/// found afterwards.
+fn without_timeout(client: &NativeClient) -> Result<Owned<RDKafkaAdminOptions>, Error> {
+    let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS;
+    let mut problem: [c_char; 256] = [0; 256];
+
+    // SAFETY: a valid operation always gets options. `problem` has the given length.
+    unsafe {
+        let options = Owned(
+            bindings::rd_kafka_AdminOptions_new(client.ptr(), operation),
+            bindings::rd_kafka_AdminOptions_destroy,
+        );
+        check(bindings::rd_kafka_AdminOptions_set_request_timeout(
+            options.0,
+            MAX_REQUEST_TIMEOUT_MS,
+            problem.as_mut_ptr(),
+            problem.len(),
+        ))?;
+        Ok(options)
+    }
 }
 
 /// Returns the queue's next event, unless it's an error.
@@ -226,5 +257,54 @@ unsafe fn read_commits(event: *mut RDKafkaEvent) -> Result<BTreeMap<i32, Commit>
             }
         }
         Ok(commits)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use pumphouse_pump::SystemClock;
+    use pumphouse_test_brokers::Kafka;
+    use pumphouse_test_support::{eventually_some, within_a_minute};
+    use rdkafka::consumer::Consumer as _;
+    use tokio::task::{block_in_place, spawn_blocking};
+    use tokio::time::{Instant, sleep_until};
+
+    use super::*;
+    use crate::client::{Client, partition_list};
+    use crate::settings::{ClientSettings, GroupProtocol};
+
+    /// In a host, only a freeze lets a request wait for this long.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs Kafka"]
+    async fn a_coordinator_that_appears_after_the_socket_timeout_causes_no_crash() {
+        let server = Kafka::start().await.unwrap();
+        let proxy = server.proxies().await.unwrap().remove(0);
+        proxy.network().take_down().await;
+        let settings = ClientSettings {
+            bootstrap_servers: vec![proxy.address()],
+            tls: None,
+            sasl: None,
+            group_protocol: GroupProtocol::Consumer,
+            session_timeout: Duration::from_secs(12),
+        };
+        let consumer = Client::new(settings, Arc::new(SystemClock::new())).consumer("a").unwrap();
+        let (groups, partitions) = (["a".to_owned()], partition_list("a", [0]));
+        let ask = || {
+            let (client, timeout) = (consumer.client().native_client(), Duration::from_secs(1));
+            block_in_place(|| commits(client, &groups, &partitions, timeout))
+        };
+
+        let after_socket_timeout = Instant::now() + Duration::from_secs(11);
+        ask().unwrap_err();
+        sleep_until(after_socket_timeout).await;
+        proxy.network().restore().await;
+        eventually_some("an answer", async || ask().ok()).await;
+
+        // Dropping the client doesn't wait for a request.
+        proxy.network().take_down().await;
+        ask().unwrap_err();
+        within_a_minute(spawn_blocking(|| drop(consumer))).await.unwrap();
     }
 }
