@@ -128,7 +128,7 @@ pub(super) fn commits(
     partitions: &TopicPartitionList,
     timeout: Duration,
 ) -> Result<Vec<BTreeMap<i32, Commit>>, Error> {
-    let options = without_timeout(client)?;
+    let options = options_with_max_timeout(client)?;
     let ask = |group: &String| {
         let group = to_c_string(group)?;
         // SAFETY: the client outlives the queue, and each call copies its arguments. If the answer
@@ -156,11 +156,11 @@ pub(super) fn commits(
     queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
 }
 
-/// Options with which a request for commits outlasts even a frozen host.
+/// Options with which a request for commits outlasts a freeze of up to an hour.
 ///
 /// librdkafka 2.16 uses freed memory and aborts if such a request times out, and its coordinator is
 /// found afterwards.
-fn without_timeout(client: &NativeClient) -> Result<Owned<RDKafkaAdminOptions>, Error> {
+fn options_with_max_timeout(client: &NativeClient) -> Result<Owned<RDKafkaAdminOptions>, Error> {
     let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS;
     let mut problem: [c_char; 256] = [0; 256];
 

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::store::IdHash;
 
 use crate::metadata::{Commit, Decoder, Encoder, TopicId};
 
@@ -49,7 +50,13 @@ pub(super) struct Checkpoint {
 pub(super) struct Fingerprint {
     pub(super) offset: i64,
     /// A hash of the message's id.
-    pub(super) hash: u32,
+    hash: u32,
+}
+
+impl Fingerprint {
+    pub(super) fn new(offset: i64, message_id: &str) -> Self {
+        Self { offset, hash: IdHash::of(message_id).0 as u32 }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,19 +1,37 @@
 //! Finds where a partition's new owner continues, and which records were lost. All calls block.
 
-use std::collections::BTreeMap;
-
 use pumphouse_contract::Mono;
 
 use super::checkpoint::Checkpoint;
-use super::state::State;
+use super::state::{OwnedPartition, State};
 use super::window::Window;
 use crate::client::error::Error;
 use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::SourceSpec;
 
-/// The window and the loss of each partition.
-pub(super) type LoadedPartitions = BTreeMap<i32, (Window, Option<Loss>)>;
+/// Where a partition's owner continues.
+pub(super) struct LoadedPartition {
+    pub(super) number: i32,
+    pub(super) window: Window,
+    loss: Option<Loss>,
+}
+
+impl LoadedPartition {
+    /// Starts at `start`, the oldest offset, because Kafka doesn't say where the new records begin.
+    pub(super) fn after_truncation(number: i32, saved: &Checkpoint, start: i64) -> Self {
+        let loss = Some(Loss::of_truncation(saved, number));
+        Self { number, window: Window::new(Checkpoint::at(start), start), loss }
+    }
+
+    /// Lets receives take its records, and reports its loss.
+    pub(super) fn add_to(self, state: &mut State, spec: &SourceSpec, now: Mono) {
+        state.partitions.insert(self.number, OwnedPartition::new(self.window));
+        if let Some(loss) = self.loss {
+            loss.report(spec, state, now);
+        }
+    }
+}
 
 /// Reads where the previous owners have stopped. Omits partitions without a leader, because waiting
 /// for one would stop the others too.
@@ -22,9 +40,9 @@ pub(super) fn partitions(
     SourceSpec { topic, group, .. }: &SourceSpec,
     topic_id: TopicId,
     numbers: &[i32],
-) -> Result<LoadedPartitions, Error> {
+) -> Result<Vec<LoadedPartition>, Error> {
     if numbers.is_empty() {
-        return Ok(LoadedPartitions::new());
+        return Ok(Vec::new());
     }
     let inspector = client.inspector()?;
     let partitions = inspector.partitions(topic)?;
@@ -38,11 +56,10 @@ pub(super) fn partitions(
         let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
 
         if saved.next > end || saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id)) {
-            let loss = Loss::of_replaced_records(&saved, number);
-            return Ok((number, (Window::new(Checkpoint::at(start), start), Some(loss))));
+            return Ok(LoadedPartition::after_truncation(number, &saved, start));
         }
         let loss = Loss::of_retention(&saved, number, start);
-        Ok((number, (Window::new(saved, start), loss)))
+        Ok(LoadedPartition { number, window: Window::new(saved, start), loss })
     };
     numbers.iter().filter(has_leader).map(load_one).collect()
 }
@@ -74,13 +91,13 @@ pub(super) fn start_at_end(
 }
 
 /// Records that were gone before the group had settled them.
-pub(super) struct Loss {
+struct Loss {
     records: u64,
     problem: String,
 }
 
 impl Loss {
-    pub(super) fn of_replaced_records(saved: &Checkpoint, partition: i32) -> Self {
+    fn of_truncation(saved: &Checkpoint, partition: i32) -> Self {
         let problem = format!(
             "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
             saved.next
@@ -101,7 +118,7 @@ impl Loss {
     }
 
     /// Logs and counts the loss, and shows it in `status`.
-    pub(super) fn report(self, spec: &SourceSpec, state: &mut State, now: Mono) {
+    fn report(self, spec: &SourceSpec, state: &mut State, now: Mono) {
         let Self { records, problem } = self;
         tracing::error!(topic = spec.topic, group = spec.group, problem, "records lost");
         state.lost_records += records;

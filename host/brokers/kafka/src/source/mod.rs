@@ -3,7 +3,7 @@
 //! The source keeps each partition's unsettled records in a *window*, and leases them as a queue
 //! would. A receive or a settlement returns when Kafka has stored the window's *checkpoint*.
 //!
-//! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member.rs` and `load.rs` talk to
+//! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member/` and `load.rs` talk to
 //! Kafka, and `state.rs` connects them with this file.
 
 mod checkpoint;

@@ -42,7 +42,7 @@ pub(super) struct Window {
     position: i64,
     restoring: Option<Restoring>,
     backlog: VecDeque<Record>,
-    /// For the checkpoint. Each record that leaves the backlog replaces it.
+    /// For the checkpoint. It is the last record that has left the backlog.
     last_record: Option<Fingerprint>,
     /// By offset.
     heads: BTreeMap<i64, Head>,
@@ -99,10 +99,6 @@ fn key_of(record: &Record) -> Option<KeyHash> {
     record.message.ordering_key.as_deref().map(|key| IdHash::of(key).0 as KeyHash)
 }
 
-fn fingerprint_of(record: &Record) -> Fingerprint {
-    Fingerprint { offset: record.offset, hash: IdHash::of(&record.message.id).0 as u32 }
-}
-
 impl Window {
     /// The partition must then be read from [`Self::position`]. `start` is its oldest offset.
     pub(super) fn new(mut checkpoint: Checkpoint, start: i64) -> Self {
@@ -148,7 +144,7 @@ impl Window {
         let Some(restoring) = &self.restoring else { return false };
         let last = restoring.checkpoint.last_record.filter(|last| last.offset == record.offset);
 
-        last.is_some_and(|last| last != fingerprint_of(record))
+        last.is_some_and(|last| last != Fingerprint::new(record.offset, &record.message.id))
             || restoring.head_at(record.offset).is_some_and(|head| head.key != key_of(record))
     }
 
@@ -240,11 +236,18 @@ impl Window {
 
         let available = self.heads.values_mut().filter(|head| head.available_at <= now);
         let mut taken: Vec<_> = available.take(max).map(lease).collect();
+        let (mut last_offset, mut last_id) = (None, String::new());
         while taken.len() < max && self.heads.len() < MAX_HEADS {
             let Some(record) = self.backlog.pop_front() else { break };
-            self.last_record = Some(fingerprint_of(&record));
+            last_offset = Some(record.offset);
+            last_id.clone_from(&record.message.id);
             let key = key_of(&record);
             taken.extend(self.admit(record, key).map(lease));
+        }
+
+        // Hashing is slow, so it happens once for each batch.
+        if let Some(offset) = last_offset {
+            self.last_record = Some(Fingerprint::new(offset, &last_id));
         }
         taken
     }

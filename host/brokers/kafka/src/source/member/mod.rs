@@ -1,0 +1,254 @@
+//! The thread that is a member of the consumer group. It reads records, commits, and rebalances.
+//!
+//! One thread does all three, so a commit can't overlap a change of the assignment. That matters,
+//! because Kafka accepts any member's commit for any partition. The thread never waits for a
+//! handler, so neither a slow call nor a pause makes it leave the group.
+//!
+//! A confirmed commit proves that we were a member when we sent it. The group keeps us for a
+//! session after our last heartbeat, and the host relies on two thirds of a session.
+//!
+//! After any lasting error, a new client joins and continues from the last commit.
+
+mod read;
+mod rebalance;
+
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::Mono;
+use rdkafka::consumer::Consumer as _;
+
+use super::state::Shared;
+use super::window::Now;
+use crate::client::error::{Code, Error, from_kafka};
+use crate::client::{self, Client, Consumer};
+use crate::metadata::{TopicId, are_different_topics};
+use crate::settings::{GroupProtocol, SourceSpec};
+
+/// The thread looks at its deadlines this often.
+const TICK: Duration = Duration::from_millis(100);
+const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// After an error that needs an operator.
+const LONG_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+const SESSION_EXPIRED: &str = "the session has expired; joining the consumer group again";
+
+/// Runs until the source is closed.
+pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: &Receiver<()>) {
+    let mut retry_at = Mono::default();
+    while !shared.stopping.is_cancelled() {
+        let now = client.clock.mono();
+        if now < retry_at || shared.state.lock().is_unused(now) {
+            let _ = wakeups.recv_timeout(TICK);
+        } else if let Err(error) = run_session(client, spec, shared, wakeups) {
+            let delay = if error.kind.is_retryable() { RETRY_DELAY } else { LONG_RETRY_DELAY };
+            retry_at = client.clock.mono().plus(delay);
+            shared.update(|state| state.member_error = Some(error));
+        }
+    }
+}
+
+/// Joins the group with a new client, works, and leaves the group.
+fn run_session(
+    client: &Client,
+    spec: &SourceSpec,
+    shared: &Shared,
+    wakeups: &Receiver<()>,
+) -> Result<(), Error> {
+    let mut consumer = client.consumer(&spec.group)?;
+    let sender = shared.wakeups.clone();
+    consumer.set_nonempty_callback(move || _ = sender.try_send(()));
+    consumer.subscribe(&[&spec.topic]).map_err(from_kafka)?;
+
+    let mut member = Member {
+        client,
+        spec,
+        shared,
+        consumer: &consumer,
+        topic_id: 0,
+        leave_reason: None,
+        renew_at: Mono::default(),
+        retry_commit_at: Mono::default(),
+        retry_rebalance_at: Mono::default(),
+    };
+    let result = member.work(wakeups).map_err(|error| member.with_cause(error));
+
+    // The calls must end before the group can give their partitions to others, and closing may take
+    // a while.
+    shared.update(|state| {
+        state.partitions.clear();
+        state.unloaded.clear();
+        state.is_member = false;
+        state.member_error = result.clone().err();
+    });
+    consumer.context().decline_rebalances(&consumer);
+    // Otherwise, a member without partitions wouldn't leave a classic group. All others would wait
+    // for the end of its session.
+    consumer.unsubscribe();
+    result
+}
+
+struct Member<'a> {
+    client: &'a Client,
+    spec: &'a SourceSpec,
+    shared: &'a Shared,
+    consumer: &'a Consumer,
+    /// The topic's id when this member joined.
+    topic_id: TopicId,
+    /// If this is set, the member finishes its calls and leaves.
+    leave_reason: Option<Error>,
+    /// When to commit even if nothing has changed.
+    renew_at: Mono,
+    retry_commit_at: Mono,
+    retry_rebalance_at: Mono,
+}
+
+impl Member<'_> {
+    /// Returns when the partitions are no longer needed, or with the reason why it can't keep them.
+    fn work(&mut self, wakeups: &Receiver<()>) -> Result<(), Error> {
+        loop {
+            // The last commit must include everything that was settled before the stop.
+            let is_stopping = self.shared.stopping.is_cancelled();
+            let has_more = self.read()?;
+            self.check_topic_id();
+            self.commit()?;
+            if is_stopping {
+                return Ok(());
+            }
+            if self.give_up_if_unused() {
+                let SourceSpec { topic, group, .. } = self.spec;
+                tracing::info!(topic, group, "consumer group left until the next receive");
+                return Ok(());
+            }
+
+            if let Some(error) = &self.leave_reason {
+                if self.drain(|_| true) {
+                    return Err(error.clone());
+                }
+            } else {
+                self.rebalance()?;
+                self.resume()?;
+            }
+            if !has_more {
+                let _ = wakeups.recv_timeout(TICK);
+            }
+        }
+    }
+
+    /// The client would continue at its old offsets in a topic that is created again. Our commits
+    /// have the old id, so the next owner starts at the beginning and reports the loss.
+    fn check_topic_id(&mut self) {
+        let state = self.shared.state.lock();
+        let has_changed = state.is_member
+            && state.topic_id.is_some_and(|id| are_different_topics(id, self.topic_id));
+        drop(state);
+
+        if has_changed && self.leave_reason.is_none() {
+            self.renew_at = Mono::default();
+            self.start_leaving(Error::unavailable("the topic was created again"));
+        }
+    }
+
+    /// Drops the partitions under the same lock, so that no receive takes a record in between.
+    fn give_up_if_unused(&self) -> bool {
+        let mut state = self.shared.state.lock();
+        let is_unused = state.is_unused(self.client.clock.mono());
+        if is_unused {
+            state.partitions.clear();
+        }
+        is_unused
+    }
+
+    fn now(&self) -> Now {
+        Now { mono: self.client.clock.mono(), wall: self.client.clock.wall() }
+    }
+
+    fn with_cause(&self, error: Error) -> Error {
+        let mut error = match client::fatal_error(self.consumer.client()) {
+            Some(fatal) => fatal,
+            None => self.consumer.context().with_cause(error),
+        };
+        match error.status {
+            _ if error.kind == ErrorKind::Gone => return Error::unavailable(SESSION_EXPIRED),
+            Some(Code::UnsupportedVersion | Code::UnsupportedFeature)
+                if self.client.settings.group_protocol == GroupProtocol::Consumer =>
+            {
+                error.text += "; for a server before Kafka 4, set `group_protocol = \"classic\"`";
+            }
+            Some(Code::OffsetMetadataTooLarge) => {
+                error.text += "; set the servers' offset.metadata.max.bytes to 4096 or more";
+            }
+            _ => {}
+        }
+        error
+    }
+
+    fn start_leaving(&mut self, reason: Error) {
+        self.leave_reason.get_or_insert(reason);
+        self.drain(|_| true);
+    }
+
+    /// Commits the windows that have changed, or all if the lease needs a renewal.
+    fn commit(&mut self) -> Result<(), Error> {
+        self.check_membership()?;
+        let now = self.now();
+        if now.mono < self.retry_commit_at {
+            return Ok(());
+        }
+
+        let (is_renewal, mut commits, mut versions) =
+            (now.mono >= self.renew_at, Vec::new(), Vec::new());
+        for (number, partition) in &self.shared.state.lock().partitions {
+            if is_renewal || partition.needs_commit() {
+                commits.push((*number, partition.window.checkpoint(now).to_commit(self.topic_id)));
+                versions.push((*number, partition.version()));
+            }
+        }
+        if commits.is_empty() {
+            return Ok(());
+        }
+
+        let result = client::commit(self.consumer, &self.spec.topic, &commits);
+        self.check_membership()?;
+        if let Err(error) = result {
+            self.retry_commit_at = self.client.clock.mono().plus(COMMIT_RETRY_DELAY);
+            return self.ignore_if_retryable(error);
+        }
+
+        let lease = self.client.settings.session_timeout * 2 / 3;
+        if is_renewal {
+            self.renew_at = now.mono.plus(lease / 3);
+        }
+        let mut state = self.shared.state.lock();
+        (state.owned_until, state.member_error) = (now.mono.plus(lease), None);
+        for (number, version) in versions {
+            state.partitions.get(&number).inspect(|partition| partition.confirm(version));
+        }
+        Ok(())
+    }
+
+    /// An empty group accepts a commit from a client that isn't a member, so success isn't enough.
+    fn check_membership(&self) -> Result<(), Error> {
+        if self.consumer.assignment_lost() {
+            Err(Error::unavailable(SESSION_EXPIRED))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Succeeds if the same request may work later, with this client.
+    fn ignore_if_retryable(&self, error: Error) -> Result<(), Error> {
+        use Code::{IllegalGeneration, RebalanceInProgress, StaleMemberEpoch};
+        match error.status {
+            Some(RebalanceInProgress | IllegalGeneration | StaleMemberEpoch) => {}
+            _ if error.kind.is_retryable() => {
+                let error = self.consumer.context().with_cause(error);
+                self.shared.update(|state| state.member_error = Some(error));
+            }
+            _ => return Err(error),
+        }
+        Ok(())
+    }
+}

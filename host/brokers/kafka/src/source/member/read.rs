@@ -1,0 +1,170 @@
+//! Moves records from the client into the windows.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pumphouse_broker_common::ErrorKind;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::KafkaError;
+use rdkafka::message::BorrowedMessage;
+use rdkafka::{Message as _, Offset};
+
+use super::Member;
+use crate::client::error::{Code, Error, from_kafka};
+use crate::client::{self, partition_list};
+use crate::source::checkpoint::Checkpoint;
+use crate::source::load::LoadedPartition;
+use crate::source::state::OwnedPartition;
+use crate::source::window::Now;
+use crate::wire::Record;
+
+/// A commit that is due waits for at most this many records.
+const MAX_POLL_BATCH: usize = 500;
+/// A seek discards prefetched records, so shorter gaps are read and ignored instead.
+const MIN_SEEK_DISTANCE: i64 = 10_000;
+const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Member<'_> {
+    /// Moves fetched records into their windows. Returns whether there may be more.
+    pub(super) fn read(&mut self) -> Result<bool, Error> {
+        let (now, mut events) = (self.now(), 0);
+        while events < MAX_POLL_BATCH {
+            match self.consumer.poll(Duration::ZERO) {
+                None => break,
+                Some(Ok(record)) => self.insert(&record, now)?,
+                Some(Err(KafkaError::PartitionEOF(partition))) => self.reach_end(partition),
+                Some(Err(error)) => self.handle_error(from_kafka(error))?,
+            }
+            events += 1;
+        }
+
+        if events > 0 {
+            self.shared.changed.notify_waiters();
+        }
+        Ok(events == MAX_POLL_BATCH)
+    }
+
+    fn insert(&mut self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
+        let (number, record) = (record.partition(), Record::read(record));
+        self.leave_if_unloaded(number);
+
+        let mut state = self.shared.state.lock();
+        let max_bytes = state.max_window_bytes();
+        let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
+
+        if partition.window.is_replacement(&record) {
+            let saved = partition.window.checkpoint(now);
+            drop(state);
+            // If this fails, we join again, and notice the truncation again.
+            self.read_from_beginning(number, &saved).unwrap_or_else(|it| self.start_leaving(it));
+            return Ok(());
+        }
+
+        let position_without_skip = partition.window.position().max(record.offset);
+        partition.window.insert(record, now);
+        let (position, is_full) =
+            (partition.window.position(), partition.window.is_full(max_bytes));
+        if is_full {
+            partition.fetch_paused_at = Some(now.mono);
+        }
+        drop(state);
+
+        let topic = &self.spec.topic;
+        if position - position_without_skip >= MIN_SEEK_DISTANCE {
+            // If this fails, the window ignores the records in between.
+            let _ = self.consumer.seek(topic, number, Offset::Offset(position), SEEK_TIMEOUT);
+        }
+        if is_full {
+            self.consumer.pause(&partition_list(topic, [number])).map_err(from_kafka)?;
+        }
+        Ok(())
+    }
+
+    fn read_from_beginning(&self, number: i32, saved: &Checkpoint) -> Result<(), Error> {
+        let topic = &self.spec.topic;
+        let start = self.client.inspector()?.offsets(topic, number)?.start;
+        let seek = self.consumer.seek(topic, number, Offset::Offset(start), SEEK_TIMEOUT);
+        seek.map_err(from_kafka)?;
+
+        let partition = LoadedPartition::after_truncation(number, saved, start);
+        self.shared.update(|state| partition.add_to(state, self.spec, self.client.clock.mono()));
+        Ok(())
+    }
+
+    /// The client has heard from this partition, so it has a leader.
+    fn leave_if_unloaded(&mut self, number: i32) {
+        if self.shared.state.lock().unloaded.contains(&number) {
+            let text = format!("partition {number} has a leader again; joining again to read it");
+            self.start_leaving(Error::unavailable(text));
+        }
+    }
+
+    fn reach_end(&mut self, number: i32) {
+        self.leave_if_unloaded(number);
+        let end = client::position(self.consumer, &self.spec.topic, number).unwrap_or(0);
+        if let Some(partition) = active(&mut self.shared.state.lock().partitions, number)
+            && partition.window.reach_end(end)
+        {
+            partition.mark_changed();
+        }
+    }
+
+    /// Fetches again for the windows that have room.
+    pub(super) fn resume(&self) -> Result<(), Error> {
+        let (now, mut state) = (self.client.clock.mono(), self.shared.state.lock());
+        let (max_bytes, mut numbers) = (state.max_window_bytes(), Vec::new());
+        for (number, partition) in &mut state.partitions {
+            if let Some(paused_at) = partition.fetch_paused_at
+                && partition.window.needs_records(max_bytes, now.since(paused_at))
+            {
+                partition.fetch_paused_at = None;
+                numbers.push(*number);
+            }
+        }
+        drop(state);
+
+        if numbers.is_empty() {
+            return Ok(());
+        }
+        self.consumer.resume(&partition_list(&self.spec.topic, numbers)).map_err(from_kafka)
+    }
+
+    fn handle_error(&mut self, error: Error) -> Result<(), Error> {
+        let cause = self.consumer.context().with_cause(error.clone()).text;
+        let must_leave = match error.status {
+            Some(Code::Fatal) => return Err(error),
+            _ if error.kind == ErrorKind::Gone => return Err(error),
+            // The error doesn't name the partition. Joining again finds it, and reports a loss.
+            Some(Code::AutoOffsetReset | Code::LogTruncation) => true,
+            // Any sender can cause this. The client stays at that batch, so only its partition waits.
+            Some(Code::BadCompression | Code::BadMessage) if cause.contains("Decompression") => {
+                self.report_unreadable_batch(&cause);
+                false
+            }
+            // The client would skip these records, which would look like a gap between offsets.
+            Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
+            // The client recovers from an outage itself.
+            _ => !error.kind.is_retryable(),
+        };
+
+        if must_leave {
+            self.start_leaving(error);
+        }
+        Ok(())
+    }
+
+    fn report_unreadable_batch(&self, cause: &str) {
+        let problem = format!(
+            "a partition waits at a batch that is damaged, or too large to decompress ({cause}); to skip it, reset the group's offset"
+        );
+        self.shared.state.lock().unreadable_batch = Some((self.client.clock.mono(), problem));
+    }
+}
+
+/// A partition that is being given up takes no records, because its next owner reads them.
+fn active(
+    partitions: &mut BTreeMap<i32, OwnedPartition>,
+    number: i32,
+) -> Option<&mut OwnedPartition> {
+    partitions.get_mut(&number).filter(|partition| partition.drain_deadline.is_none())
+}
