@@ -118,6 +118,18 @@ pub(crate) fn has_joined(client: &NativeClient) -> bool {
     }
 }
 
+/// How many records, errors and log lines wait for a consumer's poll.
+pub(super) fn waiting_events(client: &NativeClient) -> usize {
+    // SAFETY: the client outlives the queue, which is only read if there is one.
+    unsafe {
+        let queue = Owned(
+            bindings::rd_kafka_queue_get_consumer(client.ptr()),
+            bindings::rd_kafka_queue_destroy,
+        );
+        if queue.0.is_null() { 0 } else { bindings::rd_kafka_queue_length(queue.0) }
+    }
+}
+
 /// What each group has committed for these partitions of one topic. Asks concurrently. Blocks.
 ///
 /// The crate can only ask for a consumer's own group. `client` must be a consumer with a group.
@@ -262,9 +274,6 @@ unsafe fn read_commits(event: *mut RDKafkaEvent) -> Result<BTreeMap<i32, Commit>
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use pumphouse_pump::SystemClock;
     use pumphouse_test_brokers::Kafka;
     use pumphouse_test_support::{eventually_some, within_a_minute};
     use rdkafka::consumer::Consumer as _;
@@ -272,8 +281,8 @@ mod tests {
     use tokio::time::{Instant, sleep_until};
 
     use super::*;
-    use crate::client::{Client, partition_list};
-    use crate::settings::{ClientSettings, GroupProtocol};
+    use crate::client::partition_list;
+    use crate::client::tests::consumer_at;
 
     /// In a host, only a freeze lets a request wait for this long.
     #[tokio::test(flavor = "multi_thread")]
@@ -282,14 +291,7 @@ mod tests {
         let server = Kafka::start().await.unwrap();
         let proxy = server.proxies().await.unwrap().remove(0);
         proxy.network().take_down().await;
-        let settings = ClientSettings {
-            bootstrap_servers: vec![proxy.address()],
-            tls: None,
-            sasl: None,
-            group_protocol: GroupProtocol::Consumer,
-            session_timeout: Duration::from_secs(12),
-        };
-        let consumer = Client::new(settings, Arc::new(SystemClock::new())).consumer("a").unwrap();
+        let consumer = consumer_at(proxy.address());
         let (groups, partitions) = (["a".to_owned()], partition_list("a", [0]));
         let ask = || {
             let (client, timeout) = (consumer.client().native_client(), Duration::from_secs(1));

@@ -12,6 +12,7 @@ pub(crate) mod ffi;
 mod inspector;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, Timeouts};
@@ -20,6 +21,8 @@ use pumphouse_reader::SecretError;
 use rdkafka::admin::AdminClient;
 use rdkafka::config::{FromClientConfigAndContext, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::error::KafkaResult;
+use rdkafka::message::BorrowedMessage;
 use rdkafka::producer::{FutureProducer, Producer as _};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
@@ -301,6 +304,20 @@ pub(crate) fn position_list(
     Ok(list)
 }
 
+/// Returns the next record or error. `None` means that none is waiting.
+///
+/// The crate also returns `None` after each log line, and an outage leaves many of those.
+pub(crate) fn poll(
+    consumer: &Consumer,
+    wait: Duration,
+) -> Option<KafkaResult<BorrowedMessage<'_>>> {
+    let mut event = consumer.poll(wait);
+    while event.is_none() && ffi::waiting_events(consumer.client().native_client()) > 0 {
+        event = consumer.poll(Duration::ZERO);
+    }
+    event
+}
+
 /// The offset after everything that a consumer has returned or skipped, if there was anything.
 pub(crate) fn position(consumer: &Consumer, topic: &str, partition: i32) -> Option<i64> {
     match consumer.position().ok()?.find_partition(topic, partition)?.offset() {
@@ -322,4 +339,33 @@ pub(crate) fn commit(
         element.set_metadata(metadata);
     }
     consumer.commit(&list, CommitMode::Sync).map_err(from_kafka)
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_pump::SystemClock;
+    use pumphouse_test_support::eventually;
+
+    use super::*;
+
+    pub(super) fn consumer_at(address: String) -> Consumer {
+        let settings = ClientSettings {
+            bootstrap_servers: vec![address],
+            tls: None,
+            sasl: None,
+            group_protocol: GroupProtocol::Consumer,
+            session_timeout: Duration::from_secs(12),
+        };
+        Client::new(settings, Arc::new(SystemClock::new())).consumer("a").unwrap()
+    }
+
+    /// The client logs a refused connection before it reports the error.
+    #[tokio::test]
+    async fn a_poll_does_not_stop_at_a_log_line() {
+        let consumer = consumer_at("127.0.0.1:1".to_owned());
+        let waiting = || ffi::waiting_events(consumer.client().native_client());
+        eventually("a log line and two errors", || waiting() >= 3).await;
+
+        assert!(matches!(poll(&consumer, Duration::ZERO), Some(Err(_))));
+    }
 }

@@ -188,7 +188,7 @@ impl Cursor {
 
     /// Returns whether a partition has made progress.
     fn poll(&mut self, wait: Duration, records: &mut Vec<(i32, Record)>) -> Result<bool, Error> {
-        match self.consumer.poll(wait) {
+        match client::poll(&self.consumer, wait) {
             None => return Ok(false),
             Some(Ok(record)) => {
                 let (number, offset) = (record.partition(), record.offset());

@@ -7,9 +7,10 @@
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::store::IdHash;
+use sha2::{Digest, Sha256};
 
 use crate::metadata::{Commit, Decoder, Encoder, TopicId};
+use crate::wire::Record;
 
 /// Even with the largest counts and delays, this many heads fit into a commit.
 pub(super) const MAX_HEADS: usize = 200;
@@ -20,6 +21,8 @@ const TAG: &str = "pumphouse-1:";
 const MAX_DELIVERIES: u32 = (1 << 20) - 1;
 /// Delays are rounded up to this many milliseconds.
 const DELAY_UNIT: u64 = 100;
+/// A fingerprint covers this much of a record's body.
+const MAX_HASHED_BYTES: usize = 1024;
 
 /// Stands for an ordering key. Keys with the same hash count as one key, so a collision only makes
 /// them wait for each other.
@@ -49,13 +52,19 @@ pub(super) struct Checkpoint {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fingerprint {
     pub(super) offset: i64,
-    /// A hash of the message's id.
     hash: u32,
 }
 
 impl Fingerprint {
-    pub(super) fn new(offset: i64, message_id: &str) -> Self {
-        Self { offset, hash: IdHash::of(message_id).0 as u32 }
+    /// The id isn't enough, because a sender may give many records the same time.
+    pub(super) fn of(Record { offset, message, .. }: &Record) -> Self {
+        let digest = Sha256::new()
+            .chain_update(&message.id)
+            .chain_update(message.ordering_key.as_deref().unwrap_or_default())
+            .chain_update(message.body.get(..MAX_HASHED_BYTES).unwrap_or(&message.body))
+            .finalize();
+        let hash = u32::from_be_bytes(digest.first_chunk().copied().unwrap_or_default());
+        Self { offset: *offset, hash }
     }
 }
 

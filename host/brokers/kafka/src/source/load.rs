@@ -102,7 +102,8 @@ impl Loss {
             "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
             saved.next
         );
-        Self { records: saved.unsettled(), problem }
+        // Kafka doesn't say how many unread records are gone. One is enough to raise the alert.
+        Self { records: saved.unsettled().max(1), problem }
     }
 
     fn of_retention(saved: &Checkpoint, partition: i32, start: i64) -> Option<Self> {

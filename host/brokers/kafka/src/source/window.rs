@@ -141,11 +141,12 @@ impl Window {
     /// Whether a different record was at this offset when the checkpoint was made. The checkpoint
     /// then says nothing about the records that the partition has now.
     pub(super) fn is_replacement(&self, record: &Record) -> bool {
-        let Some(restoring) = &self.restoring else { return false };
-        let last = restoring.checkpoint.last_record.filter(|last| last.offset == record.offset);
+        // An open transaction can end the restore before the last record's offset is read.
+        let last = self.last_record.filter(|last| last.offset == record.offset);
+        let head = self.restoring.as_ref().and_then(|it| it.head_at(record.offset));
 
-        last.is_some_and(|last| last != Fingerprint::new(record.offset, &record.message.id))
-            || restoring.head_at(record.offset).is_some_and(|head| head.key != key_of(record))
+        last.is_some_and(|last| last != Fingerprint::of(record))
+            || head.is_some_and(|head| head.key != key_of(record))
     }
 
     /// Adds the next record of the partition, which must not be [a replacement](Self::is_replacement).
@@ -236,19 +237,14 @@ impl Window {
 
         let available = self.heads.values_mut().filter(|head| head.available_at <= now);
         let mut taken: Vec<_> = available.take(max).map(lease).collect();
-        let (mut last_offset, mut last_id) = (None, String::new());
+        let mut last = None;
         while taken.len() < max && self.heads.len() < MAX_HEADS {
             let Some(record) = self.backlog.pop_front() else { break };
-            last_offset = Some(record.offset);
-            last_id.clone_from(&record.message.id);
+            last = Some(record.clone());
             let key = key_of(&record);
             taken.extend(self.admit(record, key).map(lease));
         }
-
-        // Hashing is slow, so it happens once for each batch.
-        if let Some(offset) = last_offset {
-            self.last_record = Some(Fingerprint::new(offset, &last_id));
-        }
+        self.last_record = last.as_ref().map(Fingerprint::of).or(self.last_record);
         taken
     }
 

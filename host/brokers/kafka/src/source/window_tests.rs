@@ -119,18 +119,28 @@ fn a_restore_notices_records_that_the_previous_owner_did_not_see() {
     let mut window = window_with([1, 2, 3]);
     take(&mut window, 3, 0);
     [1, 2].into_iter().for_each(|offset| window.remove(id(offset, 1)));
-    let window = Window::new(window.checkpoint(at(0)), 0);
+    let mut window = Window::new(window.checkpoint(at(0)), 0);
 
-    let message = Message { id: "sent later".to_owned(), ..Message::default() };
+    let last = record(2, Some(3));
+    let changed = |change: fn(&mut Message)| {
+        let mut record = last.clone();
+        change(Arc::make_mut(&mut record.message));
+        record
+    };
     for (name, record, expected) in [
         ("the head", record(0, Some(1)), false),
         ("a head with another key", record(0, Some(9)), true),
-        ("the last record", record(2, Some(3)), false),
-        ("a last one with another id", Record { message: message.into(), ..record(2, None) }, true),
+        ("the last record", last.clone(), false),
+        ("a last one with another id", changed(|it| it.id.push('x')), true),
+        ("a last one with another key", changed(|it| it.ordering_key = None), true),
+        ("a last one with another body", changed(|it| it.body = "x".into()), true),
         ("a new record", record(3, Some(3)), false),
     ] {
         assert_eq!(window.is_replacement(&record), expected, "{name}");
     }
+
+    window.reach_end(2);
+    assert!(window.is_replacement(&record(2, None)), "after an open transaction");
 }
 
 #[test]

@@ -1,13 +1,14 @@
 //! Outages, and records that Kafka deletes.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
 use pumphouse_contract::{Count, Outgoing};
-use pumphouse_test_brokers::{Kafka, KafkaRecord};
+use pumphouse_test_brokers::{Kafka, KafkaRecord, TcpProxy};
 use pumphouse_test_support::{ack, body, count, eventually_some, keyed, outgoing, release, settle};
 use rdkafka::ClientConfig;
 use rdkafka::producer::{FutureProducer, FutureRecord};
+use rdkafka::util::millis_to_epoch;
 use serde_json::json;
 
 use crate::common::{
@@ -160,6 +161,7 @@ async fn a_leader_dies() {
     let mut cluster = Kafka::start_cluster(3).await.unwrap();
     a_partition_without_a_leader_stops_no_other(&mut cluster).await;
     records_that_replace_lost_ones_are_not_skipped(&mut cluster).await;
+    a_running_host_notices_a_truncation_even_if_the_new_records_look_the_same(&mut cluster).await;
     s_6_order_and_counts_survive_a_new_leader(&mut cluster).await;
 }
 
@@ -226,5 +228,49 @@ async fn records_that_replace_lost_ones_are_not_skipped(cluster: &mut Kafka) {
     let deliveries = take(&*source, 3).await;
     assert_eq!(Vec::from_iter(deliveries.iter().map(|it| it.message.id.clone())), ids);
     assert_says(&source.problem().unwrap(), "partition 0 was truncated or created again");
+    assert_eq!(source.lost(), 1);
+    source.close().await;
+}
+
+async fn a_running_host_notices_a_truncation_even_if_the_new_records_look_the_same(
+    cluster: &mut Kafka,
+) {
+    let proxies = cluster.proxies().await.unwrap();
+    let addresses = Vec::from_iter(proxies.iter().map(TcpProxy::address));
+    let setup = Setup { addresses, ..Setup::new(cluster) };
+    let create = json!({ "do": "create", "topic": setup.topic, "partitions": 1, "replicas": 1, "settings": {} });
+    cluster.run(create).await.unwrap();
+
+    let (servers, now) = (cluster.addresses().join(","), millis_to_epoch(SystemTime::now()));
+    let send_equal_records = async |count| {
+        let sender: FutureProducer =
+            ClientConfig::new().set("bootstrap.servers", &servers).create().unwrap();
+        for _ in 0..count {
+            let record = FutureRecord::<(), _>::to(&setup.topic).payload("same").timestamp(now);
+            sender.send(record, Duration::ZERO).await.map_err(|(error, _)| error).unwrap();
+        }
+    };
+    send_equal_records(2).await;
+    let source = setup.source().await;
+    for delivery in take(&*source, 2).await {
+        ack(&*source, &delivery).await;
+    }
+
+    // A host that neither receives nor pauses would leave the group.
+    source.set_paused(true);
+    let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
+    cluster.kill(leader);
+    proxies[leader].network().take_down().await;
+    cluster.erase_records(leader, &setup.topic).unwrap();
+    cluster.restart().await.unwrap();
+    send_equal_records(3).await;
+    proxies[leader].network().restore().await;
+
+    assert_says(
+        &eventually_some("a loss", async || source.problem().filter(|_| source.lost() > 0)).await,
+        "partition 0 was truncated",
+    );
+    source.set_paused(false);
+    take(&*source, 3).await;
     source.close().await;
 }

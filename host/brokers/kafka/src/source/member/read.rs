@@ -12,7 +12,6 @@ use rdkafka::{Message as _, Offset};
 use super::Member;
 use crate::client::error::{Code, Error, from_kafka};
 use crate::client::{self, partition_list};
-use crate::source::checkpoint::Checkpoint;
 use crate::source::load::LoadedPartition;
 use crate::source::state::OwnedPartition;
 use crate::source::window::Now;
@@ -29,7 +28,7 @@ impl Member<'_> {
     pub(super) fn read(&mut self) -> Result<bool, Error> {
         let (now, mut events) = (self.now(), 0);
         while events < MAX_POLL_BATCH {
-            match self.consumer.poll(Duration::ZERO) {
+            match client::poll(self.consumer, Duration::ZERO) {
                 None => break,
                 Some(Ok(record)) => self.insert(&record, now)?,
                 Some(Err(KafkaError::PartitionEOF(partition))) => self.reach_end(partition),
@@ -53,10 +52,8 @@ impl Member<'_> {
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
         if partition.window.is_replacement(&record) {
-            let saved = partition.window.checkpoint(now);
             drop(state);
-            // If this fails, we join again, and notice the truncation again.
-            self.read_from_beginning(number, &saved).unwrap_or_else(|it| self.start_leaving(it));
+            self.restart_partition(number);
             return Ok(());
         }
 
@@ -80,15 +77,34 @@ impl Member<'_> {
         Ok(())
     }
 
-    fn read_from_beginning(&self, number: i32, saved: &Checkpoint) -> Result<(), Error> {
-        let topic = &self.spec.topic;
-        let start = self.client.inspector()?.offsets(topic, number)?.start;
-        let seek = self.consumer.seek(topic, number, Offset::Offset(start), SEEK_TIMEOUT);
-        seek.map_err(from_kafka)?;
+    /// Commits the beginning of a truncated partition, and joins again to read from there.
+    fn restart_partition(&mut self, number: i32) {
+        let offsets = self.client.inspector().and_then(|it| it.offsets(&self.spec.topic, number));
+        // If 0 is too low, the next owner starts at the oldest record.
+        let (start, now) = (offsets.map_or(0, |offsets| offsets.start), self.now());
 
-        let partition = LoadedPartition::after_truncation(number, saved, start);
-        self.shared.update(|state| partition.add_to(state, self.spec, self.client.clock.mono()));
-        Ok(())
+        self.shared.update(|state| {
+            let Some(old) = state.partitions.remove(&number) else { return };
+            let new = LoadedPartition::after_truncation(number, &old.window.checkpoint(now), start);
+            new.add_to(state, self.spec, now.mono);
+        });
+        let text = format!("partition {number} was truncated; joining again to read it");
+        self.start_leaving(Error::unavailable(text));
+    }
+
+    /// The client names only the offset at which it has noticed a truncation, not the partition.
+    fn restart_truncated_partitions(&mut self, cause: &str) {
+        let is_truncated = |number: &i32| {
+            let position = client::position(self.consumer, &self.spec.topic, *number);
+            position
+                .is_some_and(|it| cause.contains(&format!("truncation detected at offset {it} ")))
+        };
+        let mut numbers = Vec::from_iter(self.shared.state.lock().partitions.keys().copied());
+        numbers.retain(is_truncated);
+
+        for number in numbers {
+            self.restart_partition(number);
+        }
     }
 
     /// The client has heard from this partition, so it has a leader.
@@ -134,8 +150,11 @@ impl Member<'_> {
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
-            // The error doesn't name the partition. Joining again finds it, and reports a loss.
-            Some(Code::AutoOffsetReset | Code::LogTruncation) => true,
+            // If retention has deleted the records, joining again finds and reports that.
+            Some(Code::AutoOffsetReset | Code::LogTruncation) => {
+                self.restart_truncated_partitions(&cause);
+                true
+            }
             // Any sender can cause this. The client stays at that batch, so only its partition waits.
             Some(Code::BadCompression | Code::BadMessage) if cause.contains("Decompression") => {
                 self.report_unreadable_batch(&cause);
