@@ -141,8 +141,9 @@ impl ClientContext for Context {
         if facility == "FAIL" && matches!(level, RDKafkaLogLevel::Warning | RDKafkaLogLevel::Info) {
             let mut state = self.state.lock();
             if state.recent_cause().is_none_or(|cause| cause.kind != ErrorKind::Denied) {
-                let is_refused = text.contains("APIVERSION_QUERY") && !text.contains("Timed out");
-                let may_need_tls = is_refused && !self.uses_tls;
+                let was_disconnected =
+                    text.contains("APIVERSION_QUERY") && !text.contains("Timed out");
+                let may_need_tls = was_disconnected && !self.uses_tls;
                 let hint = if may_need_tls { "; the server may require TLS" } else { "" };
                 let mut error = from_code(Code::BrokerTransportFailure);
                 error.text = format!("{text}{hint}");

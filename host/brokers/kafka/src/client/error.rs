@@ -6,6 +6,26 @@ pub(crate) use rdkafka::error::RDKafkaErrorCode as Code;
 
 pub(crate) type Error = CallError<Code>;
 
+/// A partition has lost records that the client had read, for example in an unclean election.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Truncation {
+    /// The offset that the client wanted to read next.
+    pub(crate) position: i64,
+    /// The records before this offset are unchanged.
+    pub(crate) end: i64,
+}
+
+impl Truncation {
+    /// The client has these offsets only in the text of its error.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let number_after = |words| text.split_once(words)?.1.split(' ').next()?.parse().ok();
+        Some(Self {
+            position: number_after("truncation detected at offset ")?,
+            end: number_after("broker end offset is ")?,
+        })
+    }
+}
+
 pub(crate) fn from_code(code: impl Into<Code>) -> Error {
     let code = code.into();
     // The text is `NAME (Broker: DESCRIPTION)`, or has `Local` if the client made the error.

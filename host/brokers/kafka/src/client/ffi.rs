@@ -119,7 +119,7 @@ pub(crate) fn has_joined(client: &NativeClient) -> bool {
 }
 
 /// How many records, errors and log lines wait for a consumer's poll.
-pub(super) fn waiting_events(client: &NativeClient) -> usize {
+pub(super) fn queue_length(client: &NativeClient) -> usize {
     // SAFETY: the client outlives the queue, which is only read if there is one.
     unsafe {
         let queue = Owned(
@@ -168,7 +168,7 @@ pub(super) fn commits(
     queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
 }
 
-/// Options with which a request for commits outlasts a freeze of up to an hour.
+/// Sets the longest timeout, so that a frozen host's request for commits doesn't time out.
 ///
 /// librdkafka 2.16 uses freed memory and aborts if such a request times out, and its coordinator is
 /// found afterwards.

@@ -304,7 +304,7 @@ pub(crate) fn position_list(
     Ok(list)
 }
 
-/// Returns the next record or error. `None` means that none is waiting.
+/// Returns the next record or error. Returns `None` only if the queue is empty.
 ///
 /// The crate also returns `None` after each log line, and an outage leaves many of those.
 pub(crate) fn poll(
@@ -312,7 +312,7 @@ pub(crate) fn poll(
     wait: Duration,
 ) -> Option<KafkaResult<BorrowedMessage<'_>>> {
     let mut event = consumer.poll(wait);
-    while event.is_none() && ffi::waiting_events(consumer.client().native_client()) > 0 {
+    while event.is_none() && ffi::queue_length(consumer.client().native_client()) > 0 {
         event = consumer.poll(Duration::ZERO);
     }
     event
@@ -363,7 +363,7 @@ mod tests {
     #[tokio::test]
     async fn a_poll_does_not_stop_at_a_log_line() {
         let consumer = consumer_at("127.0.0.1:1".to_owned());
-        let waiting = || ffi::waiting_events(consumer.client().native_client());
+        let waiting = || ffi::queue_length(consumer.client().native_client());
         eventually("a log line and two errors", || waiting() >= 3).await;
 
         assert!(matches!(poll(&consumer, Duration::ZERO), Some(Err(_))));

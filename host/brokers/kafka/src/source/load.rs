@@ -10,7 +10,7 @@ use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::SourceSpec;
 
-/// Where a partition's owner continues.
+/// A partition's first window, and any loss that was found while loading it.
 pub(super) struct LoadedPartition {
     pub(super) number: i32,
     pub(super) window: Window,
@@ -18,13 +18,13 @@ pub(super) struct LoadedPartition {
 }
 
 impl LoadedPartition {
-    /// Starts at `start`, the oldest offset, because Kafka doesn't say where the new records begin.
+    /// Discards the checkpoint, and continues at `start`.
     pub(super) fn after_truncation(number: i32, saved: &Checkpoint, start: i64) -> Self {
-        let loss = Some(Loss::of_truncation(saved, number));
+        let loss = Some(Loss::of_truncation(saved, number, start));
         Self { number, window: Window::new(Checkpoint::at(start), start), loss }
     }
 
-    /// Lets receives take its records, and reports its loss.
+    /// Adds the partition to the state, and reports any loss.
     pub(super) fn add_to(self, state: &mut State, spec: &SourceSpec, now: Mono) {
         state.partitions.insert(self.number, OwnedPartition::new(self.window));
         if let Some(loss) = self.loss {
@@ -97,12 +97,12 @@ struct Loss {
 }
 
 impl Loss {
-    fn of_truncation(saved: &Checkpoint, partition: i32) -> Self {
+    fn of_truncation(saved: &Checkpoint, partition: i32, start: i64) -> Self {
         let problem = format!(
-            "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it from its beginning",
+            "partition {partition} was truncated or created again after the group had reached offset {}, so the host reads it again from offset {start}",
             saved.next
         );
-        // Kafka doesn't say how many unread records are gone. One is enough to raise the alert.
+        // Kafka doesn't say how many unread records are gone. Count at least one, for the alert.
         Self { records: saved.unsettled().max(1), problem }
     }
 

@@ -42,7 +42,7 @@ pub(super) struct Window {
     position: i64,
     restoring: Option<Restoring>,
     backlog: VecDeque<Record>,
-    /// For the checkpoint. It is the last record that has left the backlog.
+    /// The last record that was taken from the backlog. The checkpoint stores it.
     last_record: Option<Fingerprint>,
     /// By offset.
     heads: BTreeMap<i64, Head>,
@@ -141,7 +141,7 @@ impl Window {
     /// Whether a different record was at this offset when the checkpoint was made. The checkpoint
     /// then says nothing about the records that the partition has now.
     pub(super) fn is_replacement(&self, record: &Record) -> bool {
-        // An open transaction can end the restore before the last record's offset is read.
+        // This applies after the restore too, because an open transaction can hide the record.
         let last = self.last_record.filter(|last| last.offset == record.offset);
         let head = self.restoring.as_ref().and_then(|it| it.head_at(record.offset));
 

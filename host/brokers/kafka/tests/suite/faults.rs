@@ -256,7 +256,7 @@ async fn a_running_host_notices_a_truncation_even_if_the_new_records_look_the_sa
         ack(&*source, &delivery).await;
     }
 
-    // A host that neither receives nor pauses would leave the group.
+    // The pause keeps the idle host in its group.
     source.set_paused(true);
     let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
     cluster.kill(leader);

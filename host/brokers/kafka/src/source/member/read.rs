@@ -10,8 +10,9 @@ use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset};
 
 use super::Member;
-use crate::client::error::{Code, Error, from_kafka};
+use crate::client::error::{Code, Error, Truncation, from_kafka};
 use crate::client::{self, partition_list};
+use crate::source::checkpoint::Checkpoint;
 use crate::source::load::LoadedPartition;
 use crate::source::state::OwnedPartition;
 use crate::source::window::Now;
@@ -52,8 +53,9 @@ impl Member<'_> {
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
         if partition.window.is_replacement(&record) {
+            let saved = partition.window.checkpoint(now);
             drop(state);
-            self.restart_partition(number);
+            self.rewind_to_beginning(number, &saved);
             return Ok(());
         }
 
@@ -77,34 +79,39 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// Commits the beginning of a truncated partition, and joins again to read from there.
-    fn restart_partition(&mut self, number: i32) {
-        let offsets = self.client.inspector().and_then(|it| it.offsets(&self.spec.topic, number));
-        // If 0 is too low, the next owner starts at the oldest record.
-        let (start, now) = (offsets.map_or(0, |offsets| offsets.start), self.now());
-
-        self.shared.update(|state| {
-            let Some(old) = state.partitions.remove(&number) else { return };
-            let new = LoadedPartition::after_truncation(number, &old.window.checkpoint(now), start);
-            new.add_to(state, self.spec, now.mono);
-        });
-        let text = format!("partition {number} was truncated; joining again to read it");
-        self.start_leaving(Error::unavailable(text));
+    /// A replaced record doesn't show where the new records begin.
+    fn rewind_to_beginning(&mut self, number: i32, saved: &Checkpoint) {
+        match self.client.inspector().and_then(|it| it.offsets(&self.spec.topic, number)) {
+            Ok(offsets) => self.rewind(number, saved, offsets.start),
+            // The next member compares the record again.
+            Err(error) => self.start_leaving(error),
+        }
     }
 
-    /// The client names only the offset at which it has noticed a truncation, not the partition.
-    fn restart_truncated_partitions(&mut self, cause: &str) {
-        let is_truncated = |number: &i32| {
-            let position = client::position(self.consumer, &self.spec.topic, *number);
-            position
-                .is_some_and(|it| cause.contains(&format!("truncation detected at offset {it} ")))
-        };
-        let mut numbers = Vec::from_iter(self.shared.state.lock().partitions.keys().copied());
-        numbers.retain(is_truncated);
+    /// The client doesn't name the partition, so this rewinds each one at the reported position.
+    fn rewind_after(&mut self, truncation: Truncation) {
+        let (now, state) = (self.now(), self.shared.state.lock());
+        let checkpoints =
+            state.partitions.iter().map(|(number, it)| (*number, it.window.checkpoint(now)));
+        let checkpoints = Vec::from_iter(checkpoints);
+        drop(state);
 
-        for number in numbers {
-            self.restart_partition(number);
+        for (number, saved) in checkpoints {
+            let position = client::position(self.consumer, &self.spec.topic, number);
+            // If only the backlog was truncated, the checkpoint is still right.
+            if position == Some(truncation.position) && truncation.end < saved.next {
+                self.rewind(number, &saved, saved.offset().min(truncation.end));
+            }
         }
+    }
+
+    /// Replaces a truncated partition's window. The member commits that, and then joins again.
+    fn rewind(&mut self, number: i32, saved: &Checkpoint, offset: i64) {
+        let partition = LoadedPartition::after_truncation(number, saved, offset);
+        self.shared.update(|state| partition.add_to(state, self.spec, self.client.clock.mono()));
+
+        let text = format!("partition {number} was truncated; joining again to read it");
+        self.start_leaving(Error::unavailable(text));
     }
 
     /// The client has heard from this partition, so it has a leader.
@@ -125,7 +132,7 @@ impl Member<'_> {
         }
     }
 
-    /// Fetches again for the windows that have room.
+    /// Resumes the paused partitions whose windows have room.
     pub(super) fn resume(&self) -> Result<(), Error> {
         let (now, mut state) = (self.client.clock.mono(), self.shared.state.lock());
         let (max_bytes, mut numbers) = (state.max_window_bytes(), Vec::new());
@@ -150,9 +157,11 @@ impl Member<'_> {
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
-            // If retention has deleted the records, joining again finds and reports that.
+            // Retention also causes this error. The next member reports that loss.
             Some(Code::AutoOffsetReset | Code::LogTruncation) => {
-                self.restart_truncated_partitions(&cause);
+                if let Some(truncation) = Truncation::parse(&cause) {
+                    self.rewind_after(truncation);
+                }
                 true
             }
             // Any sender can cause this. The client stays at that batch, so only its partition waits.
