@@ -39,11 +39,20 @@ pub(crate) fn build() -> Result<Vec<Program>> {
     let mut programs: Vec<_> = messages.filter_map(|message| Program::of(&message)).collect();
     programs.push(Program::cargo("guests/all", "guests", &["test"]));
     programs.push(Program::cargo("documentation/all", ".", &["test", "--doc", "--workspace"]));
-    // The quickstart and the lints reuse this build. `--bins` keeps it from replacing the program
-    // that other tests run.
-    let without_features = ["test", "--bins", "--package", "pumphouse", "--no-default-features"];
-    programs.push(Program::cargo("without-features/pumphouse", ".", &without_features));
+    programs.push(build_without_features());
     Ok(programs)
+}
+
+/// Checks that the quickstart's program compiles. The quickstart and the lints reuse this build.
+fn build_without_features() -> Program {
+    let arguments = ["build", "--package", "pumphouse", "--no-default-features"];
+    let mut program = Program::cargo("without-features/pumphouse", ".", &arguments);
+
+    // Shares the compiled crates, but doesn't replace the program that other tests run.
+    let shared = std::env::var_os("CARGO_BUILD_BUILD_DIR").unwrap_or_else(|| target().into());
+    program.command.env("CARGO_BUILD_BUILD_DIR", shared);
+    program.command.env("CARGO_TARGET_DIR", target().join("without-features"));
+    program
 }
 
 /// Lists the tests of the programs in which some need a tool.

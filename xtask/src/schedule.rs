@@ -35,7 +35,11 @@ const STAGES: &[&[Sequence]] = &[
     &[&["pumphouse-kafka/"]],
     // These measure how handlers share the processors.
     &[&["pumphouse-sandbox/", "pumphouse-hostile/"]],
-    &[&["pumphouse-rocketmq/"], &[ALL_OTHERS]],
+    // The browser comes last, because it needs both cores.
+    &[
+        &["pumphouse-bench/", "pumphouse-e2e/libraries", "pumphouse-e2e/browser"],
+        &["pumphouse-rocketmq/", ALL_OTHERS],
+    ],
 ];
 
 /// These only compute, and have no time limits. They run next to all stages at the lowest priority,
