@@ -9,7 +9,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("C_SDK", "c/sdk", &[""]),
     ("GO_SDK", "go/orders/pumphouse", &[""]),
     ("PYTHON_SDK", "python/pumphouse", &[""]),
-    ("RUST_SDK", "rust", &["Cargo.toml", "src", "wit/handler.wit", "wit/deps"]),
+    ("RUST_SDK", "rust", &["Cargo.toml", "src"]),
     ("GO_OVERLAY", "go/overlay", &[""]),
     ("GO_LAMBDA", "go/lambda", &[""]),
     ("PYTHON_BUILDER", "python", &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"]),

@@ -34,10 +34,6 @@
 //! names the line to add. A handler has no sockets. Its environment variables are its settings and
 //! secrets.
 
-// The bindings refer to this crate by its name.
-#[cfg(target_family = "wasm")]
-extern crate self as pumphouse_sdk;
-
 pub mod config;
 pub mod http;
 pub mod log;

@@ -8,21 +8,12 @@ use std::time::{Duration, SystemTime};
 use crate::Reason;
 
 #[allow(unsafe_code, clippy::all, clippy::restriction)]
-pub mod bindings {
-    wit_bindgen::generate!({
-        path: "wit",
-        world: "handler",
-        generate_all,
-        pub_export_macro: true,
-        export_macro_name: "export_handler",
-        runtime_path: "::pumphouse_sdk::wit::runtime",
-    });
-}
+#[rustfmt::skip]
+pub mod bindings;
 
 pub use bindings::export_handler as export;
 pub use bindings::exports::pumphouse::handler::incoming_handler::Guest;
 pub use bindings::pumphouse::handler::types::{Message, Outcome};
-pub use wit_bindgen::rt as runtime;
 
 use bindings::pumphouse::handler::types::{Rejection, RejectionReason};
 

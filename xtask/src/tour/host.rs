@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write;
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -33,10 +33,6 @@ impl Host {
         let configuration = configuration.replace("127.0.0.1:9180", &format!("127.0.0.1:{port}"));
         std::fs::write(host.configuration(), configuration)?;
         Ok(host)
-    }
-
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
     }
 
     pub(crate) fn configuration(&self) -> PathBuf {

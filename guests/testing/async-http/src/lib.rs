@@ -3,21 +3,22 @@
 
 #![cfg(target_family = "wasm")]
 
+#[rustfmt::skip]
+mod bindings;
+
 use std::hint::black_box;
 
-use exports::pumphouse::handler::incoming_handler::Guest;
-use pumphouse::handler::types::{Message, Outcome, Rejection, RejectionReason};
+use bindings::exports::pumphouse::handler::incoming_handler::Guest;
+use bindings::pumphouse::handler::types::{Message, Outcome, Rejection, RejectionReason};
 use wasip3::clocks::monotonic_clock;
 use wasip3::http::client;
 use wasip3::http::types::{ErrorCode, Fields, Request, Response, Scheme};
 use wasip3::sockets::types::{IpAddressFamily, TcpSocket};
 use wasip3::{wit_future, wit_stream};
 
-wit_bindgen::generate!({ path: "wit", world: "handler" });
-
 struct Handler;
 
-export!(Handler);
+bindings::export!(Handler with_types_in bindings);
 
 impl Guest for Handler {
     async fn handle(message: Message) -> Result<Outcome, String> {

@@ -6,15 +6,18 @@
 
 extern crate alloc;
 
+// The rest of the SDK needs the standard library.
+#[path = "../../../rust/src/wit/bindings.rs"]
+#[rustfmt::skip]
+mod bindings;
+
 use alloc::string::String;
 use core::alloc::{GlobalAlloc, Layout};
 use core::ffi::c_void;
 use core::panic::PanicInfo;
 
-use exports::pumphouse::handler::incoming_handler::Guest;
-use pumphouse::handler::types::{Message, Outcome};
-
-wit_bindgen::generate!({ path: "../../rust/wit", world: "handler", generate_all });
+use bindings::exports::pumphouse::handler::incoming_handler::Guest;
+use bindings::pumphouse::handler::types::{Message, Outcome};
 
 struct Bare;
 
@@ -24,7 +27,7 @@ impl Guest for Bare {
     }
 }
 
-export!(Bare);
+bindings::export_handler!(Bare with_types_in bindings);
 
 /// Allocates the memory that the host writes a message to. The standard library would provide this
 /// function.

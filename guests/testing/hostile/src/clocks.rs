@@ -2,8 +2,8 @@
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use crate::wasi::clocks::monotonic_clock::{now, resolution};
-use crate::wasi::random::random::get_random_bytes;
+use crate::bindings::wasi::clocks::monotonic_clock::{now, resolution};
+use crate::bindings::wasi::random::random::get_random_bytes;
 
 pub(crate) fn ask(times: usize) {
     for _ in 0..times {

@@ -36,6 +36,8 @@
 
 #![cfg(target_family = "wasm")]
 
+#[rustfmt::skip]
+mod bindings;
 mod clocks;
 mod files;
 mod look;
@@ -46,11 +48,9 @@ use std::hint::black_box;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
+use bindings::wasi::clocks::monotonic_clock::{now, subscribe_duration};
+use bindings::wasi::random::random::get_random_bytes;
 use pumphouse_sdk::{Failure, Message, Outcome, log};
-use wasi::clocks::monotonic_clock::{now, subscribe_duration};
-use wasi::random::random::get_random_bytes;
-
-wit_bindgen::generate!({ path: "wit", world: "calls", generate_all });
 
 pumphouse_sdk::handler!(handle);
 

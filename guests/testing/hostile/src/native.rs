@@ -2,8 +2,8 @@
 
 use std::hint::black_box;
 
-use crate::pumphouse::native::hashes::{Algorithm, Hasher, digest};
-use crate::pumphouse::native::urls::parse;
+use crate::bindings::pumphouse::native::hashes::{Algorithm, Hasher, digest};
+use crate::bindings::pumphouse::native::urls::parse;
 
 pub(crate) fn call_forever() {
     let data = vec![0; 256 * 1024];

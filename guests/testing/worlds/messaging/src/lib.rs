@@ -3,14 +3,8 @@
 #![cfg(target_family = "wasm")]
 
 #[allow(clippy::all, reason = "generated")]
-mod bindings {
-    wit_bindgen::generate!({
-        path: "../../../../wit/worlds/messaging",
-        world: "messaging",
-        generate_all,
-        pub_export_macro: true,
-    });
-}
+#[rustfmt::skip]
+mod bindings;
 
 use bindings::exports::wasi::messaging::incoming_handler::Guest;
 use bindings::wasi::messaging::types::{Client, Error, Message};

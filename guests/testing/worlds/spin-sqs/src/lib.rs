@@ -3,14 +3,8 @@
 #![cfg(target_family = "wasm")]
 
 #[allow(clippy::all, reason = "generated")]
-mod bindings {
-    wit_bindgen::generate!({
-        path: "../../../../wit/worlds/spin-sqs",
-        world: "spin-sqs",
-        generate_all,
-        pub_export_macro: true,
-    });
-}
+#[rustfmt::skip]
+mod bindings;
 
 use bindings::fermyon::spin_sqs::sqs_types::MessageAttributeValue;
 use bindings::{Error, Guest, Message, MessageAction};

@@ -1,0 +1,64 @@
+//! Checks that each `bindings.rs` matches its WIT files.
+//!
+//! The bindings are committed because their generator takes longer to compile than the handlers.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use wit_bindgen_core::wit_parser::Resolve;
+use wit_bindgen_core::{Files, WorldGenerator};
+use wit_bindgen_rust::Opts;
+
+const WRITE: &str = "PUMPHOUSE_WRITE_BINDINGS";
+
+#[test]
+fn the_bindings_of_the_sdk_are_current() {
+    // `handler!` calls the export macro from the user's crate.
+    let options = Opts {
+        pub_export_macro: true,
+        export_macro_name: Some("export_handler".to_owned()),
+        ..Opts::default()
+    };
+    check("rust/src/wit/bindings.rs", &generate("../wit", "handler", options));
+}
+
+#[test]
+fn the_bindings_of_the_test_handlers_are_current() {
+    for (package, wit, world) in [
+        ("testing/async-http", "testing/async-http/wit", "handler"),
+        ("testing/hostile", "testing/hostile/wit", "calls"),
+        ("testing/worlds/messaging", "../wit/worlds/messaging", "messaging"),
+        ("testing/worlds/spin-sqs", "../wit/worlds/spin-sqs", "spin-sqs"),
+    ] {
+        check(&format!("{package}/src/bindings.rs"), &generate(wit, world, Opts::default()));
+    }
+}
+
+fn generate(wit: &str, world: &str, options: Opts) -> Vec<u8> {
+    let mut resolve = Resolve::default();
+    let (package, _) = resolve.push_path(guests().join(wit)).unwrap();
+    let world = resolve.select_world(&[package], Some(world)).unwrap();
+
+    let mut files = Files::default();
+    let mut generator = Opts { generate_all: true, format: true, ..options }.build();
+    generator.generate(&mut resolve, world, &mut files).unwrap();
+    let (_, code) = files.iter().next().unwrap();
+    code.to_vec()
+}
+
+fn check(file: &str, generated: &[u8]) {
+    let path = guests().join(file);
+    if fs::read(&path).is_ok_and(|committed| committed == generated) {
+        return;
+    }
+
+    assert!(
+        env::var_os(WRITE).is_some(),
+        "guests/{file} is out of date; run `{WRITE}=1 cargo test -p bindings` in guests/"
+    );
+    fs::write(path, generated).unwrap();
+}
+
+fn guests() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
