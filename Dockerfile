@@ -24,7 +24,7 @@ COPY --from=build --chown=65532:65532 /empty /var/lib/pumphouse
 # Kubernetes can only tell from a number that the user isn't root.
 USER 65532:65532
 # Fails the build if a library is missing.
-RUN ["/usr/local/bin/pumphouse", "version"]
+RUN ["/usr/local/bin/pumphouse", "--version"]
 
 # All commands look for pumphouse.toml in the current folder.
 WORKDIR /etc/pumphouse

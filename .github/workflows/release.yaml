@@ -32,7 +32,7 @@ jobs:
       - run: cargo build --locked --release --package pumphouse
       - name: Check that the tag is the version
         if: github.ref_type == 'tag'
-        run: test "$(target/release/pumphouse --version)" = "pumphouse ${GITHUB_REF_NAME#v}"
+        run: target/release/pumphouse --version | grep -F "pumphouse ${GITHUB_REF_NAME#v} ("
       - name: Call a handler
         working-directory: guests
         run: |
