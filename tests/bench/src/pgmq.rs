@@ -37,6 +37,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     runtime::block_on(async {
         let server = Postgres::start_with_fsync().await?;
         let url = server.create_database().await?;
+        Postgres::install_pgmq(&url).await?;
 
         let mut lines = compare(options, &url, "pgmq", Order::Unordered, "read").await?;
         let ordered = compare(options, &url, "pgmq-ordered", Order::ByKey, "read_grouped_head");

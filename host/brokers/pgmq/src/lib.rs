@@ -31,9 +31,6 @@ mod sink;
 mod source;
 mod wire;
 
-// Makes Cargo download the crate, whose SQL `provision` includes.
-use pgmq as _;
-
 pub use crate::broker::PgmqBroker;
 pub use crate::connection::Pgmq;
-pub use crate::source::Order;
+pub use crate::source::{Order, broker_count};

@@ -1,4 +1,4 @@
-//! Installs pgmq, and creates and checks queues.
+//! Creates and checks queues.
 
 use pumphouse_broker_common::{Difference, Provision, ProvisionError};
 use tokio_postgres::Row;
@@ -57,8 +57,7 @@ pub(crate) async fn provision(
 fn create_sql() -> String {
     include_str!("sql/create.sql")
         .replace("{untrusted_owner}", UNTRUSTED_OWNER)
-        .replace("{license}", include_str!(concat!(env!("OUT_DIR"), "/LICENSE")))
-        .replace("{install}", include_str!(concat!(env!("OUT_DIR"), "/pgmq.sql")))
+        .replace("{install}", include_str!("sql/install.sql"))
 }
 
 async fn compare(queue: &Queue, access: Access) -> Result<Vec<Difference>, ProvisionError> {
@@ -123,15 +122,4 @@ fn compare_tables(row: &Row, name: &str, access: Access) -> Result<Vec<Differenc
         }
     }
     Ok(differences)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_comment_on_the_schema_names_the_installed_version() {
-        let control = include_str!(concat!(env!("OUT_DIR"), "/pgmq.control"));
-        let version = control.lines().find_map(|line| line.strip_prefix("default_version = "));
-        let comment = format!("pgmq {},", version.unwrap().trim_matches('\''));
-        assert!(super::create_sql().contains(&comment));
-    }
 }

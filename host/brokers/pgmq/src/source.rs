@@ -144,7 +144,7 @@ impl PgmqSource {
             undecodable,
             moved_from: None,
             position: None,
-            broker_count: BrokerCount::approximate(deliveries.into()),
+            broker_count: broker_count(row)?,
             first_received_at: None,
             lambda_metadata: None,
             lease,
@@ -245,6 +245,14 @@ impl Source for PgmqSource {
 /// A receipt is `MSG_ID-TIME/READ_CT`.
 fn msg_id_in(receipt: &str) -> Option<i64> {
     receipt.rsplit_once('-')?.0.parse().ok()
+}
+
+/// Reads the delivery count of a received row, without allocating (C-6).
+///
+/// # Errors
+/// The row has no integer column `read_ct`.
+pub fn broker_count(row: &Row) -> Result<BrokerCount, CallError> {
+    Ok(BrokerCount::approximate(column::<i32>(row, "read_ct")?.into()))
 }
 
 fn to_timestamp(time: SystemTime) -> Option<Timestamp> {

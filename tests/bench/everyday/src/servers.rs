@@ -5,12 +5,8 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use pumphouse_broker_common::{Provision, Timeouts};
-use pumphouse_pgmq::Pgmq;
-use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::{Kafka, Postgres, RabbitMq};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -148,11 +144,7 @@ fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
 async fn start_postgres() -> Result<(Vec<String>, Box<dyn Any>)> {
     let server = Postgres::start_with_fsync().await?;
     let url = server.create_database().await?;
-
-    let copy = url.clone();
-    let read_url = Arc::new(move || Ok(copy.clone()));
-    let pgmq = Pgmq::new(read_url, Arc::new(SystemClock::new()), Timeouts::default());
-    pgmq.sink("first", Provision::Create).await?;
+    Postgres::install_pgmq(&url).await?;
     Ok((vec![url], Box::new(server)))
 }
 

@@ -34,6 +34,16 @@ pub(super) const KIND: ServerKind = ServerKind {
     },
 };
 
+impl super::Postgres {
+    /// Installs pgmq in a database, with the installer of its Python client.
+    ///
+    /// # Errors
+    /// The client can't be installed, or the database already has pgmq's functions.
+    pub async fn install_pgmq(url: &str) -> Result<(), Error> {
+        run_pgmq_client(url, &format!("pgmq.install_pgmq_from_sql(dsn={url:?})")).await.map(drop)
+    }
+}
+
 /// Runs Python code, in which `client` is pgmq's official client for this database. Returns what
 /// the code prints.
 ///

@@ -1,4 +1,4 @@
--- Installs pgmq unless the database has it, and creates the queue.
+-- Creates the queue. First runs install.sql, unless that has run or the database has pgmq.
 DO $create$ BEGIN
     -- The host would log each notice about what already exists.
     SET LOCAL client_min_messages = warning;
@@ -12,17 +12,12 @@ DO $create$ BEGIN
 
     IF NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'pgmq' AND tablename = 'meta') THEN
         EXECUTE $install${install}$install$;
-        COMMENT ON SCHEMA pgmq IS $license$pgmq 1.13.0, installed by Pumphouse.
-
-{license}$license$;
-        -- pgmq lets monitoring roles read every message.
-        REVOKE ALL ON SCHEMA pgmq FROM pg_monitor;
-        ALTER DEFAULT PRIVILEGES IN SCHEMA pgmq REVOKE ALL ON TABLES FROM pg_monitor;
     END IF;
     PERFORM pgmq.create('{queue}');
 
 -- Another host was faster. Report that as a lock, so that this host tries again. We use no advisory
 -- lock, because any role could hold it forever.
-EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_object OR duplicate_function THEN
+EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table OR duplicate_object
+    OR duplicate_function THEN
     RAISE lock_not_available USING MESSAGE = SQLERRM;
 END $create$

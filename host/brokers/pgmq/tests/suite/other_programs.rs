@@ -1,17 +1,21 @@
 //! Programs that others wrote: pgmq's Python client, and PgBouncer.
 
 use futures_util::future::join_all;
+use pumphouse_broker_common::Provision;
 use pumphouse_contract::{HeaderValue, Headers};
 use pumphouse_pgmq::Order;
-use pumphouse_test_brokers::{PgBouncer, run_pgmq_client};
+use pumphouse_test_brokers::{PgBouncer, Postgres, run_pgmq_client};
 use pumphouse_test_support::{ack, body, keyed, outgoing, reject};
 use serde_json::{Value, json};
 
-use crate::common::{Fixture, HOUR, server};
+use crate::common::{Fixture, HOUR, bodies, connect, server};
 
 #[tokio::test]
 async fn pgmqs_client_sends_messages_and_reads_their_dead_letters() {
-    let fixture = Fixture::new(Order::ByKey).await;
+    let server = server().await;
+    let url = server.create_database().await.unwrap();
+    Postgres::install_pgmq(&url).await.unwrap();
+    let fixture = Fixture::at(&url, Order::ByKey).await;
     let send = r#"
 headers = {"type": "order", "x-pgmq-group": "a", "price": 1.5, "tags": ["x", True]}
 print(client.send("orders", {"name": "Zoë", "id": 2**70}, headers=headers))
@@ -45,6 +49,52 @@ print(json.dumps(copy.headers))"#;
     ] {
         assert_eq!(headers[name], value, "{headers}");
     }
+}
+
+#[tokio::test]
+async fn pgmqs_client_sends_messages_without_pgmq() {
+    let fixture = Fixture::new(Order::ByKey).await;
+    let send = r#"
+assert client.send("orders", [1]) == 1
+client.send("Orders", [2], headers={"x-pgmq-group": "a"})
+assert client.send_batch("orders", [[3], [4]], headers=[{}, {"x-pgmq-group": "b"}]) == [3, 4]
+client.send("orders", [5], delay=3600)
+client.send_batch("orders", [[6]], delay=3600)"#;
+    run_pgmq_client(&fixture.url, send).await.unwrap();
+
+    let deliveries = fixture.receive().await;
+    assert_eq!(bodies(&deliveries), ["[1]", "[2]", "[3]", "[4]"]);
+    let keys = Vec::from_iter(deliveries.iter().map(|it| it.message.ordering_key.as_deref()));
+    assert_eq!(keys, [None, Some("a"), None, Some("b")]);
+}
+
+#[tokio::test]
+async fn pgmq_can_be_installed_later_as_the_reference_says() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.sink.publish(outgoing("[1]")).await.unwrap();
+
+    let page = include_str!("../../../../../docs/reference/pgmq.md");
+    fixture.execute(page.split('`').find(|code| code.starts_with("DROP FUNCTION")).unwrap()).await;
+    Postgres::install_pgmq(&fixture.url).await.unwrap();
+    connect(&fixture.url).sink("theirs", Provision::Create).await.unwrap();
+
+    let columns = async |table: &str| {
+        let query = format!(
+            "SELECT array_agg((column_name, data_type, is_nullable, column_default, is_identity)
+                ORDER BY column_name)
+             FROM information_schema.columns WHERE table_name = '{table}'"
+        );
+        fixture.select(&query).await
+    };
+    assert_eq!(columns("q_orders").await, columns("q_theirs").await);
+    assert_eq!(columns("a_orders").await, columns("a_theirs").await);
+
+    let read = r#"
+assert len(client.list_queues()) == 2
+assert client.read("orders").message == [1]
+assert client.archive("orders", 1)
+assert client.drop_queue("orders")"#;
+    run_pgmq_client(&fixture.url, read).await.unwrap();
 }
 
 #[tokio::test]

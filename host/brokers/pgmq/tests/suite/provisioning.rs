@@ -1,4 +1,4 @@
-//! Installing pgmq, creating and checking queues, and privileges.
+//! Creating and checking queues, and privileges.
 
 use futures_util::future::join_all;
 use pumphouse_broker_common::{Provision, ProvisionError};
@@ -17,7 +17,7 @@ async fn new_role(url: &str) -> (String, String) {
 }
 
 #[tokio::test]
-async fn hosts_that_start_together_install_pgmq_once_and_without_a_superuser() {
+async fn hosts_that_start_together_create_the_schema_once_and_without_a_superuser() {
     let server = server().await;
     let admin_url = server.create_database().await.unwrap();
     let (role, url) = new_role(&admin_url).await;
@@ -39,9 +39,37 @@ async fn hosts_that_start_together_install_pgmq_once_and_without_a_superuser() {
     }
 
     let fixture = Fixture::at(&url, Order::Unordered).await;
-    assert_eq!(fixture.select("SELECT count(*) FROM pgmq.list_queues()").await, "2");
-    let comment = fixture.select("obj_description('pgmq'::regnamespace, 'pg_namespace')").await;
-    assert!(comment.contains("The PostgreSQL License"), "{comment}");
+    assert_eq!(fixture.select("SELECT count(*) FROM pgmq.meta").await, "2");
+}
+
+#[tokio::test]
+async fn every_form_of_sending_obeys_its_delay() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    for (function, json) in [("send", "'{}'::jsonb"), ("send_batch", "ARRAY['{}'::jsonb]")] {
+        for arguments in [json.to_owned(), format!("{json}, {json}")] {
+            for delay in ["", ", 3600", ", now() + '1h'"] {
+                let call = format!("SELECT pgmq.{function}('orders', {arguments}{delay})");
+                fixture.execute(&call).await;
+            }
+        }
+    }
+
+    let counts = "SELECT (count(*), count(headers), count(*) FILTER (WHERE vt > now() + '50min'))
+        FROM pgmq.q_orders";
+    assert_eq!(fixture.select(counts).await, "(12,6,8)");
+}
+
+#[tokio::test]
+async fn the_functions_refuse_long_names_surplus_headers_and_untyped_delays() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    for (call, expected) in [
+        ("create(repeat('a', 48))", "longer than 47"),
+        ("send_batch('orders', '{1}', '{1, 2}'::jsonb[])", "different lengths"),
+        ("send('orders', '{}', '60')", "not unique"),
+    ] {
+        let error = fixture.admin.batch_execute(&format!("SELECT pgmq.{call}")).await.unwrap_err();
+        assert!(error.as_db_error().unwrap().message().contains(expected), "{error:?}");
+    }
 }
 
 #[tokio::test]

@@ -65,7 +65,7 @@ async fn a_queue_that_was_created_again_has_new_ids_and_receipts() {
     fixture.sink.publish(outgoing("1")).await.unwrap();
     let old = fixture.receive_one().await;
 
-    fixture.execute("SELECT pgmq.drop_queue('orders'); SELECT pgmq.create('orders')").await;
+    fixture.execute("DROP TABLE pgmq.q_orders; SELECT pgmq.create('orders')").await;
     fixture.sink.publish(outgoing("2")).await.unwrap();
     let new = fixture.receive_one().await;
 
