@@ -1,12 +1,9 @@
 //! Limits the time of API calls and classifies their errors.
 
-use std::error::Error as _;
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
-use google_cloud_gax::error::{CredentialsError, Error};
 use pumphouse_broker_common::{ErrorKind, with_timeout};
-use pumphouse_contract::with_causes;
 use tonic::{Code, Response, Status};
 
 /// A failed call, with the service's status.
@@ -53,25 +50,4 @@ pub(crate) fn call_grpc<T>(
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> impl Future<Output = Result<T, CallError>> {
     with_timeout(timeout, call.map_err(from_status)).map_ok(Response::into_inner)
-}
-
-/// Classifies an error of Google's library.
-pub(crate) fn from_library(error: &Error) -> CallError {
-    if let Some(status) = error.status() {
-        return from_status(Status::new(Code::from(status.code as i32), &status.message));
-    }
-    let is_transient = || {
-        let source = error.source().and_then(|cause| cause.downcast_ref::<CredentialsError>());
-        source.is_some_and(CredentialsError::is_transient)
-    };
-    let kind = match error.http_status_code() {
-        Some(404) => ErrorKind::Missing,
-        Some(401 | 403) => ErrorKind::Denied,
-        Some(429) => ErrorKind::Throttled,
-        Some(400..=499) => ErrorKind::Refused,
-        _ if error.is_authentication() && !is_transient() => ErrorKind::Denied,
-        _ if error.is_binding() || error.is_serialization() => ErrorKind::Refused,
-        _ => ErrorKind::Unavailable,
-    };
-    CallError::new(kind, with_causes(error))
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use google_cloud_auth::credentials::Credentials;
-use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
@@ -17,7 +16,6 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
 use pumphouse_contract::{Clock, TextError};
-use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
@@ -65,8 +63,6 @@ pub struct Pubsub {
     receive_channel: Channel,
     pub(crate) channel: Channel,
     publish_channel: Channel,
-    /// Shared by the startup checks of all subscriptions.
-    pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
     pub(crate) credentials: Credentials,
     /// The full names of topics that were last seen missing or without a subscription. Pub/Sub
     /// confirms and discards what is published to a topic without one, so sinks check these topics
@@ -121,7 +117,6 @@ impl Pubsub {
             receive_channel,
             channel,
             publish_channel: open_channel(&endpoint, &timeouts)?,
-            admin: Arc::default(),
             credentials,
             unsubscribed: Arc::default(),
             project,

@@ -86,7 +86,7 @@ impl Pubsub {
     ) -> Result<SubscriptionProperties, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
         let name = pubsub.subscription_name(&spec.subscription);
-        let actual = provision::Admin::new(&pubsub, &name).await?.find_subscription(&name).await?;
+        let actual = provision::Admin::new(&pubsub, &name).find_subscription(&name).await?;
         let actual = actual.ok_or_else(|| ProvisionError::missing("subscription", &name))?;
         Ok(provision::subscription::properties(&actual))
     }
@@ -188,7 +188,7 @@ impl Connection for Pubsub {
             let pubsub = self.with_project(&spec.subscription)?;
             let (topic, own) =
                 (pubsub.topic_name(topic), pubsub.subscription_name(&spec.subscription));
-            let admin = provision::Admin::new(&pubsub, &topic).await?;
+            let admin = provision::Admin::new(&pubsub, &topic);
             admin.search_subscriptions(&topic, |name| *name != own).await
         })
     }

@@ -51,9 +51,8 @@ impl TopicSender {
     /// Checks that the topic has a subscription again. If the credentials don't allow this check,
     /// publishing continues.
     async fn check_subscribed(&self) -> Result<(), CallError> {
-        let check = async {
-            Admin::new(&self.pubsub, &self.topic).await?.has_subscription(&self.topic).await
-        };
+        let admin = Admin::new(&self.pubsub, &self.topic);
+        let check = admin.has_subscription(&self.topic);
         let problem = match with_timeout(self.pubsub.timeouts.publish / 2, check.map(Ok)).await? {
             Ok(true) | Err(ProvisionError::Denied { .. }) => {
                 self.pubsub.unsubscribed.lock().remove(&self.topic);

@@ -15,7 +15,7 @@ const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 /// exist. Without a name, any is enough.
 pub(super) async fn ensure(
     pubsub: &Pubsub,
-    admin: &Admin,
+    admin: &Admin<'_>,
     topic: &str,
     subscription: Option<&str>,
     may_create: bool,
@@ -46,15 +46,16 @@ pub(super) async fn ensure(
 }
 
 async fn ensure_reader(
-    admin: &Admin,
+    admin: &Admin<'_>,
     topic: &str,
     name: &str,
     may_create: bool,
 ) -> Result<Option<Difference>, ProvisionError> {
     let mut actual = admin.find_subscription(name).await?;
     if actual.is_none() && may_create {
-        let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
-        let subscription = never_expiring(name, topic).set_message_retention_duration(retention);
+        let retention = prost_types::Duration { seconds: MAX_RETENTION_SECONDS, nanos: 0 };
+        let mut subscription = never_expiring(name, topic);
+        subscription.message_retention_duration = Some(retention);
         actual = match admin.create_subscription(subscription).await {
             // The emulator allows no more than the default of 7 days.
             Err(ProvisionError::Refused { .. }) => {
@@ -84,7 +85,7 @@ fn reader_name(pubsub: &Pubsub, topic: &str, subscription: Option<&str>) -> Stri
 pub(crate) async fn warn_if_expiring(pubsub: &Pubsub, topic: &str, subscription: Option<&str>) {
     let topic = pubsub.topic_name(topic);
     let find = async {
-        let admin = Admin::new(pubsub, &topic).await.ok()?;
+        let admin = Admin::new(pubsub, &topic);
         let reader = admin.find_subscription(&reader_name(pubsub, &topic, subscription)).await;
         match reader {
             Ok(Some(reader)) if reader.topic == topic => Some(reader),

@@ -34,7 +34,7 @@ pub(crate) async fn source(
         });
     }
 
-    let admin = Admin::new(pubsub, name).await?;
+    let admin = Admin::new(pubsub, name);
     let mut actual = admin.find_subscription(name).await?;
     let mut differences: Vec<_> =
         actual.iter().flat_map(|actual| compare(actual, &spec)).map(Difference::Other).collect();
@@ -78,7 +78,7 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
         return Ok(());
     }
     let topic = pubsub.topic_name(&spec.topic);
-    let admin = Admin::new(pubsub, &topic).await?;
+    let admin = Admin::new(pubsub, &topic);
     let is_create = spec.provision == Provision::Create;
     if is_create && spec.is_for_handlers && admin.find_topic(&topic).await?.is_none() {
         admin.create_topic(&topic).await?;

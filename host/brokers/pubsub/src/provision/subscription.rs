@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use google_cloud_pubsub::model::{DeadLetterPolicy, ExpirationPolicy, Subscription};
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
+    DeadLetterPolicy, ExpirationPolicy, Subscription,
+};
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
 
 use crate::{Mode, NativeDeadLetter, SourceSpec, SubscriptionProperties};
@@ -13,23 +15,25 @@ const DELETED_TOPIC: &str = "_deleted-topic_";
 
 /// A subscription with default settings that never expires.
 pub(crate) fn never_expiring(name: &str, topic: &str) -> Subscription {
-    Subscription::new()
-        .set_name(name)
-        .set_topic(topic)
-        .set_expiration_policy(ExpirationPolicy::new())
+    Subscription {
+        name: name.to_owned(),
+        topic: topic.to_owned(),
+        expiration_policy: Some(ExpirationPolicy { ttl: None }),
+        ..Subscription::default()
+    }
 }
 
 pub(crate) fn from_spec(spec: &SourceSpec, topic: &str) -> Subscription {
-    let seconds = saturating_i32(lease_to_deadline(spec.lease));
-    let policy = spec.native.as_ref().map(|policy| {
-        DeadLetterPolicy::new()
-            .set_dead_letter_topic(&policy.dead_letter)
-            .set_max_delivery_attempts(saturating_i32(policy.max_delivery_attempts))
+    let policy = spec.native.as_ref().map(|policy| DeadLetterPolicy {
+        dead_letter_topic: policy.dead_letter.clone(),
+        max_delivery_attempts: saturating_i32(policy.max_delivery_attempts),
     });
-    never_expiring(&spec.subscription, topic)
-        .set_ack_deadline_seconds(seconds)
-        .set_enable_message_ordering(spec.ordered)
-        .set_or_clear_dead_letter_policy(policy)
+    Subscription {
+        ack_deadline_seconds: saturating_i32(lease_to_deadline(spec.lease)),
+        enable_message_ordering: spec.ordered,
+        dead_letter_policy: policy,
+        ..never_expiring(&spec.subscription, topic)
+    }
 }
 
 /// Describes each difference and how to fix it.
@@ -166,14 +170,12 @@ fn lease_to_deadline(lease: Duration) -> u64 {
 }
 
 /// `None` if the duration is missing or negative.
-pub(crate) fn to_duration(duration: Option<google_cloud_wkt::Duration>) -> Option<Duration> {
+pub(crate) fn to_duration(duration: Option<prost_types::Duration>) -> Option<Duration> {
     Duration::try_from(duration?).ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use google_cloud_pubsub::model::{BigQueryConfig, BigtableConfig, CloudStorageConfig};
-
     use super::*;
     use crate::Provision;
 
@@ -186,10 +188,13 @@ mod tests {
     fn subscriptions_that_cannot_be_pulled_are_reported() {
         let actual = || never_expiring("projects/p/subscriptions/s", "projects/p/topics/t");
         let cases = [
-            (actual().set_bigquery_config(BigQueryConfig::new()), "BigQuery"),
-            (actual().set_cloud_storage_config(CloudStorageConfig::new()), "Cloud Storage"),
-            (actual().set_bigtable_config(BigtableConfig::new()), "Bigtable"),
-            (actual().set_detached(true), "detached"),
+            (Subscription { bigquery_config: Some(Default::default()), ..actual() }, "BigQuery"),
+            (
+                Subscription { cloud_storage_config: Some(Default::default()), ..actual() },
+                "Cloud Storage",
+            ),
+            (Subscription { bigtable_config: Some(Default::default()), ..actual() }, "Bigtable"),
+            (Subscription { detached: true, ..actual() }, "detached"),
         ];
         for (actual, text) in cases {
             let differences = compare(&actual, &spec());
@@ -203,8 +208,8 @@ mod tests {
 
     #[test]
     fn missing_settings_have_their_defaults() {
-        let policy = DeadLetterPolicy::new().set_dead_letter_topic("projects/p/topics/d");
-        let actual = Subscription::new().set_dead_letter_policy(policy);
+        let policy = Some(DeadLetterPolicy::default());
+        let actual = Subscription { dead_letter_policy: policy, ..Subscription::default() };
         let properties = properties(&actual);
         assert_eq!(
             (properties.native_limit, properties.ack_deadline),
@@ -227,10 +232,8 @@ mod tests {
         let made = from_spec(&spec, "projects/p/topics/t");
         assert_eq!(
             made.expiration_policy,
-            Some(ExpirationPolicy::new()),
+            Some(ExpirationPolicy { ttl: None }),
             "never, and not the default"
         );
-        let json = serde_json::to_value(&made).expect("it is written");
-        assert_eq!(json["expirationPolicy"], serde_json::json!({}));
     }
 }
