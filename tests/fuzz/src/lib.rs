@@ -6,12 +6,14 @@
 
 mod config;
 mod guest;
-#[cfg(any(feature = "sqs", feature = "rocketmq"))]
+#[cfg_attr(not(feature = "rocketmq"), allow(dead_code, reason = "other brokers use only a part"))]
 mod input;
 pub mod mutation;
 #[cfg(feature = "pubsub")]
 mod pubsub;
-#[cfg(any(feature = "pubsub", feature = "rocketmq", feature = "sqs"))]
+#[cfg(feature = "rabbitmq")]
+mod rabbitmq;
+#[cfg_attr(not(feature = "rocketmq"), allow(dead_code, reason = "other brokers use only a part"))]
 mod rejected;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
@@ -24,6 +26,8 @@ pub use config::config;
 pub use guest::guest;
 #[cfg(feature = "pubsub")]
 pub use pubsub::pubsub;
+#[cfg(feature = "rabbitmq")]
+pub use rabbitmq::{amqp_0_9_1, amqp_1_0};
 #[cfg(feature = "rocketmq")]
 pub use rocketmq::rocketmq;
 pub use sandbox::{artefact, component};
@@ -51,6 +55,10 @@ pub const TARGETS: &[Target] = &[
     Target { name: "pubsub", run: pubsub, max_len: 4_096 },
     #[cfg(feature = "rocketmq")]
     Target { name: "rocketmq", run: rocketmq, max_len: 4_096 },
+    #[cfg(feature = "rabbitmq")]
+    Target { name: "amqp_1_0", run: amqp_1_0, max_len: 4_096 },
+    #[cfg(feature = "rabbitmq")]
+    Target { name: "amqp_0_9_1", run: amqp_0_9_1, max_len: 4_096 },
     Target { name: "guest", run: guest, max_len: 4_096 },
     Target { name: "component", run: component, max_len: 8_192 },
     Target { name: "artefact", run: artefact, max_len: 4_096 },

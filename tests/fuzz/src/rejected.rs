@@ -2,19 +2,24 @@
 //! returns.
 
 use pumphouse_contract::{
-    Count, Delivery, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
+    Count, Delivery, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp,
+    to_dead_letter,
 };
 
 /// Creates the dead letter of a delivery.
 pub(crate) fn dead_letter(delivery: &Delivery) -> Outgoing {
+    reject(&delivery.message, delivery.position.as_deref())
+}
+
+pub(crate) fn reject(message: &Message, position: Option<&str>) -> Outgoing {
     let origin = RejectionOrigin {
         source: "fuzzed",
-        position: delivery.position.as_deref(),
+        position,
         rejected_by: "fuzzed/acme/fuzzed@0",
         now: Timestamp(1_700_000_000_000),
     };
-    let cause = RejectionCause::Handler(delivery.message.id.repeat(3));
-    to_dead_letter(&delivery.message, Count(2), Reason::Unacceptable, &cause, origin)
+    let cause = RejectionCause::Handler(message.id.repeat(3));
+    to_dead_letter(message, Count(2), Reason::Unacceptable, &cause, origin)
 }
 
 /// Creates the same message without the rejection metadata, as an ordinary message.

@@ -75,6 +75,8 @@ targets! { sqs }
 targets! { pubsub }
 #[cfg(feature = "rocketmq")]
 targets! { rocketmq }
+#[cfg(feature = "rabbitmq")]
+targets! { amqp_1_0 amqp_0_9_1 }
 
 /// Otherwise a change of the protocol would leave the target with nothing to check.
 #[test]

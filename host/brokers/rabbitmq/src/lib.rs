@@ -27,6 +27,8 @@ mod amqp;
 mod broker;
 mod client;
 mod connection;
+#[doc(hidden)]
+pub mod fuzzing;
 mod limit;
 mod management;
 mod provision;

@@ -37,13 +37,13 @@ const BODY_FRAME_BYTES: usize = 4_088;
 const MAX_FRAME_BYTES: usize = 32 << 20;
 
 /// A message that we have read, and not acknowledged.
-pub(super) struct Message {
+pub(crate) struct Message {
     tag: u64,
     pub(super) is_redelivered: bool,
     pub(super) exchange: Vec<u8>,
     pub(super) routing_key: Vec<u8>,
-    pub(super) properties: Vec<u8>,
-    pub(super) body: Vec<u8>,
+    pub(crate) properties: Vec<u8>,
+    pub(crate) body: Vec<u8>,
 }
 
 /// A connection with one channel. Closing it requeues all messages that weren't replaced.
@@ -186,7 +186,7 @@ fn arguments_of(method: Method, frame: &[u8]) -> Result<&[u8], Error> {
 }
 
 /// Returns the message with an empty body, and the size of the body that follows.
-fn parse_message(mut arguments: &[u8], header: &[u8]) -> Option<(Message, u64)> {
+pub(crate) fn parse_message(mut arguments: &[u8], header: &[u8]) -> Option<(Message, u64)> {
     let (size, properties) = header.get(4..)?.split_first_chunk()?;
     let message = Message {
         tag: u64::from_be_bytes(arguments.split_off(..8)?.try_into().ok()?),

@@ -5,8 +5,8 @@
 //! So before the next session, a *pass* reads the requeued messages over AMQP 0-9-1, and replaces
 //! the faulty ones.
 
-mod channel;
-mod properties;
+pub(crate) mod channel;
+pub(crate) mod properties;
 
 use std::sync::Arc;
 

@@ -23,19 +23,19 @@ const MAX_DEPTH: usize = 16;
 
 /// The properties for the copy of a message.
 #[derive(Default)]
-pub(super) struct Rewritten {
-    pub(super) properties: Vec<u8>,
+pub(crate) struct Rewritten {
+    pub(crate) properties: Vec<u8>,
     /// Whether the original has something that RabbitMQ may fail to convert.
-    pub(super) was_faulty: bool,
+    pub(crate) was_faulty: bool,
     /// How often the original was requeued. Only a quorum queue counts that.
-    pub(super) returns: u32,
+    pub(crate) returns: u32,
 }
 
 /// `None` if the properties are invalid.
 ///
 /// RabbitMQ fully decodes a body of type `amqp-1.0`, but we check only its top-level sections. So
 /// we can miss a fault. With `distrusts_bodies`, every such body counts as faulty.
-pub(super) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewritten> {
+pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewritten> {
     let (flags, mut input) = message.properties.split_first_chunk()?;
     let flags = u16::from_be_bytes(*flags);
     let [exchange, routing_key, user_id] = ORIGIN.map(|(_, annotation)| annotation);
