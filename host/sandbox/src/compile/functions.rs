@@ -1,17 +1,41 @@
 //! Reuses the machine code of functions that didn't change since a component's previous version.
 //!
 //! Nearly all code of a Python or JavaScript handler is its interpreter, which is the same in every
-//! version.
+//! version, and in the tenant's other handlers.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
 use parking_lot::Mutex;
+use wasmparser::{Parser, Payload};
 use wasmtime::CacheStore;
+
+use crate::engine::LOAD_EXPORT;
+use crate::util::sha256;
 
 /// Maximum size of the stored functions. Further ones are compiled every time.
 pub(super) const MAX_BYTES: u64 = 256 * 1024 * 1024;
+
+/// Identifies the interpreter of a Python or JavaScript handler, by the digest of the component's
+/// largest code section. Returns `None` for other components.
+pub(super) fn interpreter_digest(component: &[u8]) -> Option<String> {
+    let mut has_interpreter = false;
+    let mut largest_code = 0..0;
+    for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
+        match payload {
+            Payload::ComponentExportSection(exports) => {
+                let mut exports = exports.into_iter().map_while(Result::ok);
+                has_interpreter |= exports.any(|export| export.name.name == LOAD_EXPORT);
+            }
+            Payload::CodeSectionStart { range, .. } if range.len() > largest_code.len() => {
+                largest_code = range;
+            }
+            _ => {}
+        }
+    }
+    if has_interpreter { component.get(largest_code).map(sha256) } else { None }
+}
 
 /// Compiled functions, by a hash of their source. They are stored as alternating keys and values,
 /// each after its length.
@@ -72,6 +96,24 @@ impl CacheStore for FunctionCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn handlers_with_the_same_interpreter_have_the_same_digest() {
+        let digest = |export: &str, code: &str, snapshot: &str| {
+            let text = format!(
+                r#"(component
+                  (core module (func nop nop {code}) (data "{snapshot}"))
+                  (core module (func))
+                  (export "{export}" (func 0)))"#
+            );
+            interpreter_digest(&wat::parse_str(text).unwrap())
+        };
+
+        let first = digest(LOAD_EXPORT, "nop", "one");
+        assert_eq!(digest(LOAD_EXPORT, "nop", "two"), first);
+        assert_ne!(digest(LOAD_EXPORT, "unreachable", "one"), first);
+        assert_eq!(digest("handle", "nop", "one"), None);
+    }
 
     #[test]
     fn a_function_stays_while_each_version_uses_it() {

@@ -51,7 +51,7 @@ struct Shared {
 struct Job {
     tenant: Arc<str>,
     path: PathBuf,
-    /// Jobs with the same name reuse each other's compiled functions.
+    /// Jobs with the same name, or the same interpreter, reuse each other's compiled functions.
     name: String,
     /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
@@ -206,9 +206,10 @@ impl Shared {
         job: &Job,
         component: &[u8],
     ) -> Result<Vec<u8>, ComponentError> {
+        let name = functions::interpreter_digest(component).unwrap_or_else(|| job.name.clone());
         // Separate for each tenant, so that the time to compile reveals nothing about the functions
         // of others.
-        let key = format!("functions/{}/{}", job.tenant, job.name);
+        let key = format!("functions/{}/{name}", job.tenant);
         let cache = self.cache.as_ref();
         let mut functions = cache.and_then(|cache| cache.load_bytes(&key)).unwrap_or_default();
         let is_low_priority = self.is_low_priority.load(Relaxed);

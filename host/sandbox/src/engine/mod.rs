@@ -21,6 +21,10 @@ pub use profile::{PoolSizes, Profile};
 pub(crate) use ticker::Ticker;
 pub(crate) use time_checks::TIME_CHECKS_VERSION;
 
+/// An optional export, of the type `func() -> result<_, string>`. With it, the runtimes for Python
+/// and JavaScript import the handler's modules, which they otherwise do for the first message.
+pub(crate) const LOAD_EXPORT: &str = "pumphouse-load";
+
 pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.

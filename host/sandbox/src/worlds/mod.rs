@@ -18,7 +18,7 @@ use wasmtime::error::Context as _;
 use wasmtime::{Engine, Store};
 
 use crate::capabilities;
-use crate::engine::Profile;
+use crate::engine::{LOAD_EXPORT, Profile};
 use crate::errors::ComponentError;
 use crate::guest::{Guest, check_result_size};
 use compat::{World, find_export};
@@ -27,10 +27,6 @@ use compat::{World, find_export};
 #[derive(Debug, thiserror::Error)]
 #[error("the handler returned an error")]
 pub(crate) struct HandlerError(pub(crate) String);
-
-/// An optional export, of the type `func() -> result<_, string>`. With it, the runtimes for Python
-/// and JavaScript import the handler's modules, which they otherwise do for the first message.
-const LOAD_EXPORT: &str = "pumphouse-load";
 
 type LinkerKey = (Profile, World);
 
