@@ -19,23 +19,15 @@ use host::Host;
 
 const CONFIGURATION: &str = include_str!("tour/tour.toml");
 
-/// The components of the tour: package and file name.
-const COMPONENTS: [(&str, &str); 8] = [
-    ("orders", "orders.wasm"),
-    ("checkout", "checkout.wasm"),
-    ("shipping", "shipping.wasm"),
-    ("billing", "billing.wasm"),
-    ("retries", "retries.wasm"),
-    ("version-one", "version_one.wasm"),
-    ("version-two", "version_two.wasm"),
-    ("hostile", "hostile.wasm"),
-];
+/// The packages of the handlers that the tour shows.
+const HANDLERS: &[&str] =
+    &["orders", "checkout", "shipping", "retries", "version-one", "version-two", "faulty"];
 
 pub(crate) fn tour() -> Result<()> {
-    build()?;
+    build(HANDLERS)?;
 
     let started = Instant::now();
-    let mut host = prepare("quickstart", CONFIGURATION)?;
+    let mut host = prepare("quickstart", CONFIGURATION, HANDLERS)?;
     host.deploy("version_one.wasm", "greeter.wasm")?;
     steps::all(&mut host)?;
     host.stop()?;
@@ -45,46 +37,45 @@ pub(crate) fn tour() -> Result<()> {
 }
 
 /// Builds the host and the handlers concurrently, because each build leaves processors idle.
-fn build() -> Result<()> {
+fn build(handlers: &[&str]) -> Result<()> {
+    println!("Building Pumphouse with its embedded broker, and the handlers of the tour.");
+    println!("The first time, this takes 7 to 12 minutes on two cores.");
     guests::ensure_target()?;
 
-    println!("building the host without the cloud brokers, and the handlers of the tour");
-    println!("(the host contains the WebAssembly engine, which takes some minutes the first time)");
     thread::scope(|scope| {
-        let handlers = scope.spawn(|| guests::build_some(&COMPONENTS.map(|(package, _)| package)));
-        let mut host = cargo(&["build", "-p", "pumphouse", "--no-default-features"]);
-        // Incremental compilation makes a first build slower.
-        let host = run(host.env("CARGO_INCREMENTAL", "0"));
+        let handlers = scope.spawn(|| guests::build_some(handlers));
+        let host = run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]));
         host.and(join(handlers))
     })
 }
 
 /// Creates a host in a folder with this name, and deletes the folder of the last run.
-fn prepare(name: &str, configuration: &str) -> Result<Host> {
+fn prepare(name: &str, configuration: &str, handlers: &[&str]) -> Result<Host> {
     let folder = target().join(name);
     if folder.exists() {
         std::fs::remove_dir_all(&folder)
             .with_context(|| format!("can't remove {}", folder.display()))?;
     }
     std::fs::create_dir_all(folder.join("handlers"))?;
-    Host::prepare(folder, configuration, &COMPONENTS.map(|(_, file)| file))
+    Host::prepare(folder, configuration, handlers)
 }
 
 fn what_next(host: &Host) -> String {
-    let folder = host.folder().display();
+    let configuration = host.configuration();
+    let configuration = configuration.display();
     let binary = host.binary();
-    let binary = binary.display();
+    let folder = binary.parent().unwrap_or(&binary).display();
     format!(
         "
-What to try next, with the configuration of the tour:
-
-  {binary} check -C {folder}
-  {binary} run -C {folder}
-  {binary} publish -C {folder} orders --body '{{\"id\":\"A-1\",\"quantity\":2}}'
-  {binary} new my-handler          # your own handler; see README.md
-
+The configuration of the tour is in {configuration}.
 To see the web UI with live messages:
 
-  cargo xtask quickstart --ui"
+  cargo xtask quickstart --ui
+
+Next, write your own handler. Put `pumphouse` on your PATH in each terminal that you use:
+
+  export PATH=\"{folder}:$PATH\"
+
+Then follow the tutorial: docs/tutorial.md"
     )
 }

@@ -21,14 +21,13 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    /// Writes the configuration and the components into the folder.
-    pub(crate) fn prepare(
-        folder: PathBuf,
-        configuration: &str,
-        components: &[&str],
-    ) -> Result<Self> {
+    /// Writes the configuration and the components of these packages into the folder.
+    pub(crate) fn prepare(folder: PathBuf, configuration: &str, packages: &[&str]) -> Result<Self> {
         let host = Self { folder, process: None };
-        components.iter().try_for_each(|file| host.deploy(file, file))?;
+        for package in packages {
+            let file = format!("{}.wasm", package.replace('-', "_"));
+            host.deploy(&file, &file)?;
+        }
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let configuration = configuration.replace("127.0.0.1:9180", &format!("127.0.0.1:{port}"));
         std::fs::write(host.configuration(), configuration)?;

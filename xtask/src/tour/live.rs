@@ -14,13 +14,16 @@ use super::{build, prepare};
 
 const CONFIGURATION: &str = include_str!("live.toml");
 
+const HANDLERS: &[&str] =
+    &["orders", "billing", "checkout", "shipping", "version-one", "version-two"];
+
 /// The number of orders in each second. The pattern repeats.
 const ORDERS_PER_SECOND: [u64; 7] = [6, 9, 4, 12, 7, 3, 10];
 
 pub(crate) fn run() -> Result<()> {
-    build()?;
+    build(HANDLERS)?;
 
-    let mut host = prepare("quickstart-ui", CONFIGURATION)?;
+    let mut host = prepare("quickstart-ui", CONFIGURATION, HANDLERS)?;
     println!("\nstarting the host; its log goes to {}", host.log().display());
     host.spawn()?;
     host.wait_for("the host to answer", |host| host.status().map(|_| true))?;

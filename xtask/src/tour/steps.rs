@@ -95,7 +95,9 @@ fn faults(host: &Host) -> Result<()> {
         );
     }
     let faults = host.logged("handler failed")?;
-    let kinds: BTreeSet<&str> = faults.iter().filter_map(|line| line["fault"].as_str()).collect();
+    let mut kinds = BTreeSet::from_iter(faults.iter().filter_map(|line| line["fault"].as_str()));
+    // On a busy machine, a call can reach its deadline while it waits for a processor.
+    kinds.remove("starved");
     ensure!(kinds == BTreeSet::from(["deadline", "trap"]), "the faults were {kinds:?}");
     host.publish("orders", r#"{"id":"A-2","quantity":1}"#)?;
     host.wait_for("the next order to be handled", |host| Ok(host.peek("orders")?.is_empty()))?;

@@ -1,4 +1,4 @@
-//! Gives wasmtime's dependencies the same features in every build of this workspace.
+//! Gives shared dependencies the same features in every build of this workspace.
 //!
 //! Cargo chooses features for each command, from the packages that it builds. If one feature of a
 //! small library differs, it compiles everything above that library again. Without this crate, the
