@@ -6,6 +6,8 @@ mod host;
 mod invoke;
 mod project;
 #[cfg(test)]
+mod repository_tests;
+#[cfg(test)]
 mod tests;
 mod time;
 pub(crate) mod tokens;
