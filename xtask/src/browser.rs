@@ -6,9 +6,10 @@ use std::{env, fs};
 
 use anyhow::{Context, Result};
 
+use crate::builds::Build;
 use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
-use crate::run::{cargo, check, root, run};
+use crate::run::{check, root, run};
 use crate::{guests, languages, tools};
 
 const UI: &str = "host/admin/ui";
@@ -23,19 +24,18 @@ const OTHER_NAMES: [&str; 2] = ["google-chrome", "chromium-browser"];
 /// The browser, and the fonts in `tests/browser/chromium/fonts.conf`.
 const PACKAGES: [&str; 4] = ["chromium", "chromium-common", "fonts-inter", "fonts-dejavu-core"];
 
-/// With a test, cargo chooses the same features for the dependencies as in `cargo xtask test`.
-const BUILD: &str = "build --workspace --bin pumphouse --bin pumphouse-test-brokers --test browser";
-
 /// Builds and installs what the tests need, and runs Playwright with these arguments.
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     install().context(tools::BROWSER.advice)?;
     run(Command::new("npm").args(["run", "build"]).current_dir(root().join(UI)))?;
     guests::build()?;
-    run(&mut cargo(&Vec::from_iter(BUILD.split(' '))))?;
+    // The minimal build has the program that starts servers.
+    Build::Minimal.build_binaries()?;
+    Build::Full.build_binaries()?;
 
     let mut playwright = Command::new("npx");
     playwright.args(["playwright", "test"]).args(arguments);
-    playwright.env("PATH", search_path()?).env("PUMPHOUSE_BINARY", guests::pumphouse());
+    playwright.env("PATH", search_path()?).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     run(playwright.current_dir(root().join(TESTS)))
 }
 

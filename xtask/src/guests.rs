@@ -1,19 +1,18 @@
 //! Builds the WebAssembly components, which have their own workspace and target.
 
-use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, bail};
 
-use crate::languages;
-use crate::run::{cargo, output, root, run, target};
+use crate::builds::Build;
+use crate::languages::{C, GO, JAVASCRIPT, Language, PYTHON};
+use crate::run::{cargo, output, root, run};
 
 pub(crate) const TARGET: &str = "wasm32-wasip2";
 
 /// Builds every component into `guests/target/wasm32-wasip2/release`.
 pub(crate) fn build() -> Result<()> {
     ensure_target()?;
-    println!("building the guest components (about a minute the first time)");
     run(cargo(&["build", "--release", "--target", TARGET]).current_dir(root().join("guests")))
 }
 
@@ -21,12 +20,8 @@ pub(crate) fn build() -> Result<()> {
 pub(crate) fn build_all() -> Result<()> {
     build()?;
     run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
-    languages::build(&pumphouse())
-}
-
-/// The host's binary as cargo builds it. It can turn modules into components.
-pub(crate) fn pumphouse() -> PathBuf {
-    target().join("debug/pumphouse")
+    Build::Minimal.save_pumphouse()?;
+    [C, GO, JAVASCRIPT, PYTHON].iter().try_for_each(Language::build)
 }
 
 /// Builds only some packages.

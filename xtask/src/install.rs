@@ -5,32 +5,26 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::browser;
 use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
-use crate::run::{check, root};
-use crate::tools::{self, Missing};
+use crate::run::{check, root, target};
 
-/// Installs or finds the tools that are neither a server nor a language.
-pub(crate) fn other_tools() -> Vec<Missing> {
-    let missing = [
-        tools::NAMESPACES.install(check_namespaces),
-        tools::PROMTOOL.install(promtool),
-        tools::OPENAPI.install(openapi_tools),
-        tools::BROWSER.install(browser::install),
-    ];
-    missing.into_iter().flatten().collect()
+/// Installs servers by their names in `tests/brokers`. As a dependency, that crate would have to be
+/// compiled before every command of xtask, so this calls its program.
+pub(crate) fn servers(names: &[&str]) -> Result<()> {
+    let program = target().join("debug/pumphouse-test-brokers");
+    names.iter().try_for_each(|name| check(Command::new(&program).args(["install", name])))
 }
 
 /// Creates the same namespaces as the tests, and mounts a disk in them.
-fn check_namespaces() -> Result<()> {
+pub(crate) fn check_namespaces() -> Result<()> {
     let script = r#"[ "$(id -u)" = 0 ] || user=--map-root-user
         unshare $user --mount --pid --fork --mount-proc mount -t tmpfs tmpfs /tmp"#;
     check(Command::new("sh").args(["-c", script]))
 }
 
 /// Unpacks Debian's package, because installing it needs root and starts a server.
-fn promtool() -> Result<()> {
+pub(crate) fn promtool() -> Result<()> {
     let path = search_path()?;
     let check_version = || check(Command::new("promtool").arg("--version").env("PATH", &path));
     if check_version().is_ok() {
@@ -45,7 +39,7 @@ fn promtool() -> Result<()> {
     check_version()
 }
 
-fn openapi_tools() -> Result<()> {
+pub(crate) fn openapi_tools() -> Result<()> {
     let requirements = root().join("tests/e2e/requirements.txt");
     let folder = cache().join("openapi");
     let installed = folder.join("requirements.txt");

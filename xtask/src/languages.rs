@@ -1,94 +1,67 @@
 //! Builds the example handler in languages other than Rust, with `pumphouse build`.
 //!
-//! A component is only built if its sources or tools changed. A language whose tools are missing is
-//! skipped with a message. With `CI=true`, that is an error.
+//! A component is only built if its sources or tools changed.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{fs, thread};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
+use crate::builds::Build;
 use crate::cache::cache;
-use crate::run::{check, join, root, run};
-use crate::tools::{self, Missing, Tool};
+use crate::run::{check, root};
 
 /// Files that affect the components of all languages.
 const SHARED: [&str; 3] = ["wit", "host/build", "xtask/src/languages.rs"];
 
-struct Language {
+pub(crate) struct Language {
     name: &'static str,
-    tool: &'static Tool,
     /// Checks the language's programs. `pumphouse build` installs the rest.
-    install: fn() -> Result<()>,
-    /// The files that affect the component.
-    sources: &'static [&'static str],
-    build: fn(&Builder, &Path) -> Result<()>,
+    check_tools: fn() -> Result<()>,
+    /// The folder whose files affect the components.
+    sources: &'static str,
+    /// Builds the probes, and the example into this file.
+    build_components: fn(&Path) -> Result<()>,
 }
 
-const LANGUAGES: [Language; 4] = [
-    Language {
-        name: "c",
-        tool: &tools::C,
-        install: python_with_pip,
-        sources: &["guests/c"],
-        build: c,
-    },
-    Language {
-        name: "go",
-        tool: &tools::GO,
-        install: go_modules,
-        sources: &["guests/go"],
-        build: go,
-    },
-    Language {
-        name: "ts",
-        tool: &tools::JAVASCRIPT,
-        install: node,
-        sources: &["guests/javascript"],
-        build: ts,
-    },
-    Language {
-        name: "python",
-        tool: &tools::PYTHON,
-        install: python_with_pip,
-        sources: &["guests/python"],
-        build: python,
-    },
-];
+pub(crate) const C: Language =
+    Language { name: "c", check_tools: python_with_pip, sources: "guests/c", build_components: c };
 
-/// Installs the tools, and builds all components that are missing or out of date.
-pub(crate) fn build(pumphouse: &Path) -> Result<()> {
-    let missing = install();
-    for Missing { tool, .. } in &missing {
-        if tools::are_required() {
-            bail!("missing: {}; {}", tool.name, tool.advice);
-        }
-        println!("to get {}: {}", tool.name, tool.advice);
-    }
-    build_available(pumphouse, &missing)
-}
+pub(crate) const GO: Language =
+    Language { name: "go", check_tools: go_modules, sources: "guests/go", build_components: go };
 
-/// Installs the tools of all languages. Returns those that are missing.
-pub(crate) fn install() -> Vec<Missing> {
-    LANGUAGES.iter().filter_map(|language| language.tool.install(language.install)).collect()
-}
+pub(crate) const JAVASCRIPT: Language = Language {
+    name: "javascript",
+    check_tools: node,
+    sources: "guests/javascript",
+    build_components: javascript,
+};
 
-/// Builds the components of all languages whose tools aren't missing. The languages are built
-/// concurrently, because most of their tools use only one core.
-pub(crate) fn build_available(pumphouse: &Path, missing: &[Missing]) -> Result<()> {
-    let builder = Builder { pumphouse: pumphouse.to_owned() };
-    let build = |language: &Language| {
-        if missing.iter().any(|missing| missing.tool.name == language.tool.name) {
+pub(crate) const PYTHON: Language = Language {
+    name: "python",
+    check_tools: python_with_pip,
+    sources: "guests/python",
+    build_components: python,
+};
+
+impl Language {
+    /// Builds the components if they are missing or out of date. Needs the minimal build.
+    pub(crate) fn build(&self) -> Result<()> {
+        (self.check_tools)()?;
+
+        let component = folder().join(format!("orders-{}.wasm", self.name));
+        let sources = SHARED.into_iter().chain([self.sources]);
+        let fingerprint = fingerprint(sources.map(|path| root().join(path)))?;
+        let fingerprint_file = component.with_extension("mark");
+        if component.exists()
+            && fs::read_to_string(&fingerprint_file).is_ok_and(|found| found == fingerprint)
+        {
             return Ok(());
         }
-        builder.build(language).with_context(|| format!("the handler in {}", language.name))
-    };
-
-    thread::scope(|scope| {
-        let builds = LANGUAGES.map(|language| scope.spawn(move || build(&language)));
-        builds.into_iter().try_for_each(join)
-    })
+        (self.build_components)(&component)?;
+        Ok(fs::write(fingerprint_file, fingerprint)?)
+    }
 }
 
 /// The folder of the built components.
@@ -110,60 +83,39 @@ fn go_modules() -> Result<()> {
     check(go.current_dir(root().join("guests/go/probes")))
 }
 
-struct Builder {
-    pumphouse: PathBuf,
+fn build_project(project: &Path, component: &Path) -> Result<()> {
+    check(&mut build_command(project, component))
 }
 
-impl Builder {
-    fn build(&self, language: &Language) -> Result<()> {
-        let component = folder().join(format!("orders-{}.wasm", language.name));
-        let sources = SHARED.iter().chain(language.sources);
-        let fingerprint = fingerprint(sources.map(|path| root().join(path)))?;
-        let fingerprint_file = component.with_extension("mark");
-        if component.exists()
-            && fs::read_to_string(&fingerprint_file).is_ok_and(|found| found == fingerprint)
-        {
-            println!("the handler in {} is up to date", language.name);
-            return Ok(());
-        }
-        (language.build)(self, &component)?;
-        Ok(fs::write(fingerprint_file, fingerprint)?)
-    }
-
-    fn build_project(&self, project: &Path, component: &Path) -> Result<()> {
-        run(&mut self.command(project, component))
-    }
-
-    /// `pumphouse build`. The tests of new projects share its tools and caches.
-    fn command(&self, project: &Path, component: &Path) -> Command {
-        let mut build = Command::new(&self.pumphouse);
-        build.args(["build", "-C"]).arg(project).arg("--output").arg(component);
-        build.env("XDG_CACHE_HOME", cache().join("user-cache"));
-        build
-    }
+/// `pumphouse build`. The tests of new projects share its tools and caches.
+fn build_command(project: &Path, component: &Path) -> Command {
+    let mut build = Command::new(Build::Minimal.pumphouse());
+    build.args(["build", "-C"]).arg(project).arg("--output").arg(component);
+    build.env("XDG_CACHE_HOME", cache().join("user-cache"));
+    build
 }
 
-fn c(builder: &Builder, component: &Path) -> Result<()> {
-    builder.build_project(&root().join("guests/c/probe"), &folder().join("probe-c.wasm"))?;
-    builder.build_project(&root().join("guests/c/orders"), component)
+fn c(component: &Path) -> Result<()> {
+    build_project(&root().join("guests/c/probe"), &folder().join("probe-c.wasm"))?;
+    build_project(&root().join("guests/c/orders"), component)
 }
 
-fn go(builder: &Builder, component: &Path) -> Result<()> {
-    builder.build_project(&root().join("guests/go/probes"), &folder().join("probes-go.wasm"))?;
-    builder.build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
-    builder.build_project(&root().join("guests/go/orders"), component)
+fn go(component: &Path) -> Result<()> {
+    build_project(&root().join("guests/go/probes"), &folder().join("probes-go.wasm"))?;
+    build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
+    build_project(&root().join("guests/go/orders"), component)
 }
 
 /// Builds the probe twice, for its two entries. The components have the same code.
-fn ts(builder: &Builder, component: &Path) -> Result<()> {
+fn javascript(component: &Path) -> Result<()> {
     let project = folder().join("js");
     for part in ["orders", "probe", "probe.js", "s3", "webhook"] {
         copy(&root().join("guests/javascript").join(part), &project.join(part))?;
     }
 
-    let lambda = folder().join("lambda-ts.wasm");
+    let lambda = folder().join("lambda-javascript.wasm");
     for (entry, output) in [("probe.handler", &*lambda), ("probe.handle", component)] {
-        run(builder.command(&project, output).args(["--entry", entry]))?;
+        check(build_command(&project, output).args(["--entry", entry]))?;
     }
     Ok(())
 }
@@ -173,8 +125,8 @@ fn python_with_pip() -> Result<()> {
     check(Command::new("python3").args(["-c", is_usable]))
 }
 
-fn python(builder: &Builder, component: &Path) -> Result<()> {
-    builder.build_project(&root().join("guests/python/orders"), component)
+fn python(component: &Path) -> Result<()> {
+    build_project(&root().join("guests/python/orders"), component)
 }
 
 /// Returns a hash of the files' paths and contents.

@@ -7,26 +7,30 @@ use anyhow::Result;
 use crate::guests;
 use crate::run::{cargo, root, run};
 
-/// The builds that together compile all of our code: the folder, and cargo's arguments.
-const BUILDS: [(&str, &[&str]); 4] = [
-    ("", &["build", "--package", "pumphouse", "--no-default-features"]),
-    ("", &["build", "--workspace", "--all-targets"]),
-    ("guests", &["build", "--release", "--target", guests::TARGET]),
-    ("guests", &["test", "--no-run"]),
+/// The commands that together check all of our code: the folder, and cargo's arguments.
+const CLIPPY: [(&str, &[&str]); 4] = [
+    ("", &["--workspace", "--all-targets"]),
+    ("", &["--package", "pumphouse", "--no-default-features"]),
+    ("guests", &["--target", guests::TARGET]),
+    ("guests", &["--tests"]),
 ];
+const DOC: [(&str, &[&str]); 2] =
+    [("", &["--workspace"]), ("guests", &["--target", guests::TARGET])];
 
-/// Runs all checks.
-///
-/// `cargo clippy` and `cargo doc` would check every dependency again, which takes minutes. So this
-/// builds like the tests do, with a wrapper that lints and documents our own crates.
+/// Runs all checks. Every warning is an error.
 pub(crate) fn lint() -> Result<()> {
     quick()?;
 
     guests::ensure_target()?;
-    for (folder, arguments) in BUILDS {
-        let mut build = cargo(arguments);
-        build.env("RUSTC_WORKSPACE_WRAPPER", root().join(".ci/rustc"));
-        run(build.current_dir(root().join(folder)))?;
+    for (folder, arguments) in CLIPPY {
+        let mut clippy = cargo(&["clippy"]);
+        clippy.args(arguments).args(["--", "-D", "warnings"]);
+        run(clippy.current_dir(root().join(folder)))?;
+    }
+    for (folder, arguments) in DOC {
+        let mut doc = cargo(&["doc", "--no-deps"]);
+        doc.args(arguments).env("RUSTDOCFLAGS", "-D warnings");
+        run(doc.current_dir(root().join(folder)))?;
     }
     Ok(())
 }

@@ -1,15 +1,39 @@
-//! Commands that take minutes: measuring the hostile guests, running all libraries, the random test,
-//! and fuzzing with coverage.
+//! Commands that take minutes: all conformance trials, measuring the hostile guests, running all
+//! libraries, the random test, and fuzzing with coverage.
 
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::guests;
+use crate::builds::Build;
+use crate::groups::{self, QUICK};
 use crate::run::{cargo, remove_package_variables, root, run};
+use crate::{guests, tools};
 
+const BROKER_GROUPS: &[&str] = &[QUICK, "sqs", "pubsub", "rocketmq", "rabbitmq", "kafka", "pgmq"];
 const RUNS: &str = "20";
 const SECONDS: &str = "60";
+
+/// Runs all conformance trials of these groups, or of all brokers, and writes their columns of the
+/// table.
+pub(crate) fn conformance(groups: &[&str]) -> Result<()> {
+    let groups = if groups.is_empty() { BROKER_GROUPS } else { groups };
+    ensure!(
+        groups.iter().all(|group| BROKER_GROUPS.contains(group)),
+        "unknown group; expected one or more of {}",
+        BROKER_GROUPS.join(", ")
+    );
+
+    guests::build()?;
+    Build::Minimal.build_binaries()?;
+    if let Some(missing) = tools::install(&groups::select(groups)?).first() {
+        bail!("can't prepare {}; {}", missing.tool.name, missing.tool.advice);
+    }
+
+    let mut suite = Build::Full.cargo(&["test", "--test", "conformance"]);
+    suite.env("PUMPHOUSE_TEST_GROUPS", groups.join(","));
+    run(suite.env("PUMPHOUSE_WRITE_CONFORMANCE", "1"))
+}
 
 /// Measures the hostile guests, or only those whose name contains `named`, and writes their table.
 pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
@@ -25,18 +49,17 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
 /// Runs the jobs of all libraries, or only the projects whose name contains `named`. A complete run
 /// writes their table.
 pub(crate) fn libraries(named: &[&str]) -> Result<()> {
-    // The jobs need the feature `postgres`. With the whole workspace and a test, cargo reuses what
-    // `cargo xtask test` has compiled.
-    run(&mut cargo(&["build", "--workspace", "--bin", "pumphouse", "--test", "libraries"]))?;
+    Build::Full.build_binaries()?;
 
-    let mut suite = cargo(&["test", "--workspace", "--test", "libraries", "--"]);
-    suite.args(named).env("PUMPHOUSE_BINARY", guests::pumphouse());
+    let mut suite = Build::Full.cargo(&["test", "--test", "libraries"]);
+    suite.arg("--").args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
 /// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`
 pub(crate) fn random(arguments: &[&str]) -> Result<()> {
-    let mut test = cargo(&["test", "--workspace", "--test", "random", "--"]);
+    let mut test = Build::Full.cargo(&["test", "--test", "random"]);
+    test.arg("--");
     // A seed alone repeats one run.
     test.env("PUMPHOUSE_RANDOM_RUNS", if arguments.contains(&"--seed") { "1" } else { RUNS });
     for option in arguments.chunks(2) {
@@ -52,10 +75,9 @@ pub(crate) fn random(arguments: &[&str]) -> Result<()> {
         };
     }
     guests::build()?;
-    // With the whole workspace and a test, cargo reuses what `cargo xtask test` has compiled.
-    run(&mut cargo(&["build", "--workspace", "--bin", "pumphouse", "--test", "random"]))?;
+    Build::Full.build_binaries()?;
     if std::env::var_os("PUMPHOUSE_BINARY").is_none() {
-        test.env("PUMPHOUSE_BINARY", guests::pumphouse());
+        test.env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     }
     run(&mut test)
 }

@@ -1,13 +1,15 @@
 //! `cargo xtask …`: one command for each task in this repository.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
-mod backends;
 mod bench;
 mod browser;
+mod builds;
 mod cache;
 mod debian;
+mod groups;
 mod guests;
 mod install;
+mod job;
 mod languages;
 mod lint;
 mod long;
@@ -28,12 +30,13 @@ const USAGE: &str = "usage: cargo xtask COMMAND
 
   quickstart               build the host without the cloud SDKs and take a tour of it
   quickstart --ui          the same build, then show the web UI with live messages until Ctrl-C
-  test [NAME...]           install servers and tools, run the tests, and list those that lack a tool;
-                           with names such as `sqs` or `e2e/cloud`, run only those test programs
+  test                     run the tests that need only Rust and a C compiler
+  test --all|GROUP...      install servers and tools, and run all tests, or groups such as `kafka` or `python`;
+                           see tests/README.md
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
-  conformance              run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
+  conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
   bench store|deploy|effects [--write]
@@ -71,13 +74,13 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
     match arguments {
         ["quickstart"] => Some(tour::tour()),
         ["quickstart", "--ui"] => Some(tour::live::run()),
-        ["test", filters @ ..] => Some(test::test(filters)),
+        ["test", groups @ ..] => Some(test::test(groups)),
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["browser", rest @ ..] => Some(browser::test(rest)),
-        ["conformance"] => Some(test::write_conformance()),
+        ["conformance", groups @ ..] => Some(long::conformance(groups)),
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),

@@ -1,86 +1,104 @@
-//! Builds and runs the test programs. Prints the output of each when it ends.
+//! Builds the test programs, and finds the group of each test.
 
-use std::fs::{self, File};
-use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result};
+use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use crate::cache::search_path;
-use crate::guests;
-use crate::run::{cargo, output, root, target};
-use crate::summary::{Counts, Report, TestNames, failures_in};
-use crate::times::Times;
-use crate::tools::{Missing, Tool};
+use crate::builds::Build;
+use crate::groups::{self, FEATURES, QUICK};
+use crate::job::Job;
+use crate::run::{at_low_priority, output};
 
-/// This package marks the trials of missing brokers as ignored.
-const CONFORMANCE: &str = "pumphouse-conformance/";
+/// The programs whose tests are in several groups. A test's path names its group, as in
+/// `libraries::python::a_test`. Elsewhere, a module with such a name has no special meaning.
+const GROUPED_BY_PATH: &[&str] = &[
+    "e2e/cloud",
+    "e2e/embedded",
+    "e2e/libraries",
+    "e2e/random",
+    "embedded/processes",
+    "hostile/hostile",
+    "sandbox/reuse",
+    "telemetry/metrics",
+    "test-brokers/servers",
+    STORE_TESTS,
+];
+
+/// Its tests need PostgreSQL, unless their path names another group.
+const STORE_TESTS: &str = "test-store/store";
+
+/// These tests reach more code in the full build, so the group `features` runs them again. Each
+/// entry is a program, or a program and a module.
+const RUN_IN_BOTH_BUILDS: &[&str] =
+    &["pumphouse/unit", "fuzzing/short", "e2e/embedded commands::", "e2e/embedded configuration::"];
+
+/// This program selects its own trials, because it compares their results with a table.
+const CONFORMANCE: &str = "conformance/conformance";
 
 /// A broker's crate has its tests with a server in a program of this name. They mostly wait, so more
 /// threads than processors help.
 const BROKER_SUITE: &str = "/suite";
 const BROKER_SUITE_THREADS: &str = "6";
 
-/// A command that runs tests, and takes the arguments of Rust's test harness.
+/// An executable that takes the arguments of Rust's test harness.
 pub(crate) struct Program {
-    /// `package/target`
-    pub(crate) name: String,
-    command: Command,
+    /// `package/target`, without the prefix `pumphouse-`.
+    name: String,
+    build: Build,
+    executable: PathBuf,
+    /// The folder of its package.
+    folder: PathBuf,
+    tests: Vec<String>,
 }
 
-/// Builds the programs like `cargo test` does.
-pub(crate) fn build() -> Result<Vec<Program>> {
-    let arguments = ["test", "--no-run", "--workspace", "--message-format=json-render-diagnostics"];
-    println!("\n$ cargo {}", arguments.join(" "));
-    let lines = output(cargo(&arguments).stderr(Stdio::inherit()))?;
+/// Builds `pumphouse` and all test programs.
+pub(crate) fn build(build: Build, is_low_priority: bool) -> Result<Vec<Program>> {
+    let format = "--message-format=json-render-diagnostics";
+    let mut cargo = build.cargo(&["build", "--bins", "--tests", format]);
+    if is_low_priority {
+        cargo = at_low_priority(cargo.arg("--quiet"));
+    }
+    let lines = output(cargo.stderr(Stdio::inherit()))?;
+    build.save_pumphouse()?;
 
     let messages = lines.lines().filter_map(|line| serde_json::from_str(line).ok());
-    let mut programs: Vec<_> = messages.filter_map(|message| Program::of(&message)).collect();
-    programs.push(Program::cargo("guests/all", "guests", &["test"]));
-    programs.push(Program::cargo("documentation/all", ".", &["test", "--doc", "--workspace"]));
-    programs.push(build_without_features());
+    let mut programs = Vec::from_iter(messages.filter_map(|it| Program::parse(&it, build)));
+    programs.sort_by(|a, b| a.name.cmp(&b.name));
+    for program in &mut programs {
+        program.tests = list_tests(program.command())?;
+    }
     Ok(programs)
 }
 
-/// Checks that the quickstart's program compiles. The quickstart and the lints reuse this build.
-fn build_without_features() -> Program {
-    let arguments = ["build", "--package", "pumphouse", "--no-default-features"];
-    let mut program = Program::cargo("without-features/pumphouse", ".", &arguments);
-
-    // Shares the compiled crates, but doesn't replace the program that other tests run.
-    let shared = std::env::var_os("CARGO_BUILD_BUILD_DIR").unwrap_or_else(|| target().into());
-    program.command.env("CARGO_BUILD_BUILD_DIR", shared);
-    program.command.env("CARGO_TARGET_DIR", target().join("without-features"));
-    program
+fn list_tests(mut command: Command) -> Result<Vec<String>> {
+    let list = output(command.arg("--list"))?;
+    Ok(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 }
 
-/// Lists the tests of the programs in which some need a tool.
-pub(crate) fn test_names(programs: &[Program], tools: &[&Tool]) -> Result<TestNames> {
-    let mut names = TestNames::new();
-    for program in programs {
-        let mut tests = tools.iter().flat_map(|tool| tool.tests);
-        if !tests.any(|tests| tests.program == program.name) {
-            continue;
-        }
+/// Prepares a job for each program that has tests in these groups. If both builds have a program,
+/// the full build's is used.
+pub(crate) fn jobs(minimal: &[Program], full: &[Program], groups: &[&str]) -> Result<Vec<Job>> {
+    let only_minimal = minimal.iter().filter(|it| full.iter().all(|other| other.name != it.name));
 
-        let list = output(Command::new(program.command.get_program()).arg("--list"))?;
-        let tests = list.lines().filter_map(|line| line.strip_suffix(": test"));
-        names.insert(program.name.clone(), tests.map(str::to_owned).collect());
+    let mut jobs = Vec::new();
+    for program in only_minimal.chain(full) {
+        let job = if program.name == CONFORMANCE {
+            program.conformance_job(groups)?
+        } else {
+            program.job(|test| groups.contains(&program.group_of(test, minimal)))
+        };
+        if job.expected_tests != Some(0) {
+            jobs.push(job);
+        }
     }
-    Ok(names)
+    Ok(jobs)
 }
 
 impl Program {
-    /// Tests that cargo compiles when it runs them. `folder` starts at the repository's root.
-    pub(crate) fn cargo(name: &str, folder: &str, arguments: &[&str]) -> Self {
-        let mut command = cargo(arguments);
-        command.arg("--").current_dir(root().join(folder));
-        Self { name: name.to_owned(), command }
-    }
-
-    /// Reads one of cargo's messages. The program gets the same environment as from cargo.
-    fn of(message: &Value) -> Option<Self> {
+    /// Reads one of cargo's messages.
+    fn parse(message: &Value, build: Build) -> Option<Self> {
         if !message.pointer("/profile/test")?.as_bool()? {
             return None;
         }
@@ -88,134 +106,139 @@ impl Program {
         // For example `path+file:///…/host/cli#pumphouse@0.1.0`. Cargo omits the name if the folder
         // has the same name.
         let (path, id) = message["package_id"].as_str()?.rsplit_once('#')?;
-        let (package, version) = match id.split_once('@') {
-            Some((package, version)) => (package, version),
-            None => (path.rsplit('/').next()?, id),
+        let package = match id.split_once('@') {
+            Some((package, _version)) => package.trim_start_matches("pumphouse-"),
+            None => path.rsplit('/').next()?,
         };
-        let name = format!("{package}/{}", message.pointer("/target/name")?.as_str()?);
-        let folder = Path::new(message["manifest_path"].as_str()?).parent()?;
+        let target = match message.pointer("/target/kind/0")?.as_str()? {
+            "lib" | "bin" => "unit",
+            _ => message.pointer("/target/name")?.as_str()?,
+        };
 
-        let mut command = Command::new(message["executable"].as_str()?);
-        command
-            .current_dir(folder)
-            .env("CARGO_MANIFEST_DIR", folder)
-            .env("CARGO_PKG_NAME", package)
-            .env("CARGO_PKG_VERSION", version)
-            // Tests build new projects with equal names, which must not share a folder.
-            .env_remove("CARGO_BUILD_BUILD_DIR")
-            // Otherwise the tests build the binary, with other features of its dependencies.
-            .env("PUMPHOUSE_BINARY", guests::pumphouse());
-        if name.ends_with(BROKER_SUITE) {
+        Some(Self {
+            name: format!("{package}/{target}"),
+            build,
+            executable: message["executable"].as_str()?.into(),
+            folder: Path::new(message["manifest_path"].as_str()?).parent()?.into(),
+            tests: Vec::new(),
+        })
+    }
+
+    /// Only a test that the minimal build has can be quick, so `--all` can't miss one.
+    fn group_of(&self, test: &str, minimal: &[Self]) -> &'static str {
+        let name = self.name.as_str();
+        let in_path = groups::first_in(test.split("::"));
+        match in_path.filter(|_| GROUPED_BY_PATH.contains(&name)) {
+            Some(group) if group != QUICK => return group,
+            None if name == STORE_TESTS => return "postgres",
+            _ if self.build == Build::Minimal => return QUICK,
+            _ => {}
+        }
+
+        let has_test = |other: &Self| other.name == name && other.tests.iter().any(|it| it == test);
+        let full_name = format!("{name} {test}");
+        let runs_again = RUN_IN_BOTH_BUILDS.iter().any(|prefix| full_name.starts_with(prefix));
+        if minimal.iter().any(has_test) && !runs_again {
+            return QUICK;
+        }
+        // For example `kafka/suite` or `e2e/browser`.
+        groups::first_in(name.split(['/', '-'])).unwrap_or(FEATURES)
+    }
+
+    fn job(&self, is_selected: impl Fn(&str) -> bool) -> Job {
+        let (selected, others): (Vec<_>, Vec<_>) =
+            self.tests.iter().partition(|test| is_selected(test));
+
+        let mut command = self.command();
+        // Tests that need a tool are marked as ignored, for a plain `cargo test`.
+        command.args(["--include-ignored", "--exact"]);
+        command.args(others.iter().flat_map(|test| ["--skip", test]));
+        if self.name.ends_with(BROKER_SUITE) {
             command.env("RUST_TEST_THREADS", BROKER_SUITE_THREADS);
         }
-        if name.starts_with(CONFORMANCE) {
-            command.env("PUMPHOUSE_SAMPLE", "1");
-        } else {
-            // Tests that need a tool are marked as ignored, for a plain `cargo test`.
-            command.arg("--include-ignored");
-        }
-        Some(Self { name, command })
+        Job { expected_tests: Some(selected.len()), ..Job::new(&self.name, command) }
     }
 
-    /// Lets the program use only the processor time that others leave.
-    pub(crate) fn at_lowest_priority(self) -> Self {
-        let mut nice = Command::new("nice");
-        nice.args(["-n", "19"]).arg(self.command.get_program()).args(self.command.get_args());
-        nice.current_dir(self.command.get_current_dir().unwrap_or(&root()));
-        for (name, value) in self.command.get_envs() {
-            match value {
-                Some(value) => nice.env(name, value),
-                None => nice.env_remove(name),
-            };
-        }
-        Self { command: nice, ..self }
-    }
+    fn conformance_job(&self, groups: &[&str]) -> Result<Job> {
+        let mut all_groups = self.command();
+        all_groups.env("PUMPHOUSE_TEST_GROUPS", groups::names(groups::ALL).join(","));
+        ensure!(
+            list_tests(all_groups)? == self.tests,
+            "a broker of the conformance suite has no group; add it to xtask/src/groups.rs"
+        );
 
-    /// Runs the tests that need none of the missing tools.
-    pub(crate) fn run(mut self, missing: &[Missing]) -> Report {
-        self.skip(missing);
-
-        let log = target().join("tests").join(format!("{}.log", self.name.replace('/', "-")));
-        let (failure, times) = match self.run_with_log(&log) {
-            Ok((status, times)) if status.success() => (None, times),
-            Ok((status, times)) => (Some(format!("{status}; see {}", log.display())), times),
-            Err(error) => (Some(format!("{error:#}")), Times::default()),
+        let command = || {
+            let mut command = self.command();
+            command.env("PUMPHOUSE_SAMPLE", "1").env("PUMPHOUSE_TEST_GROUPS", groups.join(","));
+            command
         };
-
-        let text = fs::read(&log).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
-        let result = failure.as_deref().unwrap_or("ok");
-        println!("\n== {} after {} s: {result}\n{text}", self.name, times.wall.as_secs());
-        let (counts, failed_tests) = (Counts::parse(&text), failures_in(&text));
-        Report { program: self.name, counts, times, failure, failed_tests }
+        let expected_tests = Some(list_tests(command())?.len());
+        Ok(Job { expected_tests, ..Job::new(&self.name, command()) })
     }
 
-    fn skip(&mut self, missing: &[Missing]) {
-        for tests in missing.iter().flat_map(|missing| missing.tool.tests) {
-            if tests.program == self.name {
-                self.command.args(["--skip", tests.filter]);
-            }
-        }
-
-        let brokers: Vec<_> = missing.iter().filter_map(|missing| missing.tool.broker).collect();
-        if brokers.is_empty() {
-            self.command.env_remove("PUMPHOUSE_SKIP");
-        } else {
-            self.command.env("PUMPHOUSE_SKIP", brokers.join(","));
-        }
-    }
-
-    fn run_with_log(&mut self, log: &Path) -> Result<(ExitStatus, Times)> {
-        let file = fs::create_dir_all(log.parent().unwrap_or(log))
-            .and_then(|()| File::create(log))
-            .with_context(|| format!("can't create {}", log.display()))?;
-
-        self.command.env("PATH", search_path()?);
-        self.command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-        Times::measure(&mut self.command).context("it could not be started")
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        command
+            .current_dir(&self.folder)
+            .env("CARGO_MANIFEST_DIR", &self.folder)
+            // Tests build new projects with equal names, which must not share a folder.
+            .env_remove("CARGO_BUILD_BUILD_DIR")
+            // Otherwise the tests would build `pumphouse`.
+            .env("PUMPHOUSE_BINARY", self.build.pumphouse());
+        command
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::ffi::OsStr;
-
-    use serde_json::json;
-
     use super::*;
-    use crate::tools::samples;
 
-    fn without_sqs_and_pubsub(package: &str, target: &str) -> Command {
-        let message = json!({
-            "package_id": format!("path+file:///a#{package}@0.1.0"),
-            "manifest_path": "/a/Cargo.toml",
-            "target": { "name": target },
-            "profile": { "test": true },
-            "executable": "/a/test",
-        });
-        let mut program = Program::of(&message).unwrap();
-        let missing = |tool| Missing { tool, cause: String::new() };
-        program.skip(&[missing(&samples::SQS), missing(&samples::PUBSUB)]);
-        program.command
+    fn program(name: &str, build: Build, tests: &[&str]) -> Program {
+        let tests = tests.iter().map(|test| test.to_string()).collect();
+        Program { name: name.into(), build, executable: "true".into(), folder: "/".into(), tests }
     }
 
     #[test]
-    fn a_missing_tool_skips_only_its_own_tests() {
-        let cloud = without_sqs_and_pubsub("pumphouse-e2e", "cloud");
-        assert_eq!(
-            Vec::from_iter(cloud.get_args()),
-            ["--include-ignored", "--skip", "sqs::", "--skip", "hosts::", "--skip", "pubsub::"]
-        );
+    fn every_test_has_the_group_of_what_it_needs() {
+        let minimal =
+            ["e2e/embedded", "fuzzing/short"].map(|name| program(name, Build::Minimal, &["both"]));
 
-        let embedded = without_sqs_and_pubsub("pumphouse-e2e", "embedded");
-        assert_eq!(Vec::from_iter(embedded.get_args()), ["--include-ignored"]);
+        for (name, build, test, group) in [
+            ("sandbox/reuse", Build::Minimal, "libraries::go::a", "go"),
+            ("sandbox/reuse", Build::Minimal, "cargo::lets_go", QUICK),
+            ("build/unit", Build::Minimal, "go::tests::a", QUICK),
+            ("e2e/random", Build::Full, "kafka::postgres::seed_1", "kafka"),
+            ("e2e/embedded", Build::Full, "both", QUICK),
+            ("e2e/embedded", Build::Full, "only_with_features", FEATURES),
+            ("e2e/embedded", Build::Full, "quick::only_with_features", FEATURES),
+            ("test-store/store", Build::Minimal, "locks::quick::a", QUICK),
+            ("test-store/store", Build::Minimal, "shared::a", "postgres"),
+            ("fuzzing/short", Build::Full, "both", FEATURES),
+            ("kafka/unit", Build::Full, "a", "kafka"),
+            ("bench/quick", Build::Full, "a", "bench"),
+        ] {
+            assert_eq!(program(name, build, &[]).group_of(test, &minimal), group, "{name} {test}");
+        }
     }
 
     #[test]
-    fn the_conformance_suite_gets_the_names_of_missing_brokers() {
-        let suite = without_sqs_and_pubsub("pumphouse-conformance", "conformance");
-        let skip = (OsStr::new("PUMPHOUSE_SKIP"), Some(OsStr::new("sqs,pubsub")));
-        assert!(suite.get_envs().any(|variable| variable == skip));
-        assert_eq!(suite.get_args().count(), 0);
+    fn a_job_skips_only_the_tests_of_other_groups() {
+        let minimal = [program("e2e/random", Build::Minimal, &["sqs::a", "kafka::a"])];
+        let full = [
+            program("e2e/random", Build::Full, &["sqs::a", "kafka::a"]),
+            program("kafka/suite", Build::Full, &["a"]),
+        ];
+
+        let jobs = jobs(&minimal, &full, &["sqs"]).unwrap();
+        assert_eq!(jobs.len(), 1);
+        let arguments = Vec::from_iter(jobs[0].command.get_args());
+        assert_eq!(arguments, ["--include-ignored", "--exact", "--skip", "kafka::a"]);
+    }
+
+    #[test]
+    fn the_conformance_suite_gets_the_names_of_the_groups() {
+        let job = program(CONFORMANCE, Build::Full, &[]).conformance_job(&["sqs", "go"]).unwrap();
+        let groups = ("PUMPHOUSE_TEST_GROUPS".as_ref(), Some("sqs,go".as_ref()));
+        assert!(job.command.get_envs().any(|variable| variable == groups));
     }
 }

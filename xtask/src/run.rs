@@ -3,7 +3,8 @@
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread::ScopedJoinHandle;
+use std::sync::Mutex;
+use std::thread::{self, ScopedJoinHandle};
 
 use anyhow::{Context, Result, bail};
 
@@ -26,7 +27,25 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(root());
     remove_package_variables(&mut command);
+    // Incremental compilation makes a first build slower.
+    if std::env::var_os("CARGO_INCREMENTAL").is_none() {
+        command.env("CARGO_INCREMENTAL", "0");
+    }
     command
+}
+
+/// Returns the same command, but it gets only the processor time that others leave.
+pub(crate) fn at_low_priority(command: &Command) -> Command {
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
+    nice.current_dir(command.get_current_dir().unwrap_or(&root()));
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
+    }
+    nice
 }
 
 /// Removes the variables that describe xtask's own package. Build scripts read them, so cargo would
@@ -77,4 +96,20 @@ pub(crate) fn check(command: &mut Command) -> Result<()> {
 /// Waits for a thread, and passes its panic on.
 pub(crate) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Calls `work` for each item, on this many threads. The results are in no particular order.
+pub(crate) fn map_concurrently<T: Send, R: Send>(
+    threads: usize,
+    items: Vec<T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    let items = Mutex::new(items.into_iter());
+    let next = || items.lock().ok()?.next();
+    let worker = || Vec::from_iter(std::iter::from_fn(next).map(&work));
+
+    thread::scope(|scope| {
+        let workers = Vec::from_iter((0..threads).map(|_| scope.spawn(worker)));
+        workers.into_iter().flat_map(join).collect()
+    })
 }

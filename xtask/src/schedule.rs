@@ -1,129 +1,118 @@
-//! Decides which test programs run at the same time.
+//! Decides which jobs run at the same time.
 //!
-//! Many tests mostly wait for leases, so they should overlap. But they fail on a machine that is
+//! Many tests mostly wait for leases, so they should overlap. But brokers fail on a machine that is
 //! overloaded: leases expire, RocketMQ doesn't start in time, and the Pub/Sub emulator never catches
-//! up with its redeliveries. The summary shows how busy the machine was during each program.
+//! up with its redeliveries. The summary shows how busy the machine was during each job.
 
 use std::thread;
 
-use crate::programs::Program;
-use crate::run::join;
+use crate::job::Job;
+use crate::run::{at_low_priority, join, map_concurrently};
 
-/// Programs that run one after another. Each text is the beginning of their names.
-type Sequence = &'static [&'static str];
+/// The empty prefix matches all remaining jobs.
+const REMAINING: &str = "";
 
-/// Stands for the programs that no earlier sequence names, so it comes last.
-const ALL_OTHERS: &str = "";
-
-/// The stages run one after another. The sequences of one stage run concurrently.
-const STAGES: &[&[Sequence]] = &[
-    // Each of these runs enough tests concurrently to keep two cores busy.
-    &[&["pumphouse-conformance/conformance", "pumphouse-e2e/embedded"]],
-    // These mostly wait.
-    &[
-        &["pumphouse-e2e/cloud", "pumphouse-e2e/random"],
-        &[
-            "pumphouse-test-store/",
-            "pumphouse-conformance/",
-            "pumphouse-pubsub/",
-            "pumphouse-sqs/",
-            "pumphouse-embedded/",
-            "pumphouse-dead-letters/",
-        ],
-    ],
-    // It starts four servers.
-    &[&["pumphouse-kafka/"]],
-    // These measure how handlers share the processors.
-    &[&["pumphouse-sandbox/", "pumphouse-hostile/"]],
-    // The browser comes last, because it needs both cores.
-    &[
-        &["pumphouse-bench/", "pumphouse-e2e/libraries", "pumphouse-e2e/browser"],
-        &["pumphouse-rocketmq/", ALL_OTHERS],
-    ],
-];
-
-/// These only compute, and have no time limits. They run next to all stages at the lowest priority,
-/// so they get the processor time that the others leave.
-const BACKGROUND: Sequence = &[
-    "pumphouse-contract/",
-    "pumphouse-pump/",
-    "pumphouse-config/",
-    "pumphouse-test-config/",
-    "pumphouse-e2e/repository",
-    "guests/",
-    "documentation/",
-    "without-features/",
-];
-
-/// Runs every program once.
-pub(crate) fn run_all<T: Send>(
-    mut programs: Vec<Program>,
-    run: impl Fn(Program) -> T + Sync,
-) -> Vec<T> {
-    let run = &run;
-    thread::scope(|scope| {
-        let start = |sequence: Vec<Program>| {
-            scope.spawn(move || sequence.into_iter().map(run).collect::<Vec<T>>())
-        };
-
-        let background = take(&mut programs, BACKGROUND);
-        let background = start(background.into_iter().map(Program::at_lowest_priority).collect());
-
-        let mut results = Vec::new();
-        for stage in STAGES {
-            let running: Vec<_> =
-                stage.iter().map(|sequence| start(take(&mut programs, sequence))).collect();
-            results.extend(running.into_iter().flat_map(join));
-        }
-        results.extend(join(background));
-        results
-    })
+pub(crate) struct Schedule {
+    /// They run one after another.
+    stages: &'static [Stage],
+    /// These jobs only compute, and have no time limits. They run next to all stages at low
+    /// priority, so they get the processor time that the others leave.
+    background: &'static [&'static str],
 }
 
-/// Removes the programs of a sequence, and returns them in its order.
-fn take(programs: &mut Vec<Program>, sequence: Sequence) -> Vec<Program> {
+struct Stage {
+    concurrency: usize,
+    /// The beginnings of the jobs' names. The jobs start in this order.
+    jobs: &'static [&'static str],
+}
+
+pub(crate) const QUICK: Schedule = Schedule {
+    stages: &[
+        // These measure how handlers share the processors.
+        Stage { concurrency: 1, jobs: &["sandbox/sandbox", "sandbox/isolation", "hostile/"] },
+        // `conformance` and `e2e/embedded` each keep two cores busy, so they have separate stages.
+        Stage { concurrency: 2, jobs: &["e2e/random", "conformance/"] },
+        Stage { concurrency: 2, jobs: &["e2e/embedded", REMAINING] },
+    ],
+    background: &[],
+};
+
+pub(crate) const OTHERS: Schedule = Schedule {
+    stages: &[
+        // Each of these runs enough tests concurrently to keep two cores busy.
+        Stage { concurrency: 1, jobs: &["conformance/", "e2e/embedded"] },
+        // These mostly wait.
+        Stage { concurrency: 2, jobs: &["e2e/cloud", "test-store/", "pubsub/"] },
+        Stage { concurrency: 2, jobs: &["e2e/random", "sqs/", "embedded/"] },
+        // Kafka's tests start four servers, and the others measure time.
+        Stage { concurrency: 1, jobs: &["kafka/", "sandbox/", "hostile/"] },
+        Stage {
+            concurrency: 2,
+            jobs: &["rocketmq/", "bench/", "e2e/libraries", "rabbitmq/", "pgmq/", REMAINING],
+        },
+    ],
+    background: &["lint", "guests", "documentation", "test-config/"],
+};
+
+impl Schedule {
+    /// Runs every job once.
+    pub(crate) fn run<T: Send>(&self, mut jobs: Vec<Job>, run: impl Fn(Job) -> T + Sync) -> Vec<T> {
+        let mut background = take(&mut jobs, self.background);
+        for job in &mut background {
+            job.command = at_low_priority(&job.command);
+        }
+
+        thread::scope(|scope| {
+            let background = scope.spawn(|| Vec::from_iter(background.into_iter().map(&run)));
+            let mut results = Vec::new();
+            for stage in self.stages {
+                let jobs = take(&mut jobs, stage.jobs);
+                results.extend(map_concurrently(stage.concurrency, jobs, &run));
+            }
+            results.extend(join(background));
+            results
+        })
+    }
+}
+
+/// Removes the jobs whose names have these prefixes, and returns them in the order of the prefixes.
+fn take(jobs: &mut Vec<Job>, prefixes: &[&str]) -> Vec<Job> {
     let mut taken = Vec::new();
-    for prefix in sequence {
-        taken.extend(programs.extract_if(.., |program| program.name.starts_with(prefix)));
+    for prefix in prefixes {
+        taken.extend(jobs.extract_if(.., |job| job.name.starts_with(prefix)));
     }
     taken
 }
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
     use std::sync::{Mutex, mpsc};
     use std::time::Duration;
 
     use super::*;
 
-    fn programs(names: &[&str]) -> Vec<Program> {
-        names.iter().map(|name| Program::cargo(name, ".", &[])).collect()
+    fn jobs(names: &[&str]) -> Vec<Job> {
+        names.iter().map(|name| Job::new(name, Command::new("true"))).collect()
     }
 
     #[test]
-    fn every_program_runs_once_and_the_conformance_suite_first() {
-        let mut names = [
-            "a/a",
-            "pumphouse-sqs/a",
-            "pumphouse-conformance/conformance",
-            "pumphouse-sandbox/a",
-            "guests/a",
-        ];
-        let mut ran = run_all(programs(&names), |program| program.name);
-        assert_eq!(ran[0], "pumphouse-conformance/conformance");
-
-        names.sort_unstable();
-        ran.sort_unstable();
-        assert_eq!(ran, names);
+    fn every_job_runs_once() {
+        let names = ["a/a", "conformance/conformance", "guests", "sandbox/sandbox", "sqs/a"];
+        for schedule in [QUICK, OTHERS] {
+            let mut ran = schedule.run(jobs(&names), |job| job.name);
+            ran.sort_unstable();
+            assert_eq!(ran, names);
+        }
     }
 
     #[test]
-    fn programs_that_mostly_wait_run_concurrently() {
-        let (sender, receiver) = mpsc::sync_channel(0);
+    fn jobs_that_mostly_wait_run_concurrently() {
+        let (sender, receiver) = mpsc::channel();
         let receiver = Mutex::new(receiver);
 
-        run_all(programs(&["pumphouse-e2e/cloud", "pumphouse-sqs/a"]), |program| {
-            if program.name == "pumphouse-sqs/a" {
+        OTHERS.run(jobs(&["e2e/cloud", "pubsub/a"]), |job| {
+            if job.name == "pubsub/a" {
                 sender.send(()).unwrap();
             } else {
                 receiver.lock().unwrap().recv_timeout(Duration::from_secs(60)).unwrap();

@@ -1,32 +1,30 @@
 //! Says what took long, what passed, what failed, what wasn't run, and how to get what is missing.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
 use crate::times::Times;
-use crate::tools::{Missing, Tests, Tool};
+use crate::tools::Missing;
 
 /// The end of an installer's output usually has the error.
 const MAX_CAUSE_LINES: usize = 3;
 
-/// The summary repeats this much of a program's failures, because a long log may be cut.
+/// The summary shows this much of each part of a failed job's log.
 const MAX_FAILURE_LINES: usize = 60;
 
-/// Quicker programs are left out of the table of times.
-const MIN_SHOWN_TIME: Duration = Duration::from_secs(1);
+/// Quicker jobs are left out of the table of times.
+const MIN_SHOWN_TIME: Duration = Duration::from_secs(10);
 
-/// The names of tests, by the name of their program.
-pub(crate) type TestNames = BTreeMap<String, Vec<String>>;
+/// The conformance suite starts a line with this for each trial that it has run twice.
+const RETRIED: &str = "retried: ";
 
 /// Numbers of tests.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Default)]
 pub(crate) struct Counts {
-    passed: usize,
+    pub(crate) passed: usize,
     failed: usize,
-    not_run: usize,
 }
 
 impl Counts {
@@ -42,7 +40,6 @@ impl Counts {
             match label {
                 "passed" => counts.passed += number,
                 "failed" => counts.failed += number,
-                "ignored" | "filtered out" => counts.not_run += number,
                 _ => {}
             }
         }
@@ -50,79 +47,61 @@ impl Counts {
     }
 }
 
-/// The beginning of what a test program says about its failed tests. Each line ends with a newline.
-pub(crate) fn failures_in(output: &str) -> String {
-    let lines = output.lines().skip_while(|line| *line != "failures:").skip(1);
-    let lines = lines.filter(|line| !line.is_empty()).take(MAX_FAILURE_LINES);
-    lines.flat_map(|line| ["  ", line, "\n"]).collect()
-}
-
-/// The result of one test program.
+/// The result of one job.
 pub(crate) struct Report {
-    pub(crate) program: String,
-    pub(crate) counts: Counts,
+    pub(crate) job: String,
+    pub(crate) output: String,
     pub(crate) times: Times,
     pub(crate) failure: Option<String>,
-    /// See [`failures_in`].
-    pub(crate) failed_tests: String,
 }
 
-/// The result of all test programs.
+impl Report {
+    /// The beginning of the first panic and of the list of failed tests. Without such a list, the
+    /// end of the output.
+    fn excerpt(&self) -> Vec<&str> {
+        let lines = Vec::from_iter(self.output.lines().filter(|line| !line.is_empty()));
+        let Some(start) = lines.iter().position(|line| *line == "failures:") else {
+            return last(&lines, MAX_FAILURE_LINES).to_vec();
+        };
+
+        let (before, failures) = lines.split_at(start);
+        let panic = before.iter().skip_while(|line| !line.contains("panicked at"));
+        let panic = panic.take_while(|line| !line.starts_with("test ")).take(MAX_FAILURE_LINES);
+        panic.chain(failures.iter().skip(1).take(MAX_FAILURE_LINES)).copied().collect()
+    }
+}
+
+impl Display for Report {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let seconds = self.times.wall.as_secs();
+        match (&self.failure, Counts::parse(&self.output).passed) {
+            (Some(failure), _) => write!(f, "{} FAILED: {failure}", self.job),
+            (None, 0) => write!(f, "{}: passed in {seconds} s", self.job),
+            (None, passed) => write!(f, "{}: {passed} passed in {seconds} s", self.job),
+        }
+    }
+}
+
+/// The result of all jobs.
+#[derive(Default)]
 pub(crate) struct Summary {
     pub(crate) reports: Vec<Report>,
-    pub(crate) tools: Vec<&'static Tool>,
     pub(crate) missing: Vec<Missing>,
-    pub(crate) names: TestNames,
+    /// The selected groups that need a missing tool.
+    pub(crate) skipped_groups: Vec<&'static str>,
 }
 
 impl Summary {
     /// Whether the command succeeds.
-    pub(crate) fn verdict(&self, are_tools_required: bool) -> Result<()> {
-        let failed = self.reports.iter().filter(|report| report.failure.is_some()).count();
-        ensure!(failed == 0, "{failed} of {} test programs failed", self.reports.len());
-
-        // After a test is renamed, it would fail on machines without its tool.
-        for tests in self.tools.iter().flat_map(|tool| tool.tests) {
-            let Tests { program, filter } = tests;
-            ensure!(
-                self.count(tests) > 0,
-                "no test of {program} matches {filter:?}; update xtask/src/tools.rs or \
-                 tests/brokers/src/backends/mod.rs"
-            );
-        }
-
+    pub(crate) fn verdict(&self) -> Result<()> {
+        let failed = self.reports.iter().filter(|report| report.failure.is_some());
+        let failed = Vec::from_iter(failed.map(|report| report.job.as_str()));
+        ensure!(failed.is_empty(), "tests failed in {}", failed.join(", "));
         ensure!(
-            self.missing.is_empty() || !are_tools_required,
-            "tools are missing, and CI=true requires all of them"
+            self.missing.is_empty(),
+            "some groups didn't run, because their tools aren't ready"
         );
         Ok(())
-    }
-
-    fn count(&self, tests: &Tests) -> usize {
-        let names = self.names.get(tests.program).into_iter().flatten();
-        names.filter(|name| name.contains(tests.filter)).count()
-    }
-
-    fn total(&self, count: fn(&Counts) -> usize) -> usize {
-        self.reports.iter().map(|report| count(&report.counts)).sum()
-    }
-
-    fn write_missing(&self, f: &mut Formatter<'_>, missing: &Missing) -> fmt::Result {
-        let Missing { tool, cause } = missing;
-        writeln!(f, "\nMissing: {}", tool.name)?;
-
-        for tests in tool.tests {
-            let name = format!("{} {}", tests.program, tests.filter);
-            writeln!(f, "  not run:   {} ({})", name.trim_end(), self.count(tests))?;
-        }
-        if let Some(broker) = tool.broker {
-            writeln!(f, "  not run:   the conformance suite on {broker}")?;
-        }
-
-        let lines: Vec<&str> = cause.lines().filter(|line| !line.is_empty()).collect();
-        let last = lines.rchunks(MAX_CAUSE_LINES).next().unwrap_or_default();
-        writeln!(f, "  cause:     {}", last.join("\n             "))?;
-        writeln!(f, "  to get it: {}", tool.advice)
     }
 }
 
@@ -130,113 +109,94 @@ impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}  program", Times::HEADINGS)?;
         for report in self.reports.iter().filter(|report| report.times.wall >= MIN_SHOWN_TIME) {
-            writeln!(f, "{}  {}", report.times, report.program)?;
+            writeln!(f, "{}  {}", report.times, report.job)?;
         }
 
-        writeln!(
-            f,
-            "\nTests: {} passed, {} failed, {} not run",
-            self.total(|counts| counts.passed),
-            self.total(|counts| counts.failed),
-            self.total(|counts| counts.not_run),
-        )?;
-
-        for report in &self.reports {
-            if let Some(failure) = &report.failure {
-                writeln!(f, "\nFailed: {}: {failure}", report.program)?;
-                f.write_str(&report.failed_tests)?;
-            }
+        let output = String::from_iter(self.reports.iter().flat_map(|it| [&it.output, "\n"]));
+        let Counts { passed, failed } = Counts::parse(&output);
+        writeln!(f, "\nTests: {passed} passed, {failed} failed")?;
+        for line in output.lines().filter(|line| line.starts_with(RETRIED)) {
+            writeln!(f, "{line}")?;
         }
-        self.missing.iter().try_for_each(|missing| self.write_missing(f, missing))
+
+        for report in self.reports.iter().filter(|report| report.failure.is_some()) {
+            writeln!(f, "\n{report}\n  {}", report.excerpt().join("\n  "))?;
+        }
+
+        if !self.skipped_groups.is_empty() {
+            writeln!(f, "\nGroups that didn't run: {}", self.skipped_groups.join(", "))?;
+        }
+        for Missing { tool, cause } in &self.missing {
+            let lines = Vec::from_iter(cause.lines().filter(|line| !line.is_empty()));
+            writeln!(f, "\nCan't prepare {}", tool.name)?;
+            writeln!(f, "  {}", last(&lines, MAX_CAUSE_LINES).join("\n  "))?;
+            writeln!(f, "  If the cause is a missing program, {}", tool.advice)?;
+        }
+        Ok(())
     }
+}
+
+fn last<T>(items: &[T], count: usize) -> &[T] {
+    items.rchunks(count).next().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tools::{self, samples};
+    use crate::tools::KAFKA;
 
     const OUTPUT: &str = "test a ... ok\n\
         test result: ok. 2 passed; 0 failed; 1 ignored; 0 measured; 3 filtered out; finished in 1.5s\n\
+        retried: a\n\
         test result: ok. 5 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.0s\n";
 
-    /// A run without failures, in which each filter matches one test.
-    fn without_pubsub() -> Summary {
-        let tools = [tools::ALL, &[&samples::PUBSUB]].concat();
-        let mut names = TestNames::new();
-        for tests in tools.iter().flat_map(|tool| tool.tests) {
-            names.entry(tests.program.into()).or_default().push(tests.filter.into());
-        }
+    fn summary(output: &str, failure: Option<&str>) -> Summary {
         let [wall, processor, idle] = [10, 4, 15].map(Duration::from_secs);
         let times = Times { wall, processor: Some(processor), idle: Some(idle) };
-        let report = Report {
-            program: "a/b".into(),
-            counts: Counts::parse(OUTPUT),
-            times,
-            failure: None,
-            failed_tests: failures_in(OUTPUT),
-        };
-        let missing = Missing { tool: &samples::PUBSUB, cause: "no java".into() };
-        Summary { reports: vec![report], tools, missing: vec![missing], names }
+        let failure = failure.map(str::to_owned);
+        let report = Report { job: "a/b".into(), output: output.into(), times, failure };
+        Summary { reports: vec![report], ..Summary::default() }
+    }
+
+    fn without_kafka() -> Summary {
+        let missing = vec![Missing { tool: &KAFKA, cause: "no java".into() }];
+        Summary { missing, skipped_groups: vec!["kafka"], ..summary(OUTPUT, None) }
     }
 
     #[test]
-    fn the_summary_says_what_was_not_run_and_how_to_get_it() {
-        let expected = format!(
-            "      wall  processor idle cores  program
+    fn the_summary_says_what_was_retried_or_not_run() {
+        let expected = "      wall  processor idle cores  program
       10 s        4 s        1.5  a/b
 
-Tests: 7 passed, 0 failed, 4 not run
+Tests: 7 passed, 0 failed
+retried: a
 
-Missing: the Pub/Sub emulator
-  not run:   pumphouse-pubsub/suite (1)
-  not run:   pumphouse-e2e/cloud pubsub:: (1)
-  not run:   pumphouse-e2e/random pubsub:: (1)
-  not run:   the conformance suite on pubsub
-  cause:     no java
-  to get it: {}
-",
-            samples::PUBSUB.advice
-        );
-        assert_eq!(without_pubsub().to_string(), expected);
+Groups that didn't run: kafka
+
+Can't prepare Kafka
+  no java
+  If the cause is a missing program, install Maven and a JDK 17 or later
+";
+        assert_eq!(without_kafka().to_string(), expected);
     }
 
     #[test]
-    fn a_missing_tool_is_a_failure_only_if_tools_are_required() {
-        let mut summary = without_pubsub();
-        summary.verdict(false).unwrap();
-        summary.verdict(true).unwrap_err();
-
-        summary.missing.clear();
-        summary.verdict(true).unwrap();
+    fn a_missing_tool_is_a_failure() {
+        summary(OUTPUT, None).verdict().unwrap();
+        without_kafka().verdict().unwrap_err();
     }
 
     #[test]
     fn a_program_that_crashed_without_a_result_is_a_failure() {
-        let mut summary = without_pubsub();
-        summary.reports[0].failure = Some("signal: 11".into());
-
-        summary.verdict(false).unwrap_err();
-        assert!(summary.to_string().contains("Failed: a/b: signal: 11"));
+        let summary = summary("stack overflow", Some("signal: 11"));
+        summary.verdict().unwrap_err();
+        assert!(summary.to_string().contains("a/b FAILED: signal: 11\n  stack overflow\n"));
     }
 
     #[test]
     fn the_summary_names_a_failed_test_and_its_cause() {
-        let mut summary = without_pubsub();
-        summary.reports[0].failure = Some("exit status: 1".into());
-        summary.reports[0].failed_tests =
-            failures_in("test a ... FAILED\n\nfailures:\n\n---- a ----\ntimed out\n");
-
-        let text = summary.to_string();
-        assert!(text.contains("a/b: exit status: 1\n  ---- a ----\n  timed out\n"), "{text}");
-    }
-
-    #[test]
-    fn a_filter_that_matches_no_test_is_a_failure() {
-        let mut summary = without_pubsub();
-        summary.names.insert("pumphouse-telemetry/metrics".into(), vec!["renamed".into()]);
-
-        let error = summary.verdict(false).unwrap_err().to_string();
-        assert!(error.contains("queries::"), "{error}");
+        let output = "panicked at a.rs\ntest a ... FAILED\n\nfailures:\n\n---- a ----\ntimed out\n";
+        let text = summary(output, Some("exit status: 1")).to_string();
+        assert!(text.contains("1\n  panicked at a.rs\n  ---- a ----\n  timed out\n"), "{text}");
     }
 }

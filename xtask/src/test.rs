@@ -1,73 +1,112 @@
-//! Runs the tests, after building and installing everything that they need.
+//! `cargo xtask test`: builds and installs what the selected groups need, and runs their tests.
 
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
-use crate::backends::{self, Backend};
-use crate::run::{cargo, join, run};
-use crate::summary::Summary;
-use crate::tools::{self, Missing};
-use crate::{guests, install, languages, programs, schedule};
+use crate::builds::Build;
+use crate::groups::{self, FEATURES, Group, QUICK};
+use crate::job::Job;
+use crate::programs::{self, Program};
+use crate::run::{cargo, join, root, target};
+use crate::schedule::{self, Schedule};
+use crate::summary::{Report, Summary};
+use crate::{guests, tools};
 
-/// Runs all tests whose tools are available, and prints a summary. If there are `filters`, a
-/// program runs only if its name contains one of them.
-pub(crate) fn test(filters: &[&str]) -> Result<()> {
+const WHAT_ALL_ADDS: &str = "
+`cargo xtask test --all` adds the other six brokers, PostgreSQL, handlers in Python, JavaScript, Go
+and C, the web UI and the lints. It installs servers, and takes about an hour on two cores.
+`cargo xtask test kafka` runs one group. tests/README.md lists the groups, and what they need.";
+
+pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     let started = Instant::now();
-    let (backends, missing) = prepare()?;
-    let mut tools = tools::ALL.to_vec();
-    tools.extend(backends.iter().map(|backend| &backend.tool));
+    let selected = groups::select(arguments)?;
+    let has_quick = selected.iter().any(|group| group.name == QUICK);
+    let others = Vec::from_iter(selected.into_iter().filter(|group| group.name != QUICK));
 
-    let mut programs = programs::build()?;
-    let names = programs::test_names(&programs, &tools)?;
-    let preparation = started.elapsed();
-
-    if !filters.is_empty() {
-        programs.retain(|program| filters.iter().any(|filter| program.name.contains(filter)));
-        ensure!(
-            !programs.is_empty(),
-            "no test program matches; a name is like pumphouse-e2e/cloud"
-        );
-    }
-    let reports = schedule::run_all(programs, |program| program.run(&missing));
-
-    let summary = Summary { reports, tools, missing, names };
-    let (total, preparation) = (started.elapsed().as_secs(), preparation.as_secs());
-    print!("\n== Summary after {total} s, with {preparation} s to build and install\n{summary}");
-    summary.verdict(tools::are_required())
-}
-
-/// Compiles everything, and installs the tools meanwhile. Returns all backends, and the tools and
-/// backends that are missing.
-fn prepare() -> Result<(&'static [Backend], Vec<Missing>)> {
-    thread::scope(|scope| {
-        let tools = scope.spawn(|| {
-            let mut missing = languages::install();
-            missing.extend(install::other_tools());
-            missing
-        });
+    println!("== Building the tests, and the handlers in Rust");
+    let minimal = thread::scope(|scope| {
         let guests = scope.spawn(guests::build);
-        let backends = backends::list()?;
+        let minimal = programs::build(Build::Minimal, false);
+        join(guests).and(minimal)
+    })?;
 
-        let servers = scope.spawn(move || backends::install(backends));
-        // Build everything together: a single package would use other features of its dependencies.
-        run(&mut cargo(&["build", "--workspace", "--all-targets"]))?;
+    let mut summary = Summary::default();
+    let result = if others.is_empty() {
+        run_quick(&minimal, &mut summary)
+    } else {
+        run_with_full_build(&minimal, has_quick, &others, &mut summary)
+    };
 
-        join(guests)?;
-        let mut missing = join(servers);
-        missing.extend(join(tools));
-        languages::build_available(&guests::pumphouse(), &missing)?;
-        Ok((backends, missing))
-    })
+    print!("\n== Summary after {} s\n{summary}", started.elapsed().as_secs());
+    if others.is_empty() {
+        println!("{WHAT_ALL_ADDS}");
+    }
+    result.and(summary.verdict())
 }
 
-/// Runs all trials of the conformance suite, and writes its table.
-pub(crate) fn write_conformance() -> Result<()> {
-    guests::build()?;
-    let mut brokers = backends::list()?.iter().filter(|backend| backend.tool.broker.is_some());
-    brokers.try_for_each(Backend::install)?;
+fn run_with_full_build(
+    minimal: &[Program],
+    has_quick: bool,
+    others: &[&Group],
+    summary: &mut Summary,
+) -> Result<()> {
+    println!("\n== Building with all features, in the background");
+    let full = thread::scope(|scope| {
+        // The build uses the processor time that the quick tests leave.
+        let is_low_priority = has_quick;
+        let full = scope.spawn(move || programs::build(Build::Full, is_low_priority));
+        summary.missing = tools::install(others);
+        if has_quick {
+            run_quick(minimal, summary)?;
+        }
+        join(full)
+    })?;
 
-    let mut suite = cargo(&["test", "--workspace", "--test", "conformance"]);
-    run(suite.env("PUMPHOUSE_WRITE_CONFORMANCE", "1"))
+    let is_ready = |group: &&Group| !summary.missing.iter().any(|it| it.is_needed_by(group));
+    let (ready, skipped): (Vec<_>, Vec<_>) = others.iter().copied().partition(is_ready);
+    summary.skipped_groups = groups::names(skipped);
+    summary.reports.extend(run_others(minimal, &full, &groups::names(ready))?);
+    Ok(())
+}
+
+fn run_quick(minimal: &[Program], summary: &mut Summary) -> Result<()> {
+    let mut jobs = programs::jobs(minimal, &[], &[QUICK])?;
+    jobs.push(Job::new("documentation", Build::Minimal.cargo(&["test", "--doc"])));
+    summary.reports.extend(run_jobs("quick", &schedule::QUICK, jobs));
+    Ok(())
+}
+
+fn run_others(minimal: &[Program], full: &[Program], groups: &[&str]) -> Result<Vec<Report>> {
+    let mut jobs = programs::jobs(minimal, full, groups)?;
+    if groups.contains(&FEATURES) {
+        jobs.push(Job::new("documentation", Build::Full.cargo(&["test", "--doc"])));
+    }
+    if groups.contains(&"rust") {
+        let mut test = cargo(&["test"]);
+        test.current_dir(root().join("guests"));
+        jobs.push(Job::new("guests", test));
+    }
+    if groups.contains(&"lint") {
+        let mut xtask = Command::new(target().join("debug/xtask"));
+        xtask.arg("lint");
+        jobs.push(Job::new("lint", xtask));
+    }
+    Ok(run_jobs("other", &schedule::OTHERS, jobs))
+}
+
+/// Prints a line when a job ends.
+fn run_jobs(kind: &str, schedule: &Schedule, jobs: Vec<Job>) -> Vec<Report> {
+    let logs = target().join("tests").join(kind);
+    println!("\n== Running the {kind} tests, with logs in {}", logs.display());
+
+    let (finished, total) = (AtomicUsize::new(0), jobs.len());
+    schedule.run(jobs, |job| {
+        let report = job.run(&logs);
+        println!("[{:>2}/{total}] {report}", finished.fetch_add(1, Ordering::Relaxed) + 1);
+        report
+    })
 }

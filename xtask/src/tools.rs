@@ -1,27 +1,23 @@
-//! The tools that some tests need in addition to Rust, and the tests that need them.
-//!
-//! A test fails if its tool is missing. `cargo xtask test` therefore skips it by name, and lists it
-//! in the summary.
+//! The servers and programs that some tests need in addition to Rust.
 
 use anyhow::Result;
+
+use crate::groups::Group;
+use crate::install::{self, servers};
+use crate::run::map_concurrently;
+use crate::{browser, languages};
+
+/// Installations mostly wait for downloads, or use only one core.
+const CONCURRENT_INSTALLATIONS: usize = 3;
 
 /// Something that may be missing on a contributor's machine.
 #[derive(Debug)]
 pub(crate) struct Tool {
     pub(crate) name: &'static str,
-    /// How to get it.
+    /// What to do if `install` fails.
     pub(crate) advice: &'static str,
-    /// The broker whose trials the conformance suite skips without it.
-    pub(crate) broker: Option<&'static str>,
-    pub(crate) tests: &'static [Tests],
-}
-
-/// The tests of one program whose names contain `filter`.
-#[derive(Debug)]
-pub(crate) struct Tests {
-    /// `package/target`
-    pub(crate) program: &'static str,
-    pub(crate) filter: &'static str,
+    /// Finds the tool, or installs it without root.
+    install: fn() -> Result<()>,
 }
 
 /// A tool that can't be found or installed.
@@ -31,152 +27,114 @@ pub(crate) struct Missing {
     pub(crate) cause: String,
 }
 
-impl Tool {
-    /// Runs the tool's installation. Returns the cause if it fails.
-    pub(crate) fn install(&'static self, install: impl FnOnce() -> Result<()>) -> Option<Missing> {
-        match install() {
-            Ok(()) => {
-                println!("ready: {}", self.name);
-                None
-            }
-            Err(error) => {
-                println!("missing: {}: {error:#}", self.name);
-                Some(Missing { tool: self, cause: format!("{error:#}") })
-            }
-        }
+impl Missing {
+    pub(crate) fn is_needed_by(&self, group: &Group) -> bool {
+        group.tools.iter().any(|tool| tool.name == self.tool.name)
     }
 }
 
-/// Whether a missing tool is a failure.
-pub(crate) fn are_required() -> bool {
-    std::env::var("CI").is_ok_and(|value| value == "true")
+/// Installs the tools of these groups, with programs from the minimal build. Returns the tools that
+/// are missing.
+pub(crate) fn install(groups: &[&Group]) -> Vec<Missing> {
+    let mut tools = Vec::from_iter(groups.iter().flat_map(|group| group.tools).copied());
+    tools.sort_by_key(|tool| tool.name);
+    tools.dedup_by_key(|tool| tool.name);
+
+    let missing = map_concurrently(CONCURRENT_INSTALLATIONS, tools, |tool| {
+        println!("preparing {}", tool.name);
+        let cause = format!("{:#}", (tool.install)().err()?);
+        println!("can't prepare {}: {cause}", tool.name);
+        Some(Missing { tool, cause })
+    });
+    missing.into_iter().flatten().collect()
 }
 
-/// All tools but the servers. Those are registered in `tests/brokers/src/backends/mod.rs`.
-pub(crate) const ALL: &[&Tool] =
-    &[&PROMTOOL, &OPENAPI, &BROWSER, &NAMESPACES, &C, &GO, &JAVASCRIPT, &PYTHON];
-
-const CLOUD: &str = "pumphouse-e2e/cloud";
-const EMBEDDED: &str = "pumphouse-e2e/embedded";
-const LIBRARIES: &str = "pumphouse-e2e/libraries";
-const WEB_UI: &str = "pumphouse-e2e/browser";
-const LANGUAGES: &str = "pumphouse-sandbox/reuse";
-const EVERY_TEST: &str = "";
-
 const PYTHON_ADVICE: &str = "install Python 3.10 or later, with pip and venv";
+const JAVA_ADVICE: &str = "install Maven and a JDK 17 or later";
+
+pub(crate) const SQS: Tool = Tool {
+    name: "the SQS servers",
+    advice: "install npm, Maven and Java 17 or later",
+    install: || servers(&["fauxqs", "elasticmq"]),
+};
+
+pub(crate) const PUBSUB: Tool = Tool {
+    name: "the Pub/Sub emulator",
+    advice: "install Java 17 or later, and curl; if the download fails, run \
+             `gcloud components install pubsub-emulator`",
+    install: || servers(&["pubsub"]),
+};
+
+pub(crate) const ROCKETMQ: Tool =
+    Tool { name: "RocketMQ", advice: JAVA_ADVICE, install: || servers(&["rocketmq"]) };
+
+pub(crate) const RABBITMQ: Tool = Tool {
+    name: "RabbitMQ",
+    advice: "install micromamba, which gets RabbitMQ 4 from conda-forge, and Python 3.10 or \
+             later, with pip and venv",
+    install: || servers(&["rabbitmq"]),
+};
+
+pub(crate) const KAFKA: Tool =
+    Tool { name: "Kafka", advice: JAVA_ADVICE, install: || servers(&["kafka"]) };
+
+pub(crate) const POSTGRES: Tool = Tool {
+    name: "PostgreSQL",
+    advice: "install PostgreSQL's server, and put its `initdb` on the search path",
+    install: || servers(&["postgres"]),
+};
+
+pub(crate) const PGMQ_TOOLS: Tool = Tool {
+    name: "PgBouncer and pgmq's client",
+    advice: "install PgBouncer, and Python 3.10 or later with pip",
+    install: || servers(&["pgbouncer", "pgmq-client"]),
+};
+
+pub(crate) const MOTO: Tool =
+    Tool { name: "moto", advice: PYTHON_ADVICE, install: || servers(&["moto"]) };
 
 pub(crate) const PROMTOOL: Tool = Tool {
     name: "promtool",
     advice: "put `promtool` from https://prometheus.io/download/ on the search path",
-    broker: None,
-    tests: &[Tests { program: "pumphouse-telemetry/metrics", filter: "queries::" }],
+    install: install::promtool,
 };
 
 pub(crate) const OPENAPI: Tool = Tool {
     name: "schemathesis and openapi-spec-validator",
     advice: PYTHON_ADVICE,
-    broker: None,
-    tests: &[Tests { program: EMBEDDED, filter: "openapi::" }],
+    install: install::openapi_tools,
 };
 
 pub(crate) const BROWSER: Tool = Tool {
     name: "Chromium and Playwright",
     advice: "install Node.js 20 or later with npm, and put `chromium` or `google-chrome` on the \
              search path",
-    broker: None,
-    tests: &[Tests { program: WEB_UI, filter: EVERY_TEST }],
+    install: browser::install,
 };
 
 pub(crate) const NAMESPACES: Tool = Tool {
     name: "Linux namespaces",
     advice: "install util-linux, and allow unprivileged user namespaces",
-    broker: None,
-    tests: &[
-        Tests { program: "pumphouse-embedded/processes", filter: "small_disk::" },
-        Tests { program: EMBEDDED, filter: "disk::" },
-        Tests { program: EMBEDDED, filter: "on_a_full_disk" },
-        Tests { program: EMBEDDED, filter: "as_process_1" },
-        Tests { program: CLOUD, filter: "on_a_small_disk" },
-    ],
+    install: install::check_namespaces,
 };
 
-pub(crate) const C: Tool = Tool {
-    name: "the compiler for handlers in C",
-    advice: PYTHON_ADVICE,
-    broker: None,
-    tests: &[
-        Tests { program: LANGUAGES, filter: "::in_c" },
-        Tests { program: LANGUAGES, filter: "::c::" },
-        Tests { program: EMBEDDED, filter: "a_new_c_project" },
-        Tests { program: EMBEDDED, filter: "dev::" },
-        Tests { program: EMBEDDED, filter: "next_steps::" },
-        Tests { program: EMBEDDED, filter: "effects_sql::dev_" },
-    ],
-};
+pub(crate) const C: Tool =
+    Tool { name: "the handlers in C", advice: PYTHON_ADVICE, install: || languages::C.build() };
 
 pub(crate) const GO: Tool = Tool {
-    name: "Go",
+    name: "the handlers in Go",
     advice: "install Go 1.25 or later",
-    broker: None,
-    tests: &[
-        Tests { program: LANGUAGES, filter: "::in_go" },
-        Tests { program: LANGUAGES, filter: "::go::" },
-        Tests { program: EMBEDDED, filter: "a_new_go_project" },
-    ],
+    install: || languages::GO.build(),
 };
 
 pub(crate) const JAVASCRIPT: Tool = Tool {
-    name: "the tools for handlers in JavaScript",
+    name: "the handlers in JavaScript",
     advice: "install Node.js 20 or later, with npm",
-    broker: None,
-    tests: &[
-        Tests { program: LANGUAGES, filter: "::in_ts" },
-        Tests { program: LANGUAGES, filter: "::javascript::" },
-        Tests { program: EMBEDDED, filter: "a_new_javascript_project" },
-        Tests { program: EMBEDDED, filter: "a_new_typescript_project" },
-        Tests { program: EMBEDDED, filter: "pages::the_tutorial_works_in_typescript" },
-        Tests { program: EMBEDDED, filter: "pages::a_tenant_deploys" },
-        Tests { program: EMBEDDED, filter: "pages::the_readme_runs_a_lambda" },
-        Tests { program: LIBRARIES, filter: "javascript::" },
-    ],
+    install: || languages::JAVASCRIPT.build(),
 };
 
 pub(crate) const PYTHON: Tool = Tool {
-    name: "the tools for handlers in Python",
+    name: "the handlers in Python",
     advice: PYTHON_ADVICE,
-    broker: None,
-    tests: &[
-        Tests { program: LANGUAGES, filter: "::in_python" },
-        Tests { program: LANGUAGES, filter: "::python::" },
-        Tests { program: EMBEDDED, filter: "a_new_python_project" },
-        Tests { program: EMBEDDED, filter: "_works_in_python" },
-        Tests { program: LIBRARIES, filter: "python::" },
-    ],
+    install: || languages::PYTHON.build(),
 };
-
-/// Two backends for the tests of xtask.
-#[cfg(test)]
-pub(crate) mod samples {
-    use super::{CLOUD, EVERY_TEST, Tests, Tool};
-
-    pub(crate) const SQS: Tool = Tool {
-        name: "the SQS servers",
-        advice: "install npm",
-        broker: Some("sqs"),
-        tests: &[
-            Tests { program: CLOUD, filter: "sqs::" },
-            Tests { program: CLOUD, filter: "hosts::" },
-        ],
-    };
-
-    pub(crate) const PUBSUB: Tool = Tool {
-        name: "the Pub/Sub emulator",
-        advice: "install Java",
-        broker: Some("pubsub"),
-        tests: &[
-            Tests { program: "pumphouse-pubsub/suite", filter: EVERY_TEST },
-            Tests { program: CLOUD, filter: "pubsub::" },
-            Tests { program: "pumphouse-e2e/random", filter: "pubsub::" },
-        ],
-    };
-}

@@ -1,4 +1,4 @@
-//! The types that describe a backend. `backends/mod.rs` has the list.
+//! The types that describe a server. `backends/mod.rs` has the list.
 
 use std::any::Any;
 use std::path::PathBuf;
@@ -6,45 +6,7 @@ use std::pin::Pin;
 
 use crate::Error;
 
-/// Some tests: their program as `package/target`, and a text that their names contain.
-type Tests = (&'static str, &'static str);
-
-/// The text that the names of all tests contain.
-pub(crate) const EVERY_TEST: &str = "";
-
 type Task<T> = Pin<Box<dyn Future<Output = Result<T, Error>>>>;
-
-/// A service that some tests need. `cargo xtask test` installs its servers. If that fails, it skips
-/// those tests and shows the advice.
-#[derive(Debug)]
-pub struct Backend {
-    /// Its name in a sentence.
-    pub title: &'static str,
-    /// Its name in a configuration, if it is a broker.
-    pub broker: Option<&'static str>,
-    /// The programs that implement it.
-    pub servers: &'static [ServerKind],
-    /// How to get the tools that install and run its servers.
-    pub advice: &'static str,
-    /// The tests that need it, apart from those that every broker has.
-    pub(crate) other_tests: &'static [Tests],
-}
-
-impl Backend {
-    /// All tests that need it: their programs, and texts that their names contain. The conformance
-    /// suite isn't among them, because it takes the names of the brokers to skip.
-    #[must_use]
-    pub fn tests(&self) -> Vec<(String, String)> {
-        let mut tests = Vec::new();
-        if let Some(broker) = self.broker {
-            tests.push((format!("pumphouse-{broker}/suite"), EVERY_TEST.to_owned()));
-            tests.push(("pumphouse-e2e/cloud".to_owned(), format!("{broker}::")));
-            tests.push(("pumphouse-e2e/random".to_owned(), format!("{broker}::")));
-        }
-        tests.extend(self.other_tests.iter().map(|&(program, text)| (program.into(), text.into())));
-        tests
-    }
-}
 
 /// A server, as the command line installs and starts it. Tests use its own type instead.
 #[derive(Debug)]

@@ -18,8 +18,9 @@
 //! # }
 //! ```
 //!
-//! - [`BACKENDS`]: the list of all servers, and of the tests that need them.
-//! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
+//! - [`SERVERS`]: the list of all servers.
+//! - [`JavaClient`], [`RabbitMq::pika`], [`Kafka`] and [`run_pgmq_client`]: the brokers' usual
+//!   clients, to send and receive as other programs do.
 //! - [`proxy`]: counts requests, closes connections and changes answers. It speaks the protocols
 //!   in [`sqs`], [`grpc`] and [`remoting`].
 //! - [`TcpProxy`]: closes connections and loses answers, for any other protocol.
@@ -46,7 +47,7 @@ mod server;
 pub mod sqs;
 mod tcp;
 
-pub use backend::{Backend, RunningServer, ServerKind};
+pub use backend::{RunningServer, ServerKind};
 pub use backends::*;
 pub use certificate::Certificate;
 pub use delay::DelayProxy;

@@ -5,11 +5,10 @@ use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use pumphouse_test_brokers::{BACKENDS, ServerKind};
-use serde_json::json;
+use pumphouse_test_brokers::{SERVERS, ServerKind};
 use tokio::signal::unix::{SignalKind, signal};
 
-const USAGE: &str = "usage: pumphouse-test-brokers install [SERVER] | start SERVER | list";
+const USAGE: &str = "usage: pumphouse-test-brokers install [SERVER] | start SERVER";
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -21,7 +20,6 @@ async fn main() -> ExitCode {
         ["install"] => install_all().await,
         ["install", server] => install_one(server).await,
         ["start", server] => start(server).await,
-        ["list"] => list(),
         _ => Err(usage().into()),
     };
     let Err(error) = outcome else { return ExitCode::SUCCESS };
@@ -33,35 +31,16 @@ async fn main() -> ExitCode {
 }
 
 fn usage() -> String {
-    let names: Vec<&str> = servers().map(|server| server.name).collect();
+    let names: Vec<&str> = SERVERS.iter().map(|server| server.name).collect();
     format!("{USAGE}\nservers: {}", names.join(", "))
 }
 
-fn servers() -> impl Iterator<Item = &'static ServerKind> {
-    BACKENDS.iter().flat_map(|backend| backend.servers)
-}
-
 fn find(name: &str) -> Result<&'static ServerKind, Box<dyn Error>> {
-    Ok(servers().find(|server| server.name == name).ok_or_else(usage)?)
-}
-
-/// Prints a line of JSON for each backend. `cargo xtask test` reads them.
-fn list() -> Outcome {
-    for backend in BACKENDS {
-        let line = json!({
-            "title": backend.title,
-            "broker": backend.broker,
-            "servers": Vec::from_iter(backend.servers.iter().map(|server| server.name)),
-            "advice": backend.advice,
-            "tests": backend.tests(),
-        });
-        writeln!(stdout(), "{line}")?;
-    }
-    Ok(())
+    Ok(SERVERS.iter().find(|server| server.name == name).ok_or_else(usage)?)
 }
 
 async fn install_all() -> Outcome {
-    for server in servers() {
+    for server in SERVERS {
         install_one(server.name).await?;
     }
     Ok(())

@@ -54,7 +54,7 @@ pub fn remove_binary_link() {
 }
 
 /// A folder in the target folder, kept from one test run to the next.
-pub(crate) fn shared_folder(binary: &Path) -> PathBuf {
+fn shared_folder(binary: &Path) -> PathBuf {
     let folder = binary.parent().and_then(Path::parent).expect("a target folder").join("e2e");
     std::fs::create_dir_all(&folder).expect("a folder in the target folder");
     remove_stale_links(&folder);

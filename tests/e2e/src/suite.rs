@@ -13,27 +13,37 @@ use crate::build::remove_binary_link;
 pub struct Test {
     /// The path of the function.
     pub path: &'static str,
+    /// The group of `cargo xtask test` that has what the test needs. It starts the test's name.
+    pub group: Option<&'static str>,
     /// The function.
     pub run: fn(),
     /// Whether no other test may run meanwhile, because this one measures time.
     pub runs_alone: bool,
 }
 
-/// Lists the tests of a module for [`run_all`]. Those in `[brackets]` at the end run alone. If a
-/// test is missing, the lints report an unused function.
+/// Lists the tests of a module for [`run_all`]. If a test is missing, the lints report an unused
+/// function.
+///
+/// A test that needs a tool names its group, as in `a_test: python`, unless the module has that name.
+/// Those in `[brackets]` at the end run alone.
 #[macro_export]
 macro_rules! tests {
-    ($($name:ident,)* $([$alone:ident],)*) => {
-        pub(crate) const TESTS: &[$crate::Test] =
-            &[$($crate::tests!(@test $name, false),)* $($crate::tests!(@test $alone, true),)*];
+    ($($name:ident $(: $group:ident)?,)* $([$alone:ident],)*) => {
+        pub(crate) const TESTS: &[$crate::Test] = &[
+            $($crate::tests!(@test $name, false, $($group)?),)*
+            $($crate::tests!(@test $alone, true,),)*
+        ];
     };
-    (@test $name:ident, $runs_alone:literal) => {
+    (@test $name:ident, $runs_alone:literal, $($group:ident)?) => {
         $crate::Test {
             path: concat!(module_path!(), "::", stringify!($name)),
+            group: $crate::tests!(@group $($group)?),
             run: $name,
             runs_alone: $runs_alone,
         }
     };
+    (@group) => { None };
+    (@group $group:ident) => { Some(stringify!($group)) };
 }
 
 /// Runs these tests, `concurrency` of them at a time unless the command line says otherwise.
@@ -44,8 +54,9 @@ pub fn run_all(concurrency: usize, modules: &[&[Test]]) -> ExitCode {
     arguments.test_threads.get_or_insert(concurrency);
     let mut tests = modules.concat();
     tests.sort_by_key(|test| test.runs_alone);
-    let trials = tests.into_iter().map(|Test { path, run, runs_alone }| {
+    let trials = tests.into_iter().map(|Test { path, group, run, runs_alone }| {
         let name = path.split_once("::").map_or(path, |(_, rest)| rest);
+        let name = group.map_or_else(|| name.to_owned(), |group| format!("{group}::{name}"));
         Trial::test(name, move || {
             // The error of a poisoned lock holds the guard too.
             let _exclusive = runs_alone.then(|| RUNNING.write());

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::admin::{set_token_files, token};
-use crate::build::{binary, guests, shared_folder};
+use crate::build::{binary, guests};
 use crate::cli::{Output, run, run_within};
 use crate::host::Host;
 use crate::log::{Call, Line, Log};
@@ -63,7 +63,7 @@ impl TestEnv {
     /// Shares compiled guests between tests, because compiling takes long.
     fn share_compile_cache(&self) {
         let state = self.path("state");
-        let compiled = shared_folder(binary()).join("compiled");
+        let compiled = pumphouse_test_support::compile_cache();
         for folder in [&state, &compiled] {
             fs::create_dir_all(folder).expect("a folder");
             fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).expect("permissions");

@@ -11,7 +11,7 @@ use pumphouse_sandbox::{
     CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::caching_compile_worker;
+use pumphouse_test_support::compile_cache;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, OnceCell};
 
@@ -47,11 +47,9 @@ pub(crate) struct Harness {
 impl Harness {
     pub(crate) async fn new() -> Result<Arc<Self>> {
         let folder = tempfile::tempdir()?;
-        // Each row has its own tenant, but most have the same component.
-        let (program, responses) = (std::env::current_exe()?, folder.path().join("compiled"));
-        let arguments = caching_compile_worker(&program, WORKER, &responses);
         let settings = SandboxSettings {
-            compile_worker: Some(WorkerProgram { path: "/bin/sh".into(), arguments }.into()),
+            compile_worker: Some(WorkerProgram::this_program(WORKER).into()),
+            cache: Some(compile_cache()),
             guest_threads: Some(GUEST_THREADS),
             cleanup_interval: Duration::from_millis(50),
             ..environment()

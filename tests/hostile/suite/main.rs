@@ -72,12 +72,12 @@ fn run(arguments: &Arguments) -> Result<bool> {
     let rows: Vec<Arc<Row>> = rows::all().into_iter().map(Arc::new).collect();
     let mut trials = Vec::new();
     for row in rows.iter().cloned() {
-        trials.push(trial(row.name, &runtime, harness.as_ref(), async move |harness| {
+        trials.push(trial(row.trial_name(), &runtime, harness.as_ref(), async move |harness| {
             trial::run(harness, &row).await
         }));
     }
     trials.push(trial(
-        "a starved neighbour is noticed",
+        "a starved neighbour is noticed".to_owned(),
         &runtime,
         harness.as_ref(),
         async |harness| neighbour::check_that_starving_is_noticed(harness).await,
@@ -90,13 +90,13 @@ fn run(arguments: &Arguments) -> Result<bool> {
 }
 
 fn trial(
-    name: &'static str,
+    name: String,
     runtime: &Arc<Runtime>,
     harness: Option<&Arc<Harness>>,
     check: impl AsyncFnOnce(&Harness) -> Result<()> + Send + 'static,
 ) -> Trial {
     let (runtime, harness) = (runtime.clone(), harness.cloned());
-    Trial::test(name, move || {
+    Trial::test(name.clone(), move || {
         let harness = harness.ok_or_else(|| Failed::from("there is no sandbox"))?;
         let trial = async { timeout(TRIAL_TIMEOUT, check(&harness)).await };
         let outcome = runtime.block_on(trial).unwrap_or_else(|_| bail!("it hangs"));
@@ -104,14 +104,13 @@ fn trial(
     })
 }
 
-/// Writes the table if requested. Otherwise a full run compares its results with the committed
-/// table.
+/// Writes the table if requested. Otherwise a run without a filter compares the rows with the
+/// committed table.
 fn write_or_compare_table(
     rows: &[Arc<Row>],
     arguments: &Arguments,
     runtime: &Runtime,
 ) -> Result<()> {
-    let is_full_run = arguments.filter.is_none() && arguments.skip.is_empty();
     let is_named = |row: &Row| arguments.filter.as_ref().is_none_or(|name| row.name.contains(name));
     match std::env::var("PUMPHOUSE_WRITE_HOSTILE").as_deref() {
         Ok("figures") => write_figures(rows, is_named, runtime),
@@ -119,7 +118,7 @@ fn write_or_compare_table(
             write_figures(rows, |row| is_named(row) && table::lacks_figures(row), runtime)
         }
         Ok("rows") => write(rows, &Measured::new()),
-        Ok("") | Err(_) if is_full_run => table::compare(rows),
+        Ok("") | Err(_) if arguments.filter.is_none() => table::compare(rows),
         Ok("") | Err(_) => Ok(()),
         Ok(other) => {
             bail!(

@@ -13,7 +13,7 @@ use crate::effects::Attack;
 pub(crate) const SHORT_DEADLINE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Row {
-    /// The name of the row and of its trial.
+    /// The name in the table.
     pub(crate) name: &'static str,
     /// A description for the table.
     pub(crate) description: &'static str,
@@ -90,6 +90,16 @@ impl Row {
             expected,
             detail: "",
             recovery: Recovery::Message,
+        }
+    }
+
+    /// Starts with the group of `cargo xtask test`, if the row needs a server.
+    pub(crate) fn trial_name(&self) -> String {
+        match self.expected {
+            Expected::Contained(_, Attack { role: Some(_), .. }) => {
+                format!("postgres::{}", self.name)
+            }
+            _ => self.name.to_owned(),
         }
     }
 

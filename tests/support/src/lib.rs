@@ -1,4 +1,4 @@
-//! Helpers for tests: waits with a time limit, sample messages, and a caching compile worker.
+//! Helpers for tests: waits with a time limit, and sample messages.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
@@ -9,9 +9,9 @@
 
 #![allow(clippy::expect_used, clippy::panic, reason = "helpers for tests")]
 
-mod compile;
 mod wait;
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,8 +23,13 @@ use pumphouse_contract::{
     RejectionMetadata, RejectionOrigin, TextError, Timestamp, to_dead_letter,
 };
 
-pub use compile::caching_compile_worker;
 pub use wait::{TimedOut, eventually, eventually_some, wait_until, within_a_minute};
+
+/// The cache of compiled components that all test programs share. It keeps tenants apart, so tests
+/// with an interpreter use the tenant `acme`.
+pub fn compile_cache() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tests/compiled")
+}
 
 /// Settles one delivery.
 pub async fn settle(

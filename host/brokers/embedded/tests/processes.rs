@@ -65,7 +65,7 @@ fn trials() -> Vec<Trial> {
 
 /// Ignored by default, because it needs Linux namespaces.
 fn small_disk_trial(name: &str, role: &'static str) -> Trial {
-    Trial::test(format!("small_disk::{name}"), || run_in_namespace(role)).with_ignored_flag(true)
+    Trial::test(format!("namespaces::{name}"), || run_in_namespace(role)).with_ignored_flag(true)
 }
 
 fn runtime() -> tokio::runtime::Runtime {

@@ -15,8 +15,8 @@ use serde::Deserialize;
 use crate::common::{self, root};
 
 in_languages! {
-    a_handler_answers_every_vector: in_c in_go in_ts in_python;
-    a_reused_instance_frees_its_memory: in_c in_go in_ts in_python;
+    a_handler_answers_every_vector: c go javascript python;
+    a_reused_instance_frees_its_memory: c go javascript python;
 }
 
 #[derive(Deserialize)]
@@ -138,9 +138,14 @@ async fn load(language: &str, component: &Path, instances: InstancePolicy) -> Ar
         limits,
         instances: Some(instances),
         grants: Default::default(),
-        ..common::spec(&format!("orders-{language}"), component)
+        ..spec(&format!("orders-{language}"), component)
     };
     common::shared().load(spec).await.unwrap()
+}
+
+/// The end-to-end tests use the same tenant, so only the first of all compiles an interpreter.
+pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
+    HandlerSpec { name: format!("acme/{name}"), ..common::spec(name, component) }
 }
 
 /// The path of the example handler in this language.

@@ -22,21 +22,21 @@ use pumphouse_sandbox::{
 
 use crate::borrowed::BorrowedHandler;
 use crate::common::{self, description, root};
-use crate::languages::{built, orders};
+use crate::languages::{self, built, orders};
 
 in_languages! {
-    an_error_has_its_text_file_and_line: in_c in_go in_ts in_python;
-    a_version_that_fails_at_import_is_refused: in_ts in_python;
-    a_hold_belongs_to_the_call_that_asked_for_it: in_c in_go in_ts in_python;
-    a_long_error_keeps_its_place: in_c in_go in_ts in_python;
-    a_bug_has_its_text_place_and_stack_trace: in_c in_go in_python;
-    everything_printed_before_a_crash_arrives: in_c in_go in_ts in_python;
-    every_instance_has_other_random_numbers: in_c in_go in_ts in_python;
-    a_handler_calls_a_service_with_a_secret: in_c in_go in_ts in_python;
-    the_error_names_a_missing_grant: in_c in_go in_ts in_python;
-    running_out_of_memory_is_a_memory_fault: in_c in_go in_ts in_python;
-    json_of_any_depth_gets_an_answer: in_c in_go in_ts in_python;
-    unusual_json_is_read_as_documented: in_c in_go in_ts in_python;
+    an_error_has_its_text_file_and_line: c go javascript python;
+    a_version_that_fails_at_import_is_refused: javascript python;
+    a_hold_belongs_to_the_call_that_asked_for_it: c go javascript python;
+    a_long_error_keeps_its_place: c go javascript python;
+    a_bug_has_its_text_place_and_stack_trace: c go python;
+    everything_printed_before_a_crash_arrives: c go javascript python;
+    every_instance_has_other_random_numbers: c go javascript python;
+    a_handler_calls_a_service_with_a_secret: c go javascript python;
+    the_error_names_a_missing_grant: c go javascript python;
+    running_out_of_memory_is_a_memory_fault: c go javascript python;
+    json_of_any_depth_gets_an_answer: c go javascript python;
+    unusual_json_is_read_as_documented: c go javascript python;
 }
 
 const TOKEN: &str = "s3cr3t-4711";
@@ -51,7 +51,7 @@ impl Probe {
     async fn load(language: &'static str, grants: Grants, instances: InstancePolicy) -> Self {
         let (component, source) = match language {
             "python" => ("orders-python.wasm", "python/orders/probe.py"),
-            "ts" => ("orders-ts.wasm", "javascript/probe.js"),
+            "javascript" => ("orders-javascript.wasm", "javascript/probe.js"),
             "go" => ("orders-go.wasm", "go/orders/probe.go"),
             _ => ("probe-c.wasm", "c/probe/probe.c"),
         };
@@ -60,7 +60,7 @@ impl Probe {
             limits: Limits { deadline: Duration::from_secs(60), ..Limits::default() },
             instances: Some(instances),
             grants,
-            ..common::spec(&format!("probe-{language}"), &component)
+            ..languages::spec(&format!("probe-{language}"), &component)
         };
         let handler = BorrowedHandler::load(spec).await;
         Self { language, source: root().join("guests").join(source), handler }
@@ -169,7 +169,7 @@ async fn a_bug_has_its_text_place_and_stack_trace(language: &'static str) {
 async fn everything_printed_before_a_crash_arrives(language: &'static str) {
     let probe = Probe::of(language).await;
     let printed = probe.fault("print", "").await.last_logs;
-    let level = if language == "ts" { "Info: " } else { "" };
+    let level = if language == "javascript" { "Info: " } else { "" };
     let expected = ["one", "two", "thrée"].map(|line| format!("{level}{line}"));
     assert_eq!(printed, expected);
 }
@@ -229,23 +229,24 @@ async fn unusual_json_is_read_as_documented(language: &'static str) {
     let with_note = |note: &str| format!(r#"{{"id":"A","quantity":2,"note":{note}}}"#);
     let documents: [(String, &[&str]); 10] = [
         (r#"{"ID":"A","Quantity":2}"#.into(), &["go"]),
-        (r#"{"id":"A","quantity":0,"quantity":2}"#.into(), &["python", "ts", "go", "c"]),
-        (r#"{"id":"A","quantity":2.0}"#.into(), &["ts"]),
+        (r#"{"id":"A","quantity":0,"quantity":2}"#.into(), &["python", "javascript", "go", "c"]),
+        (r#"{"id":"A","quantity":2.0}"#.into(), &["javascript"]),
         (with_note("NaN"), &[]),
         ("null".into(), &[]),
         (with_note(&("[".repeat(5_000) + &"]".repeat(5_000))), &["rust"]),
-        (r#"{"id":"\ud800","quantity":2}"#.into(), &["python", "ts", "go"]),
+        (r#"{"id":"\ud800","quantity":2}"#.into(), &["python", "javascript", "go"]),
         (r#"{"id":"\ud800","quantity":0}"#.into(), &[]),
         (format!("\u{feff}{}", with_note("1")), &[]),
         (
             with_note(&format!(r#""\"{}""#, "漢[".repeat(131_072))),
-            &["python", "ts", "go", "c", "rust"],
+            &["python", "javascript", "go", "c", "rust"],
         ),
     ];
 
     let name = format!("json-{language}");
-    let handler =
-        common::load(&name, &orders(language), common::deadline_ms(60_000)).await.unwrap();
+    let limits = common::deadline_ms(60_000);
+    let spec = HandlerSpec { limits, ..languages::spec(&name, &orders(language)) };
+    let handler = common::shared().load(spec).await.unwrap();
     for (document, accepted_by) in &documents {
         let result = common::call(&handler, document).await.result;
         let is_accepted = result.as_ref().map(|outcome| *outcome == Outcome::Ack);

@@ -8,7 +8,7 @@
     reason = "a panic in a helper fails the test"
 )]
 
-/// Runs each test once for each of its languages, as in `a_test: in_c in_go;`.
+/// Runs each test once for each of its languages, as in `a_test: c go;`.
 macro_rules! in_languages {
     ($($test:ident: $($language:ident)+;)+) => {
         $(mod $test {
@@ -16,7 +16,7 @@ macro_rules! in_languages {
                 #[tokio::test]
                 #[ignore = "needs `cargo xtask guests --all`"]
                 async fn $language() {
-                    super::$test(stringify!($language).trim_start_matches("in_")).await;
+                    super::$test(stringify!($language)).await;
                 }
             )+
         })+

@@ -90,12 +90,13 @@ pub(crate) fn read_wat(name: &str) -> String {
     text.unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-/// Settings with a cache that speeds up later test runs.
+/// Settings with workers, and with the cache that all test programs share.
 pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
-        cache: Some(Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled")),
+        cache: Some(pumphouse_test_support::compile_cache()),
         cleanup_interval: Duration::from_millis(50),
         workers: workers(),
+        compile_worker: workers().map(Into::into),
         ..SandboxSettings::default()
     }
 }

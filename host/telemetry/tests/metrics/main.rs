@@ -4,6 +4,6 @@
 
 mod alerts;
 mod documentation;
-mod queries;
+mod prometheus;
 mod scrape;
 mod values;

@@ -11,12 +11,12 @@ use crate::common::{Broker, block_on, new_env};
 use crate::sqs::Sqs;
 
 pumphouse_e2e::tests! {
-    any_host_shows_the_status_of_all_hosts_on_postgres,
-    the_last_hour_includes_a_host_that_has_stopped_on_postgres,
-    pauses_and_holds_reach_all_hosts_on_postgres,
-    only_work_that_needs_postgres_waits_for_it,
-    secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres,
-    check_reports_an_unusable_url_of_postgres,
+    any_host_shows_the_status_of_all_hosts_on_postgres: sqs,
+    the_last_hour_includes_a_host_that_has_stopped_on_postgres: sqs,
+    pauses_and_holds_reach_all_hosts_on_postgres: sqs,
+    only_work_that_needs_postgres_waits_for_it: sqs,
+    secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres: sqs,
+    check_reports_an_unusable_url_of_postgres: sqs,
 }
 
 /// The subscriptions. Only the second one deduplicates.

@@ -9,10 +9,10 @@ use crate::common::{Broker, block_on};
 use crate::sqs::{SERVER, Sqs, call, send};
 
 pumphouse_e2e::tests! {
-    the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent,
-    the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive,
-    with_raw_delivery_a_publisher_cannot_choose_the_topic,
-    a_function_for_sns_never_gets_an_envelope_by_mistake,
+    the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent: sqs,
+    the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive: sqs,
+    with_raw_delivery_a_publisher_cannot_choose_the_topic: sqs,
+    a_function_for_sns_never_gets_an_envelope_by_mistake: sqs,
 }
 
 /// `source` has more keys of `source.sqs`.

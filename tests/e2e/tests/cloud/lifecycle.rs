@@ -28,6 +28,7 @@ macro_rules! tests_on {
     ($module:ident::$broker:ident, $($name:ident),+) => {
         &[$(pumphouse_e2e::Test {
             path: concat!(module_path!(), "::", stringify!($module), "::", stringify!($name)),
+            group: None,
             run: lifecycle::$name::<$module::$broker>,
             runs_alone: false,
         }),+]

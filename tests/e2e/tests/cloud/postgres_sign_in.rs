@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::common::block_on;
 
 pumphouse_e2e::tests! {
-    a_link_works_on_any_host_and_during_an_outage_on_its_own,
+    a_link_works_on_any_host_and_during_an_outage_on_its_own: postgres,
 }
 
 const TOKEN: &str = "the-token-of-both-hosts";

@@ -25,7 +25,7 @@ pumphouse_e2e::tests! {
     s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported,
     a_redrive_decodes_with_the_corrected_envelope,
     d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy,
-    the_index_of_dead_letters_leaves_room_on_a_small_disk,
+    the_index_of_dead_letters_leaves_room_on_a_small_disk: namespaces,
     a_removal_without_an_answer_is_reported_as_unknown,
     d_7_a_publish_without_an_answer_is_reported_as_unknown,
     d_3_a_message_that_sqs_moved_goes_only_to_the_named_handler,

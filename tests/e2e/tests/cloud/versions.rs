@@ -12,13 +12,13 @@ use serde_json::json;
 use crate::common::block_on;
 
 pumphouse_e2e::tests! {
-    every_host_gets_the_active_version_from_postgres,
-    deploy_fails_unless_every_host_on_postgres_runs_the_version,
-    commands_name_the_hosts_on_postgres_that_do_not_follow_them,
-    a_client_that_disconnects_leaves_no_unused_component_in_postgres,
-    hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
-    a_tenant_is_suspended_while_no_host_on_postgres_has_it,
-    a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version,
+    every_host_gets_the_active_version_from_postgres: postgres,
+    deploy_fails_unless_every_host_on_postgres_runs_the_version: postgres,
+    commands_name_the_hosts_on_postgres_that_do_not_follow_them: postgres,
+    a_client_that_disconnects_leaves_no_unused_component_in_postgres: postgres,
+    hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command: postgres,
+    a_tenant_is_suspended_while_no_host_on_postgres_has_it: postgres,
+    a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version: postgres,
 }
 
 /// After this long without a heartbeat, a host counts as dead.

@@ -22,7 +22,7 @@ pumphouse_e2e::tests! {
     a_rate_allows_no_burst_at_the_start,
     an_unknown_name_is_an_error_unless_it_has_dead_letters,
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
-    dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk,
+    dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk: namespaces,
     a_discard_repairs_and_locks_its_file,
     a_stop_says_that_a_redriven_message_may_have_been_handled,
     a_pause_lasts_across_reloads_and_restarts,

@@ -12,11 +12,11 @@ use pumphouse_e2e::{
 use rustix::process::{Pid, kill_process};
 
 pumphouse_e2e::tests! {
-    saving_replaces_the_handler_and_sends_the_last_message_again,
-    messages_come_from_lines_files_and_http_and_never_reach_a_running_host,
-    the_web_ui_stays_signed_in_after_a_build,
-    dev_and_invoke_compile_a_component_once,
-    a_handler_publishes_without_a_grant_and_gets_hints,
+    saving_replaces_the_handler_and_sends_the_last_message_again: c,
+    messages_come_from_lines_files_and_http_and_never_reach_a_running_host: c,
+    the_web_ui_stays_signed_in_after_a_build: c,
+    dev_and_invoke_compile_a_component_once: c,
+    a_handler_publishes_without_a_grant_and_gets_hints: c,
 }
 
 /// The first build may download the compiler, and compile its library.

@@ -10,9 +10,9 @@ use serde_json::json;
 use crate::common::{set, work};
 
 pumphouse_e2e::tests! {
-    a_full_disk_refuses_publishing_and_loses_nothing,
-    log_lines_leave_the_last_space_to_messages,
-    a_read_only_disk_prevents_the_start,
+    a_full_disk_refuses_publishing_and_loses_nothing: namespaces,
+    log_lines_leave_the_last_space_to_messages: namespaces,
+    a_read_only_disk_prevents_the_start: namespaces,
 }
 
 /// The host refuses new messages but still settles old ones. It loses nothing, even after SIGKILL.

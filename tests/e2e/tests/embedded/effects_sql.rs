@@ -11,14 +11,14 @@ use crate::dev::{BUILD_TIMEOUT, EFFECTS_HANDLER, project, save};
 use crate::effects::{invoke, publishing};
 
 pumphouse_e2e::tests! {
-    local_commands_commit_only_if_asked_and_fail_as_a_commit_would,
-    a_reload_passes_the_role_and_its_only_connection_to_the_new_pool,
-    sharing_a_server_with_the_store_needs_a_grant_and_with_a_tenant_is_logged,
-    dev_commits_and_shows_why_a_commit_fails,
-    a_stopping_host_ends_a_statement_that_ignores_cancellation,
-    a_canary_that_could_do_lasting_harm_is_refused_or_rolled_back,
-    t_7_a_redrive_repeats_a_committed_transaction_only_by_force,
-    t_8_commands_that_need_a_rollback_refuse_manual_transactions,
+    local_commands_commit_only_if_asked_and_fail_as_a_commit_would: postgres,
+    a_reload_passes_the_role_and_its_only_connection_to_the_new_pool: postgres,
+    sharing_a_server_with_the_store_needs_a_grant_and_with_a_tenant_is_logged: postgres,
+    dev_commits_and_shows_why_a_commit_fails: c,
+    a_stopping_host_ends_a_statement_that_ignores_cancellation: postgres,
+    a_canary_that_could_do_lasting_harm_is_refused_or_rolled_back: postgres,
+    t_7_a_redrive_repeats_a_committed_transaction_only_by_force: postgres,
+    t_8_commands_that_need_a_rollback_refuse_manual_transactions: postgres,
 }
 
 const SCHEMA: &str =

@@ -1,6 +1,6 @@
 //! Checks the logs, metrics and readiness of a host.
 
-use pumphouse_e2e::script::done;
+use pumphouse_e2e::script::{done, done_after, sequence};
 use pumphouse_e2e::{TIMEOUT, TestEnv};
 use serde_json::{Value, json};
 
@@ -26,7 +26,8 @@ fn message_bodies_are_never_logged() {
         json!({ "do": "reject", "reason": "unacceptable", "text": "no", "mark": MARKER }),
         json!({ "do": "reject", "reason": "delivery-error", "text": "no", "mark": MARKER }),
         json!({ "do": "trap", "text": "on purpose", "mark": MARKER }),
-        json!({ "do": "loop", "mark": MARKER }),
+        // On a busy machine, a loop counts as starved, which never rejects a message.
+        sequence(&[json!({ "do": "loop", "mark": MARKER }), done_after(600_000)]),
         Value::from(format!("plain {MARKER}")),
     ] {
         env.publish("work", &command);

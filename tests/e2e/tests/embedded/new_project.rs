@@ -12,12 +12,12 @@ use crate::snapshots::{JAVASCRIPT, PYTHON};
 
 // The tests of the pages wait for the first two.
 pumphouse_e2e::tests! {
-    a_new_python_project_builds_and_runs,
-    a_new_javascript_project_builds_and_runs,
+    a_new_python_project_builds_and_runs: python,
+    a_new_javascript_project_builds_and_runs: javascript,
     a_new_rust_project_builds_and_runs,
-    a_new_c_project_builds_and_runs,
-    a_new_go_project_builds_and_runs,
-    a_new_typescript_project_builds_and_runs,
+    a_new_c_project_builds_and_runs: c,
+    a_new_go_project_builds_and_runs: go,
+    a_new_typescript_project_builds_and_runs: javascript,
 }
 
 /// Time for one command on a busy machine: it may download a compiler or compile Python's

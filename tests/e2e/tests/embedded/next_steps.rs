@@ -7,7 +7,7 @@ use pumphouse_e2e::{Output, TIMEOUT, TestEnv};
 use crate::new_project::shell;
 
 pumphouse_e2e::tests! {
-    suggested_commands_lead_from_new_to_a_rollback_and_a_redrive,
+    suggested_commands_lead_from_new_to_a_rollback_and_a_redrive: c,
 }
 
 const BUG: &str = r#"

@@ -41,7 +41,10 @@ checks.positive_data_acceptance.expected-statuses = ["2xx", 400, 404, 409, 429]
 fn tool(name: &str) -> Command {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let is_installed = std::env::split_paths(&path).any(|folder| folder.join(name).is_file());
-    assert!(is_installed, "{name} is not on the search path; `cargo xtask test` installs it");
+    assert!(
+        is_installed,
+        "{name} is not on the search path; `cargo xtask test openapi` installs it"
+    );
     Command::new(name)
 }
 

@@ -7,20 +7,33 @@ use std::time::Duration;
 use pumphouse_e2e::{TIMEOUT, TestEnv, guest, publish_to, run};
 use serde_json::json;
 
-use crate::new_project::shell;
 use crate::snapshots::{JAVASCRIPT, PYTHON, Snapshot};
 use crate::terminal::{Terminal, code_blocks, read_page};
 use crate::tls::write_certificate;
 
 pumphouse_e2e::tests! {
-    the_readme_works_in_python,
-    the_tutorial_works_in_python,
-    the_tutorial_works_in_typescript,
-    the_readme_runs_a_lambda_function,
-    a_tenant_deploys_and_sees_a_bad_canary_rolled_back,
+    the_readme_works_in_python: python,
+    the_tutorial_works_in_python: python,
+    the_readme_works_in_typescript: javascript,
+    the_tutorial_works_in_typescript: javascript,
+    the_readme_runs_a_lambda_function: javascript,
+    a_tenant_deploys_and_sees_a_bad_canary_rolled_back: javascript,
     the_guide_repairs_dead_letters,
-    the_guides_use_only_commands_and_flags_that_exist,
 }
+
+/// The README's handler and its change, in Python.
+const PYTHON_HANDLER: &str = r#"# orders/handler.py
+from pumphouse import Ack, Defer, Reject
+
+def handle(message):
+    quantity = message.json()["quantity"]
+    if quantity < 1:
+        return Reject("the order is empty")
+    if quantity > 100:
+        return Defer()  # not in stock yet
+    return Ack()
+"#;
+const PYTHON_DIFF: &str = "-    if quantity > 100:\n+    if quantity > 1000:\n";
 
 const LAMBDA_HEADING: &str = "## Bring a Lambda function";
 
@@ -53,16 +66,29 @@ retry.backoff = "1ms"
 dead_letter = { embedded.queue = "billing-dead-letter" }
 "#;
 
+fn the_readme_works_in_typescript() {
+    follow_readme(&JAVASCRIPT, |terminal, block| terminal.follow(block));
+}
+
 fn the_readme_works_in_python() {
+    follow_readme(&PYTHON, |terminal, block| match block {
+        ("ts", _) => terminal.follow(("python", PYTHON_HANDLER)),
+        ("diff", _) => terminal.follow(("diff", PYTHON_DIFF)),
+        _ => terminal.follow(block),
+    });
+}
+
+/// `edit` gets the code blocks that create or change a file.
+fn follow_readme(snapshot: &'static Snapshot, edit: fn(&mut Terminal<'_>, (&str, &str))) {
     let env = TestEnv::new("");
     let page = read_page("README.md");
     let (orders, _) = page.split_once(LAMBDA_HEADING).unwrap();
 
-    let mut terminal = Terminal::with_snapshot(&env, &PYTHON);
+    let mut terminal = Terminal::with_snapshot(&env, snapshot);
     for block in code_blocks(orders).filter(|(_, text)| !text.starts_with("cargo ")) {
         match block {
             ("sh", commands) => commands.lines().for_each(|it| run_from_readme(&mut terminal, it)),
-            _ => terminal.follow(block),
+            _ => edit(&mut terminal, block),
         }
     }
     terminal.run("pumphouse history", "…\n… rolled back\n…");
@@ -188,16 +214,4 @@ fn the_guide_repairs_dead_letters() {
     host.wait_for_metric("pumphouse_redrive_messages_total", &[("result", "handled")], 42);
     assert_eq!(host.status_of("subscriptions", "billing")["handled"], 42);
     assert!(env.peek("billing-dead-letter").is_empty());
-}
-
-/// These commands are single examples. An unknown argument before `--help` is still an error.
-fn the_guides_use_only_commands_and_flags_that_exist() {
-    let env = TestEnv::new("");
-    let only_help = r#"set -e; pumphouse() { command pumphouse "$@" --help; }"#;
-    for name in ["handlers", "testing", "python", "javascript", "lambda", "dead-letters"] {
-        let page = read_page(&format!("docs/guides/{name}.md"));
-        for (_, commands) in code_blocks(&page).filter(|(language, _)| *language == "sh") {
-            shell(&env, env.path(""), &format!("{only_help}\n{commands}"));
-        }
-    }
 }

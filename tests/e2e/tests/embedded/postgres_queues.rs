@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 use crate::terminal::{Terminal, code_blocks, read_page};
 
 pumphouse_e2e::tests! {
-    three_hosts_need_nothing_but_the_applications_server,
+    three_hosts_need_nothing_but_the_applications_server: pgmq,
 }
 
 const PASSWORD: &str = "secret";

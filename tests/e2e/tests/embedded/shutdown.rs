@@ -8,7 +8,7 @@ use serde_json::json;
 
 pumphouse_e2e::tests! {
     a_shutdown_finishes_short_calls_and_aborts_long_ones,
-    the_host_shuts_down_as_process_1,
+    the_host_shuts_down_as_process_1: namespaces,
     a_second_signal_aborts_running_calls,
     an_idle_host_does_not_wait_for_the_shutdown_timeout,
 }

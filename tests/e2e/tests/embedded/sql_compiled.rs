@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::common::header;
 
 pumphouse_e2e::tests! {
-    handlers_in_rust_go_and_c_use_sql,
+    handlers_in_rust_go_and_c_use_sql: go,
 }
 
 const LANGUAGES: [&str; 3] = ["rust", "go", "c"];

@@ -143,7 +143,8 @@ impl<'a> Terminal<'a> {
     }
 
     fn save(&self, text: &str) {
-        let name = text.lines().next().unwrap().strip_prefix("# ").expect("the name of a file");
+        let comment = text.lines().next().unwrap();
+        let name = comment.strip_prefix("# ").or(comment.strip_prefix("// ")).expect("a file name");
         let file = self.folder.join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();

@@ -18,7 +18,7 @@ pumphouse_e2e::tests! {
     a_case_never_gets_the_real_secrets,
     outcomes_are_compared_and_reported_with_the_code_that_invoke_compiled,
     published_messages_are_compared,
-    a_test_event_for_sns_needs_no_configuration,
+    a_test_event_for_sns_needs_no_configuration: features,
     all_mistakes_are_reported_before_the_build,
     a_dead_letter_becomes_a_case_with_the_same_message,
 }

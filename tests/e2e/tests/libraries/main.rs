@@ -1,7 +1,7 @@
 //! Builds handlers that use well-known libraries, and lets each library do its job against moto,
 //! httpbin and PostgreSQL. `tests/libraries/README.md` describes the projects.
 //!
-//! `cargo xtask test` runs only the projects named `common`. `cargo xtask libraries` sets
+//! `cargo xtask test --all` runs only the projects named `common`. `cargo xtask libraries` sets
 //! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/results/libraries.md` if they pass.
 
 #![allow(

@@ -36,12 +36,13 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// `cargo xtask test` runs the first seed that has each of these combinations. A broker that isn't
+/// `cargo xtask test --all` runs the first seed that has each of these combinations. A broker that isn't
 /// listed gets one run with any features.
-const FIXED_RUNS: [&str; 11] = [
+const FIXED_RUNS: [&str; 12] = [
     "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
     "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
+    "pubsub,isolation,hosts=2,stream,publishes,kill,stop",
     "rocketmq,isolation,hosts=1,handlers=1,ordered,key=id,stop,pause,rotate-secret",
     "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
     "rabbitmq,isolation,hosts=2,no-classic,handlers=2,publishes,crash-broker,kill",
@@ -85,8 +86,19 @@ fn fixed_trials() -> Vec<Trial> {
         }
     }
 
-    let plans = runs.iter().flat_map(|tags| find_plans(0, MESSAGES as usize, tags, 1));
-    plans.map(trial).collect()
+    runs.into_iter().enumerate().map(|(number, tags)| fixed_trial(number, tags)).collect()
+}
+
+/// The search for a seed can take seconds, so only a trial that runs does it.
+fn fixed_trial(number: usize, tags: &'static str) -> Trial {
+    let group = match tags.split(',').next().unwrap() {
+        "embedded" if tags.contains("no-database,no-shared-store") => "quick",
+        "embedded" => "postgres",
+        broker => broker,
+    };
+    Trial::test(format!("{group}::run_{number}"), move || {
+        run_and_check(&find_plans(0, MESSAGES as usize, tags, 1)[0])
+    })
 }
 
 /// `cargo xtask random` passes its options as environment variables.
@@ -105,10 +117,8 @@ fn find_plans(first_seed: u64, messages: usize, tags: &str, count: usize) -> Vec
     plans
 }
 
-/// The name says which servers the run needs, so that `cargo xtask test` can skip it.
 fn trial(plan: Plan) -> Trial {
-    let postgres = if plan.features.needs_postgres() { "postgres::" } else { "" };
-    let name = format!("{}::{postgres}seed_{}", plan.features.broker.name, plan.seed);
+    let name = format!("{}::seed_{}", plan.features.broker.name, plan.seed);
     Trial::test(name, move || run_and_check(&plan))
 }
 

@@ -3,10 +3,10 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-/// Runs each of these functions on both stores.
+/// Runs each of these functions on both stores. The modules name the groups of `cargo xtask test`.
 macro_rules! on_every_store {
     ($($test:ident),+ $(,)?) => {
-        mod sqlite {
+        mod quick {
             $(#[tokio::test]
             async fn $test() {
                 super::$test(crate::common::Hosts::on_sqlite()).await;

@@ -12,10 +12,10 @@ use super::Probe;
 use crate::common::{self, description};
 
 in_languages! {
-    settings_and_secrets_are_variables: in_c in_go;
-    an_asset_can_be_copied_to_the_temporary_folder: in_c in_go;
-    a_source_file_is_not_bundled_and_the_error_says_what_is: in_c in_go;
-    a_message_is_published_with_all_its_parts: in_c in_go;
+    settings_and_secrets_are_variables: c go;
+    an_asset_can_be_copied_to_the_temporary_folder: c go;
+    a_source_file_is_not_bundled_and_the_error_says_what_is: c go;
+    a_message_is_published_with_all_its_parts: c go;
 }
 
 async fn settings_and_secrets_are_variables(language: &'static str) {

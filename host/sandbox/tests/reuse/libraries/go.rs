@@ -19,7 +19,7 @@ use wasmparser::{Parser, Payload};
 
 use crate::borrowed::BorrowedHandler;
 use crate::common;
-use crate::languages::built;
+use crate::languages::{self, built};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -163,7 +163,7 @@ async fn spec(name: &str) -> HandlerSpec {
         limits: Limits { deadline: Duration::from_secs(60), memory: 32 * MIB, ..Limits::default() },
         instances: Some(InstancePolicy::Reused),
         grants,
-        ..common::spec(name, &built("probes-go.wasm"))
+        ..languages::spec(name, &built("probes-go.wasm"))
     }
 }
 

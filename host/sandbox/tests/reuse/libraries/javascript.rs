@@ -10,13 +10,13 @@ use pumphouse_contract::lambda::LambdaSource;
 use pumphouse_contract::ports::{Handler as _, Invocation};
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{
-    Grants, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
+    Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
 };
 use serde_json::{Value, json};
 
 use super::Probe;
 use crate::common::{self, description, root};
-use crate::languages::built;
+use crate::languages::{self, built};
 
 fn sources() -> PathBuf {
     root().join("guests/javascript/probe")
@@ -59,7 +59,7 @@ impl Server {
             http: Some(HttpGrant { rules }),
             ..Grants::default()
         };
-        Probe::load("ts", grants, InstancePolicy::Reused).await
+        Probe::load("javascript", grants, InstancePolicy::Reused).await
     }
 }
 
@@ -106,7 +106,7 @@ async fn fetch_and_the_http_client_behave_as_in_node() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn what_is_not_supported_throws() {
-    assert_eq!(description(&Probe::of("ts").await.call("unsupported", "").await), "");
+    assert_eq!(description(&Probe::of("javascript").await.call("unsupported", "").await), "");
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn libraries_get_the_variables_time_and_random_numbers_of_their_instance()
     for region in [None, None, Some("eu")] {
         let config = region.map(|region| [("PROBE_REGION".into(), region.into())].into());
         let grants = Grants { config, ..Grants::default() };
-        let probe = Probe::load("ts", grants, InstancePolicy::Fresh).await;
+        let probe = Probe::load("javascript", grants, InstancePolicy::Fresh).await;
         let report = probe.call("libraries", "").await;
         let seen: Value = serde_json::from_str(description(&report)).unwrap();
 
@@ -131,7 +131,7 @@ async fn libraries_get_the_variables_time_and_random_numbers_of_their_instance()
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn the_build_adapts_umd_libraries_and_older_aws_sdks() {
-    let report = Probe::of("ts").await.call("libraries", "").await;
+    let report = Probe::of("javascript").await.call("libraries", "").await;
     let seen: Value = serde_json::from_str(description(&report)).unwrap();
 
     assert_eq!(seen["inner"], "found");
@@ -141,13 +141,13 @@ async fn the_build_adapts_umd_libraries_and_older_aws_sdks() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn the_garbage_collector_neither_visits_nor_counts_the_snapshot() {
-    assert_eq!(Probe::of("ts").await.call("sharing", "").await.result, Ok(Outcome::Ack));
+    assert_eq!(Probe::of("javascript").await.call("sharing", "").await.result, Ok(Outcome::Ack));
 }
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_module_keeps_its_state_after_an_error() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     assert_eq!(description(&probe.call("count", "").await), "1");
     probe.fault("fail", "").await;
     assert_eq!(description(&probe.call("count", "").await), "2");
@@ -156,7 +156,7 @@ async fn a_module_keeps_its_state_after_an_error() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_timer_with_unref_expires_a_cache_before_the_next_message() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     for _ in 0..2 {
         assert_eq!(description(&probe.call("cache", "").await), "false");
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -209,8 +209,9 @@ fn the_build_completes_an_installation_that_failed() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
-    let (component, limits) = (built("lambda-ts.wasm"), common::deadline_ms(60_000));
-    let handler = common::load("lambda-ts", &component, limits).await.unwrap();
+    let (component, limits) = (built("lambda-javascript.wasm"), common::deadline_ms(60_000));
+    let spec = HandlerSpec { limits, ..languages::spec("lambda", &component) };
+    let handler = common::shared().load(spec).await.unwrap();
     let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
 
     assert_eq!(call("returns").await, Ok(Outcome::Ack));
@@ -243,8 +244,9 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_function_for_lambda_gets_its_queue_and_a_receipt_handle_from_the_host() {
-    let (component, limits) = (built("lambda-ts.wasm"), common::deadline_ms(60_000));
-    let handler = common::load("lambda-ts-handle", &component, limits).await.unwrap();
+    let (component, limits) = (built("lambda-javascript.wasm"), common::deadline_ms(60_000));
+    let spec = HandlerSpec { limits, ..languages::spec("lambda-handle", &component) };
+    let handler = common::shared().load(spec).await.unwrap();
     let arn = "arn:aws:sqs:eu-west-1:123456789012:orders";
 
     let queue = LambdaSource { arn: Some(arn.into()), ..LambdaSource::default() };
@@ -268,7 +270,7 @@ async fn the_webhook_example_signs_what_it_sends() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn typical_mistakes_have_a_text_and_a_place() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     for (id, text) in [
         ("records", "TypeError: cannot read property 'Symbol.iterator' of undefined"),
         ("destructuring", "TypeError: Cannot convert undefined or null to object"),
@@ -284,14 +286,14 @@ async fn typical_mistakes_have_a_text_and_a_place() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn the_body_converts_to_text_like_a_buffer() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     assert_eq!(description(&probe.call("parse", r#"{"city": "Köln"}"#).await), "Köln");
 }
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_handler_without_an_answer_fails() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     for (id, text) in [("nothing", "must return ack()"), ("stuck", "nothing will resolve")] {
         let fault = probe.fault(id, "").await;
         assert!(fault.detail.contains(text), "{fault:?}");
@@ -301,7 +303,7 @@ async fn a_handler_without_an_answer_fails() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn timers_end_with_their_message() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     for _ in 0..2 {
         assert_eq!(probe.call("timer", "").await.result, Ok(Outcome::Ack));
     }
@@ -310,7 +312,7 @@ async fn timers_end_with_their_message() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn the_console_shows_what_objects_contain() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     let printed = probe.fault("format", "").await.last_logs;
     assert_eq!(printed, ["Info: order 7: { id: 'A', items: [ 1, Set [ 2 ] ], order: … }"]);
 }
@@ -318,7 +320,7 @@ async fn the_console_shows_what_objects_contain() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn chinese_text_needs_a_few_times_its_size() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     let baseline = probe.call("json", "1").await.usage.memory_peak;
     let body = format!("\"{}\"", "漢".repeat(175_000));
     let report = probe.call("json", &body).await;
@@ -329,7 +331,7 @@ async fn chinese_text_needs_a_few_times_its_size() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_lack_of_memory_does_not_make_json_invalid() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     let fault = probe.fault("memory", &format!("[{}]", ["{}"; 900].join(","))).await;
     assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
 }
@@ -338,7 +340,7 @@ async fn a_lack_of_memory_does_not_make_json_invalid() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn an_async_handler_frees_its_messages() {
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     let body = "x".repeat(1_000_000);
     for _ in 0..100 {
         assert_eq!(description(&probe.call("size", &body).await), "1000000");
@@ -349,7 +351,7 @@ async fn an_async_handler_frees_its_messages() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn the_s3_example_acknowledges_notifications_and_the_test_event() {
     let log = common::log();
-    let probe = Probe::of("ts").await;
+    let probe = Probe::of("javascript").await;
     let notification = r#"{"Records": [{"eventName": "ObjectCreated:Put",
         "s3": {"bucket": {"name": "photos"}, "object": {"key": "a+b%2B.jpg"}}}]}"#;
     for body in [notification, r#"{"Service": "Amazon S3", "Event": "s3:TestEvent"}"#] {

@@ -56,6 +56,16 @@ pub(super) const KIND: ServerKind = ServerKind {
 ///
 /// Brokers are numbered from 0. Broker N has the name `broker-N`. The name of the cluster is
 /// `test`.
+///
+/// We observed this with version 5.5.0:
+///
+/// - After SIGKILL of a broker, no confirmed message is lost, but recent acknowledgements are. The
+///   broker saves them ten seconds after its start, and then every five seconds. The name server
+///   soon removes the broker from its routes.
+/// - After SIGTERM, a broker takes 12 to 18 s to exit, and loses nothing.
+/// - After SIGKILL of the name server, brokers and connected clients continue. A restarted one
+///   knows no routes for up to ten seconds.
+/// - A broker rejects messages if its disk is more than 90 % full. This limit can't be raised.
 #[derive(Debug)]
 pub struct RocketMq {
     namesrv: Node,

@@ -15,7 +15,7 @@ use crate::common::header;
 use crate::effects::publishing;
 
 pumphouse_e2e::tests! {
-    sql_http_and_publishing_in_two_stages_are_one_trace,
+    sql_http_and_publishing_in_two_stages_are_one_trace: postgres,
     spans_are_limited_and_show_how_a_delivery_ended,
     messages_flow_while_the_collector_hangs,
 }

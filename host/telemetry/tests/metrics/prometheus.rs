@@ -101,7 +101,10 @@ fn assert_queries(name: &str, scrape: &str, queries: Vec<(String, Vec<String>)>)
     std::fs::write(&file, format!("{tests:#}")).unwrap();
 
     let output = Command::new("promtool").args(["test", "rules"]).arg(file).output();
-    assert!(output.is_ok(), "can't run promtool, which `cargo xtask test` installs: {output:?}");
+    assert!(
+        output.is_ok(),
+        "can't run promtool, which `cargo xtask test prometheus` installs: {output:?}"
+    );
     let output = output.unwrap();
     assert!(output.status.success(), "{output:#?}");
 }

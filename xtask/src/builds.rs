@@ -1,0 +1,120 @@
+//! The two builds of the workspace. The test commands share them, because cargo compiles many
+//! crates again for any other selection of packages.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use crate::run::{cargo, run, target};
+
+/// The packages that need the client of a broker, or of OpenTelemetry.
+const ONLY_IN_FULL_BUILD: &[&str] = &[
+    "pumphouse-sqs",
+    "pumphouse-pubsub",
+    "pumphouse-rocketmq",
+    "pumphouse-rabbitmq",
+    "pumphouse-kafka",
+    "pumphouse-pgmq",
+    "pumphouse-otel",
+    "pumphouse-bench",
+    "pumphouse-bench-everyday",
+    "pumphouse-test-config",
+];
+
+/// The packages that have default features.
+const IN_BOTH_BUILDS: &[&str] =
+    &["pumphouse", "pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Build {
+    /// Without default features. It reuses everything that the quickstart has compiled.
+    Minimal,
+    /// The program as it ships, and the packages that the minimal build leaves out.
+    Full,
+}
+
+impl Build {
+    /// A cargo command for the packages of this build.
+    pub(crate) fn cargo(self, arguments: &[&str]) -> Command {
+        let mut command = cargo(arguments);
+        match self {
+            Self::Minimal => {
+                command.args(["--workspace", "--no-default-features"]);
+                command.args(ONLY_IN_FULL_BUILD.iter().flat_map(|name| ["--exclude", name]));
+            }
+            Self::Full => {
+                let packages = IN_BOTH_BUILDS.iter().chain(ONLY_IN_FULL_BUILD);
+                command.args(packages.flat_map(|name| ["-p", name]));
+            }
+        }
+        command
+    }
+
+    /// Builds `pumphouse` and the other binaries. `--test` enables the features of the
+    /// dev-dependencies, so cargo reuses the build of the tests.
+    pub(crate) fn build_binaries(self) -> Result<()> {
+        run(&mut self.cargo(&["build", "--bins", "--test", "repository"]))?;
+        self.save_pumphouse()
+    }
+
+    /// This build's `pumphouse`, after [`Self::save_pumphouse`].
+    pub(crate) fn pumphouse(self) -> PathBuf {
+        match self {
+            Self::Minimal => target().join("debug/pumphouse-minimal"),
+            Self::Full => target().join("debug/pumphouse-full"),
+        }
+    }
+
+    /// Hard-links the `pumphouse` that cargo has just built, because both builds write to that path.
+    pub(crate) fn save_pumphouse(self) -> Result<()> {
+        let link = self.pumphouse();
+        // The link may not exist yet.
+        let _ = fs::remove_file(&link);
+        fs::hard_link(target().join("debug/pumphouse"), &link)
+            .with_context(|| format!("can't create {}", link.display()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::run::output;
+
+    /// Each dependency with its features.
+    fn dependencies(mut tree: Command) -> BTreeSet<String> {
+        tree.args(["--offline", "--prefix=none", "--format={p} {f}"]);
+        output(&mut tree).unwrap().lines().map(|line| line.replace(" (*)", "")).collect()
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_minimal_build_reuses_every_crate_of_the_quickstart() {
+        let quickstart = ["tree", "-p", "pumphouse", "--no-default-features", "--edges=no-dev"];
+        let quickstart = dependencies(cargo(&quickstart));
+        let minimal = dependencies(Build::Minimal.cargo(&["tree"]));
+
+        let compiled_again = Vec::from_iter(quickstart.difference(&minimal));
+        assert!(
+            compiled_again.is_empty(),
+            "the tests enable more features of these crates; enable them in \
+             host/sandbox/features too: {compiled_again:#?}"
+        );
+    }
+
+    #[test]
+    fn the_tests_of_every_default_feature_are_built() {
+        let metadata = output(&mut cargo(&["metadata", "--no-deps", "--format-version=1"]));
+        let metadata: serde_json::Value = serde_json::from_str(&metadata.unwrap()).unwrap();
+
+        for package in metadata["packages"].as_array().unwrap() {
+            let name = package["name"].as_str().unwrap();
+            if package["features"]["default"].is_array() && !ONLY_IN_FULL_BUILD.contains(&name) {
+                assert!(IN_BOTH_BUILDS.contains(&name), "add {name} to IN_BOTH_BUILDS");
+            }
+        }
+    }
+}
