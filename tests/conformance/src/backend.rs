@@ -121,7 +121,7 @@ pub trait Backend: Send + Sync {
     ///
     /// # Errors
     /// The count wasn't read.
-    fn allocations_of_counting(&self) -> Result<Option<u64>>;
+    async fn allocations_of_counting(&self) -> Result<Option<u64>>;
 
     /// Whether the broker moved a message of the source to a queue that nobody configured.
     async fn has_moved(&self, _names: &QueueNames) -> Result<bool> {

@@ -40,8 +40,8 @@ pub struct Configuration {
     pub republishes: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
-    /// A request that is this late may time out, or outlast a short lease. If the trial then fails,
-    /// it runs once more.
+    /// A request that is this late may time out, or outlast a short lease. If a delivery count is
+    /// then too high, the trial runs once more.
     pub min_stall: Duration,
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.

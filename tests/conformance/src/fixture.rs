@@ -2,8 +2,8 @@
 
 use std::fmt::{Debug, Write};
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -19,6 +19,7 @@ use tokio::time::sleep;
 use crate::backend::{Backend, QueueNames, QueueOptions, QueueSettings, Role};
 use crate::configuration::{Configuration, Dispatch};
 use crate::host::{Host, HostOptions};
+use crate::retry::CountTooHigh;
 use crate::shared::Shared;
 use crate::stalls::Stalls;
 use crate::wrappers::RecordingSource;
@@ -27,8 +28,9 @@ use crate::wrappers::RecordingSource;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(15);
 
-/// The lease of messages that the case itself receives.
-const INSPECTION_LEASE: Duration = Duration::from_secs(60);
+/// The lease of messages that the case itself receives. If a response is lost, its messages come
+/// back within [`TIMEOUT`].
+pub(crate) const INSPECTION_LEASE: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 pub(crate) struct Fixture(Arc<Inner>);
@@ -42,6 +44,7 @@ struct Inner {
     next_number: AtomicU32,
     hosts: Mutex<Vec<Arc<Host>>>,
     stalls: Arc<Stalls>,
+    high_count: OnceLock<CountTooHigh>,
 }
 
 impl Fixture {
@@ -61,6 +64,7 @@ impl Fixture {
             next_number: AtomicU32::new(0),
             hosts: Mutex::default(),
             stalls: Arc::new(Stalls::new(configuration.min_stall)),
+            high_count: OnceLock::new(),
         }))
     }
 
@@ -82,6 +86,19 @@ impl Fixture {
 
     pub(crate) fn stalls(&self) -> Arc<Stalls> {
         self.0.stalls.clone()
+    }
+
+    /// Keeps only the first.
+    pub(crate) fn record_high_count(&self, error: CountTooHigh) {
+        self.0.high_count.get_or_init(|| error);
+    }
+
+    pub(crate) fn high_count(&self) -> Option<CountTooHigh> {
+        self.0.high_count.get().cloned()
+    }
+
+    pub(crate) fn ensure_confined(&self) -> Result<()> {
+        self.0.hosts.lock().iter().try_for_each(|host| host.workers.ensure_confined())
     }
 
     pub(crate) fn address(&self, queue: &str) -> Address {
@@ -122,6 +139,7 @@ impl Fixture {
         let hosts = std::mem::take(&mut *self.0.hosts.lock());
         for host in hosts {
             host.abort().await;
+            host.workers.sandbox.shutdown();
         }
         self.backend().close().await;
     }

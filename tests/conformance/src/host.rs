@@ -22,7 +22,9 @@ use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
 use crate::recorder::{Call, Calls, Events, RecordingHandler};
+use crate::retry::CountTooHigh;
 use crate::stalls::Stalls;
+use crate::workers::Workers;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
 /// How long a call may take. Short leases would otherwise abort calls on a busy machine.
@@ -36,6 +38,7 @@ pub(crate) struct Host {
     pub(crate) events: Arc<Events>,
     pub(crate) source: Arc<RecordingSource>,
     pub(crate) faults: Arc<Faults>,
+    pub(crate) workers: Arc<Workers>,
     queues: Queues,
     /// The number of lines that earlier hosts logged about the subscription.
     earlier_lines: usize,
@@ -69,17 +72,19 @@ impl Host {
         let (started, mut sources) = mpsc::unbounded_channel();
         let events = Arc::<Events>::default();
         let calls = options.calls.clone();
+        let workers = Arc::new(Workers::new(queues.fixture.shared().cache.path())?);
         let recording = Recording {
             name: name.clone(),
             options,
             source_faults,
             stalls: queues.fixture.stalls(),
             events: events.clone(),
+            workers: workers.clone(),
             started,
         };
         let runtime = pumphouse_runtime::Host::builder(config)
             .store(store)
-            .sandbox(queues.fixture.shared().sandbox.clone())
+            .sandbox(workers.sandbox.clone())
             .customize(move |subscription| recording.attach(subscription))
             .start()
             .await?;
@@ -101,6 +106,7 @@ impl Host {
             events,
             source,
             faults,
+            workers,
             queues: queues.clone(),
             earlier_lines,
             is_stopped: AtomicBool::new(false),
@@ -133,6 +139,23 @@ impl Host {
             self.runtime.abort();
             self.runtime.stop().await;
         }
+    }
+
+    /// Takes the result of a check that holds only if these messages have exact counts. If it has
+    /// failed and a count is too high, the case continues, and the trial fails at its end. See
+    /// [`crate::retry`].
+    ///
+    /// Never pass a check that a message has arrived or still exists.
+    pub(crate) fn check_count(&self, tags: &[&str], check: Result<()>) -> Result<()> {
+        let Err(error) = check else { return Ok(()) };
+        let call = tags.iter().find_map(|tag| self.calls.find_high_count(tag));
+        let Some(Call { tag, count, .. }) = call else { return Err(error) };
+        self.queues.fixture.record_high_count(CountTooHigh {
+            tag,
+            count,
+            check: error.to_string(),
+        });
+        Ok(())
     }
 
     /// What was logged about the subscription since this host started.
@@ -272,6 +295,7 @@ struct Recording {
     source_faults: Arc<SourceFaults>,
     stalls: Arc<Stalls>,
     events: Arc<Events>,
+    workers: Arc<Workers>,
     started: mpsc::UnboundedSender<Arc<RecordingSource>>,
 }
 
@@ -290,7 +314,8 @@ impl Recording {
         let deadline = self.options.lease().deadline / self.options.bindings.len().max(1) as u32;
         for binding in &mut subscription.bindings {
             let (inner, calls) = (binding.handler.clone(), self.options.calls.clone());
-            binding.handler = Arc::new(RecordingHandler { inner, calls });
+            binding.handler =
+                Arc::new(RecordingHandler { inner, calls, workers: self.workers.clone() });
             binding.observer = self.events.clone();
             binding.deadline = deadline;
         }

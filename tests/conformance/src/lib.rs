@@ -4,10 +4,13 @@
 //! [`Suite`] in a test with `harness = false`:
 //!
 //! ```no_run
-//! use pumphouse_conformance::{Backend, Configuration, Suite};
+//! use pumphouse_conformance::{Backend, Configuration, Suite, run_if_worker};
 //!
 //! # async fn connect() -> anyhow::Result<Box<dyn Backend>> { unimplemented!() }
 //! fn main() -> anyhow::Result<std::process::ExitCode> {
+//!     if let Some(code) = run_if_worker() {
+//!         return Ok(code);
+//!     }
 //!     let mut suite = Suite::new();
 //!     suite.add(Configuration::new("my broker"), connect);
 //!     Ok(suite.run()?.exit_code())
@@ -17,8 +20,12 @@
 //! `tests/own_broker` is a complete example.
 //!
 //! Each case runs in both dispatch modes. It starts a real host from a configuration text, with
-//! your broker and a WebAssembly handler. A trial is named
-//! `rule/configuration/dispatch[/server]`, such as `C-4/SQS FIFO/sequential/elasticmq`.
+//! your broker and a WebAssembly handler. On Linux, the handler must run in a confined worker. A
+//! trial is named `rule/configuration/dispatch[/server]`, such as
+//! `C-4/SQS FIFO/sequential/elasticmq`.
+//!
+//! A trial runs once more if its broker stalled and its only failure is a delivery count that is too
+//! high. The run then ends with a line that starts with `retried: `.
 
 mod allocations;
 mod backend;
@@ -32,9 +39,11 @@ mod operator;
 mod options;
 mod recorder;
 mod results;
+mod retry;
 mod shared;
 mod stalls;
 mod suite;
+mod workers;
 mod wrappers;
 
 pub use allocations::count as count_allocations;
@@ -45,3 +54,4 @@ pub use backend::{
 pub use configuration::{Configuration, DeliveryLimit, Dispatch};
 pub use results::{Mark, Results, Row};
 pub use suite::Suite;
+pub use workers::run_if_worker;

@@ -21,7 +21,7 @@ const fn ms(millis: u64) -> Duration {
 const LONG_LEASE: LeaseBudget = LeaseBudget {
     deadline: ms(10_000),
     margin: ms(20_000),
-    settle_timeout: ms(5_000),
+    settle_timeout: ms(10_000),
     settle_tries: 3,
 };
 

@@ -7,6 +7,8 @@ use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::ports::{self, BoxFuture, Event, Handler, Invocation, Observer, Version};
 use pumphouse_contract::{CallReport, Fault, Message};
 
+use crate::workers::Workers;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The name that the sender gave the message.
@@ -53,6 +55,15 @@ impl Calls {
         self.calls().iter().filter(|call| call.tag == tag).map(|call| call.count).collect()
     }
 
+    /// Finds a call whose message never reached a handler with the count before.
+    pub(crate) fn find_high_count(&self, tag: &str) -> Option<Call> {
+        let calls = self.for_tag(tag);
+        let has_previous = |call: &Call| {
+            calls.iter().any(|it| it.message.id == call.message.id && it.count + 1 == call.count)
+        };
+        calls.iter().find(|call| call.count > 0 && !has_previous(call)).cloned()
+    }
+
     fn begin(&self, handler: String, invocation: &Invocation) -> usize {
         let mut calls = self.calls();
         calls.push(Call {
@@ -83,11 +94,16 @@ pub(crate) fn tag(body: &[u8]) -> String {
 pub(crate) struct RecordingHandler {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
+    pub(crate) workers: Arc<Workers>,
 }
 
 impl Handler for RecordingHandler {
     fn version(&self) -> Arc<dyn Version> {
-        Arc::new(RecordingVersion { inner: self.inner.version(), calls: self.calls.clone() })
+        Arc::new(RecordingVersion {
+            inner: self.inner.version(),
+            calls: self.calls.clone(),
+            workers: self.workers.clone(),
+        })
     }
 
     fn max_calls(&self) -> Option<usize> {
@@ -98,6 +114,7 @@ impl Handler for RecordingHandler {
 struct RecordingVersion {
     inner: Arc<dyn Version>,
     calls: Arc<Calls>,
+    workers: Arc<Workers>,
 }
 
 impl Version for RecordingVersion {
@@ -111,11 +128,13 @@ impl Version for RecordingVersion {
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
         let (calls, name) = (self.calls.clone(), self.name().to_owned());
+        let workers = self.workers.clone();
         Box::pin(async move {
             let inner = self.inner.ready().await?;
             let call = move |invocation: Invocation| async move {
                 let index = calls.begin(name, &invocation);
                 let ended = inner.run(invocation).await;
+                workers.inspect();
                 calls.end(index, &ended);
                 ended
             };

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use pumphouse_contract::Clock;
+use pumphouse_contract::ports::Handler;
 use pumphouse_pump::SystemClock;
-use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox};
 use tempfile::TempDir;
 
 use crate::results::Results;
-
-/// Maximum number of concurrent calls of all trials. Each subscription has a lower limit.
-const MAX_CALLS: usize = 256;
+use crate::workers::Workers;
 
 /// The handler of a trial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,30 +37,21 @@ impl Guest {
 /// Exists once per run.
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) sandbox: Sandbox,
     pub(crate) results: Arc<Results>,
-    pub(crate) scripted: Arc<LoadedHandler>,
-    _directory: TempDir,
+    pub(crate) scripted_digest: String,
+    /// Has the compiled guests, so that no host compiles them.
+    pub(crate) cache: TempDir,
 }
 
 impl Shared {
     pub(crate) async fn new(results: Arc<Results>) -> Result<Arc<Self>> {
-        let directory = tempfile::tempdir()?;
-        let sandbox = Sandbox::new(SandboxSettings {
-            max_instances: MAX_CALLS,
-            cache: Some(directory.path().join("cache")),
-            ..SandboxSettings::default()
-        })?;
+        let cache = tempfile::tempdir()?;
+        let sandbox = Workers::new(cache.path())?.sandbox;
+        sandbox.check_isolation().await.context("`main` must start with `run_if_worker`")?;
 
-        // Fill the cache, so that no host waits for the compiler.
         load(&sandbox, Guest::TextOnly).await?;
-        Ok(Arc::new(Self {
-            clock: Arc::new(SystemClock::new()),
-            scripted: load(&sandbox, Guest::Scripted).await?,
-            sandbox,
-            results,
-            _directory: directory,
-        }))
+        let scripted_digest = load(&sandbox, Guest::Scripted).await?.version().digest().to_owned();
+        Ok(Arc::new(Self { clock: Arc::new(SystemClock::new()), results, scripted_digest, cache }))
     }
 }
 

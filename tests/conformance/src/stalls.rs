@@ -1,8 +1,4 @@
-//! Notices requests to the broker that took too long.
-//!
-//! If the machine stalls, a request can time out although the broker has carried it out, and a short
-//! lease can end. A message then has a higher count or a second copy. The rules allow that, but most
-//! cases expect exact numbers. So a trial that fails after a stall runs once more.
+//! Notices requests to the broker that took too long. See [`crate::retry`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! Runs each case on each configuration.
 
-use std::io::{Write, stderr};
+use std::io::{Write, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Failed, Trial};
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -18,6 +19,7 @@ use crate::configuration::{Configuration, Dispatch};
 use crate::fixture::Fixture;
 use crate::logs;
 use crate::results::{Mark, Results};
+use crate::retry::Attempt;
 use crate::shared::Shared;
 
 /// The slowest case starts first. The Pub/Sub emulator redelivers the unacknowledged messages of a
@@ -35,14 +37,13 @@ const TRIAL_TIMEOUT: Duration = Duration::from_secs(180);
 type Connect = dyn Fn() -> LocalBoxFuture<'static, Result<Box<dyn Backend>>> + Send + Sync;
 
 /// Names the group of a configuration, for the case with this title. See [`Suite::sample`].
-type GroupOf = dyn Fn(&str, Configuration) -> String;
+type GroupOf = dyn Fn(&str, Configuration) -> Option<String>;
 
 /// A configuration on one server.
 struct Target {
     configuration: Configuration,
     server: Option<&'static str>,
-    /// `None` if its trials are skipped.
-    connect: Option<Box<Connect>>,
+    connect: Box<Connect>,
 }
 
 /// The configurations to test.
@@ -50,7 +51,12 @@ struct Target {
 pub struct Suite {
     targets: Vec<Arc<Target>>,
     /// `None` if all trials run.
-    group_of: Option<Box<GroupOf>>,
+    sample: Option<Sample>,
+}
+
+struct Sample {
+    seed: usize,
+    group_of: Box<GroupOf>,
 }
 
 impl Suite {
@@ -68,7 +74,7 @@ impl Suite {
     ) where
         F: Future<Output = Result<Box<dyn Backend>>> + 'static,
     {
-        self.push(configuration, None, Some(Box::new(move || Box::pin(connect()))));
+        self.push(configuration, None, Box::new(move || Box::pin(connect())));
     }
 
     /// Like [`add`](Self::add), and names the server. A configuration can have several servers, and
@@ -81,28 +87,27 @@ impl Suite {
     ) where
         F: Future<Output = Result<Box<dyn Backend>>> + 'static,
     {
-        self.push(configuration, Some(server), Some(Box::new(move || Box::pin(connect()))));
+        self.push(configuration, Some(server), Box::new(move || Box::pin(connect())));
     }
 
-    /// Reports the trials of a configuration as ignored.
-    pub fn skip(&mut self, configuration: Configuration) {
-        self.push(configuration, None, None);
-    }
-
-    /// Runs only a sample of the trials. It is the same in every run.
+    /// Runs only a sample of the trials. Consecutive seeds rotate through all trials.
     ///
     /// `group_of` gets the title of a case and a configuration, and names a group of configurations
     /// that behave alike in this case. The case then runs once for each group: on one configuration
-    /// and server, in one dispatch mode.
-    pub fn sample(&mut self, group_of: impl Fn(&str, Configuration) -> String + 'static) {
-        self.group_of = Some(Box::new(group_of));
+    /// and server, in one dispatch mode. If it returns `None`, all trials of the configuration run.
+    pub fn sample(
+        &mut self,
+        seed: usize,
+        group_of: impl Fn(&str, Configuration) -> Option<String> + 'static,
+    ) {
+        self.sample = Some(Sample { seed, group_of: Box::new(group_of) });
     }
 
     fn push(
         &mut self,
         configuration: Configuration,
         server: Option<&'static str>,
-        connect: Option<Box<Connect>>,
+        connect: Box<Connect>,
     ) {
         self.targets.push(Arc::new(Target { configuration, server, connect }));
     }
@@ -123,10 +128,14 @@ impl Suite {
             runtime: tokio::runtime::Builder::new_multi_thread().enable_all().build()?,
             shared: OnceCell::new(),
             results: Arc::new(results),
+            retried: Mutex::default(),
         });
 
         // `results` has the conclusion too.
         let _ = libtest_mimic::run(&arguments, self.trials(&runner));
+        for trial in runner.retried.lock().iter() {
+            writeln!(stdout(), "retried: {trial}")?;
+        }
         Ok(runner.results.clone())
     }
 
@@ -144,8 +153,7 @@ impl Suite {
                     let spec =
                         TrialSpec { case, target: target.clone(), dispatch, number: trials.len() };
                     let runner = runner.clone();
-                    let trial = Trial::test(spec.name(), move || runner.run(&spec));
-                    trials.push(trial.with_ignored_flag(target.connect.is_none()));
+                    trials.push(Trial::test(spec.name(), move || runner.run(&spec)));
                 }
             }
         }
@@ -153,17 +161,18 @@ impl Suite {
     }
 
     fn is_selected(&self, case: Case, target: &Arc<Target>, dispatch: Dispatch) -> bool {
-        let Some(group_of) = &self.group_of else { return true };
+        let Some(Sample { seed, group_of }) = &self.sample else { return true };
         let title = case.title();
-        let name = group_of(&title, target.configuration);
-        let is_member = |other: &&Arc<Target>| group_of(&title, other.configuration) == name;
+        let Some(name) = group_of(&title, target.configuration) else { return true };
+        let is_member =
+            |other: &&Arc<Target>| group_of(&title, other.configuration).as_ref() == Some(&name);
         let members = self.targets.iter().filter(is_member);
         let trials = Vec::from_iter(members.flat_map(|it| Dispatch::BOTH.map(|mode| (it, mode))));
 
-        // The trials take turns. The title decides whose turn it is, so that a new case doesn't
+        // The trials take turns. The title decides which one starts, so that a new case doesn't
         // change the trials of the others. Because of the name, brokers differ in their mode.
-        let turn = title.bytes().chain(name.bytes()).map(usize::from).sum::<usize>();
-        let chosen = trials.get(turn % trials.len());
+        let first = title.bytes().chain(name.bytes()).map(usize::from).sum::<usize>();
+        let chosen = trials.get((first + seed) % trials.len());
         chosen.is_some_and(|(member, mode)| Arc::ptr_eq(member, target) && *mode == dispatch)
     }
 }
@@ -191,6 +200,8 @@ struct Runner {
     runtime: Runtime,
     shared: OnceCell<Arc<Shared>>,
     results: Arc<Results>,
+    /// The name of each trial that ran twice, and the reason.
+    retried: Mutex<Vec<String>>,
 }
 
 impl Runner {
@@ -209,39 +220,41 @@ impl Runner {
 
     async fn run_case(&self, trial: &TrialSpec) -> Result<Verdict> {
         let fixture = self.new_fixture(trial, format!("t{}", trial.number)).await?;
-        let stalls = fixture.stalls();
-        match run_once(trial.case, fixture).await {
-            Err(error) if stalls.has_occurred() => {
-                // Without a report, nobody would notice that this happens too often.
-                let name = trial.name();
-                let _ =
-                    writeln!(stderr(), "{name} runs again, because the broker stalled: {error:#}");
+        let attempt = run_once(trial.case, fixture).await;
+        let Some(reason) = attempt.reason_to_retry() else { return attempt.into_result() };
+        self.retried.lock().push(format!("{}: after a stall, {reason}", trial.name()));
 
-                let fixture = self.new_fixture(trial, format!("r{}", trial.number)).await?;
-                run_once(trial.case, fixture).await
-            }
-            outcome => outcome,
-        }
+        let fixture = self.new_fixture(trial, format!("r{}", trial.number)).await?;
+        run_once(trial.case, fixture).await.into_result()
     }
 
     /// The names of its queues start with `prefix`.
     async fn new_fixture(&self, trial: &TrialSpec, prefix: String) -> Result<Fixture> {
         let TrialSpec { target, dispatch, .. } = trial;
-        let Some(connect) = &target.connect else { bail!("its broker is skipped") };
         let shared = self.shared.get_or_try_init(|| Shared::new(self.results.clone())).await?;
-        Ok(Fixture::new(shared.clone(), connect().await?, target.configuration, *dispatch, prefix))
+        let backend = (target.connect)().await?;
+        Ok(Fixture::new(shared.clone(), backend, target.configuration, *dispatch, prefix))
     }
 }
 
-async fn run_once(case: Case, fixture: Fixture) -> Result<Verdict> {
-    let outcome = timeout(TRIAL_TIMEOUT, (case.run)(fixture.clone()))
-        .await
-        .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()));
-    let outcome = outcome.map_err(|error| error.context(fixture.history()));
+async fn run_once(case: Case, fixture: Fixture) -> Attempt<Verdict> {
+    let attempt = Attempt {
+        outcome: run_checks(case, &fixture).await.map_err(|error| error.context(fixture.history())),
+        high_count: fixture.high_count(),
+        has_stalled: fixture.stalls().has_occurred(),
+    };
     fixture.close().await;
+    attempt
+}
 
-    if matches!(outcome, Ok(Verdict::NotApplicable)) && case.exemption.is_none() {
+async fn run_checks(case: Case, fixture: &Fixture) -> Result<Verdict> {
+    let verdict = timeout(TRIAL_TIMEOUT, (case.run)(fixture.clone()))
+        .await
+        .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()))?;
+    fixture.ensure_confined()?;
+
+    if verdict == Verdict::NotApplicable && case.exemption.is_none() {
         bail!("the case doesn't apply, but doesn't say why; add `unless` to it");
     }
-    outcome
+    Ok(verdict)
 }

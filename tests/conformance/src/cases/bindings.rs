@@ -185,8 +185,10 @@ async fn matching(fixture: &Fixture) -> Result<()> {
     host.stop().await?;
     ensure!(states.requests.load(SeqCst) > 0, "the host uses another store");
 
-    let called = ["header", "body", "neither", "both"].map(|tag| handlers(&host, tag));
-    let expected = ["by-header by-header", "by-body", "", "by-header by-body"];
+    let check = ensure_eq("handlers", &*handlers(&host, "header"), "by-header by-header");
+    host.check_count(&["header"], check)?;
+    let called = ["body", "neither", "both"].map(|tag| handlers(&host, tag));
+    let expected = ["by-body", "", "by-header by-body"];
     ensure_eq("handlers", called, expected.map(String::from))?;
 
     let copy = queues.take_copy(Role::Invalid).await?;

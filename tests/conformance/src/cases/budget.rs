@@ -39,11 +39,8 @@ async fn check_limit(fixture: &Fixture, budget: u32) -> Result<()> {
     ensure_eq("the reason", reason, Reason::DeliveryError.wire_name())?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
     let expected = format!("delivery {budget} of {budget} was deferred");
-    ensure!(
-        description.contains(&expected),
-        "the copy must say {expected:?}, and says {description:?}"
-    );
-    Ok(())
+    let what = format!("whether {description:?} says {expected:?}");
+    host.check_count(&["m"], ensure_eq(&what, description.contains(&expected), true))
 }
 
 async fn unlimited(fixture: Fixture) -> Result<Verdict> {

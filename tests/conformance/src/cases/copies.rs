@@ -1,6 +1,7 @@
 //! C-7: rejected copies, and messages that look like one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::copy::names;
@@ -10,7 +11,7 @@ use serde_json::json;
 use super::{Case, Holds, NotApplicable, Verdict, case, defer, ensure_increasing, metadata, steps};
 use crate::backend::Role;
 use crate::fixture::{Fixture, Queues, ensure_eq};
-use crate::host::HostOptions;
+use crate::host::{Host, HostOptions};
 
 pub(super) const CASES: &[Case] = &[
     case!(
@@ -40,13 +41,15 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// Creates a rejected copy with a delivery count of 1 at the dead-letter destination.
-async fn create_copy(queues: &Queues) -> Result<()> {
+/// Creates a rejected copy with a delivery count of 1 at the dead-letter destination. Returns the
+/// stopped host.
+async fn create_copy(queues: &Queues) -> Result<Arc<Host>> {
     let host = queues.start_host(HostOptions::budget(1)).await?;
     queues.send("m", defer()).await?;
     queues.wait_for_depth(Role::DeadLetter, 1).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
-    host.stop().await
+    host.stop().await?;
+    Ok(host)
 }
 
 fn dead_letter_reader(budget: i64) -> HostOptions {
@@ -60,15 +63,12 @@ fn dead_letter_reader(budget: i64) -> HostOptions {
 
 async fn keeps_count(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    create_copy(&queues).await?;
+    let host = create_copy(&queues).await?;
     let reader = queues.start_host(dead_letter_reader(9)).await?;
     reader.wait_for_calls("m", 3).await?;
     reader.stop().await?;
     let counts = reader.calls.counts("m");
-    ensure!(
-        counts.iter().all(|count| *count == 1),
-        "expected the copy's count of 1, saw {counts:?}"
-    );
+    host.check_count(&["m"], ensure_eq("the copy's counts", &counts, &vec![1; counts.len()]))?;
     let broker_counts: Vec<u32> =
         reader.source.deliveries().iter().map(|delivery| delivery.broker_count.count().0).collect();
     ensure_increasing(&broker_counts)?;
@@ -77,16 +77,20 @@ async fn keeps_count(fixture: Fixture) -> Result<Verdict> {
 
 async fn limit_continues(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    create_copy(&queues).await?;
+    let host = create_copy(&queues).await?;
     let reader = queues.start_host(dead_letter_reader(2)).await?;
     queues.wait_for_depth(Role::Invalid, 1).await?;
     queues.wait_for_depth(Role::DeadLetter, 0).await?;
     reader.stop().await?;
-    ensure_eq("the counts", reader.calls.counts("m"), vec![1])?;
+    ensure_eq("calls for the copy", reader.calls.len(), 1)?;
+    host.check_count(&["m"], ensure_eq("the counts", reader.calls.counts("m"), vec![1]))?;
     let copy = queues.take_copy(Role::Invalid).await?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
     ensure!(description.contains("stored in this dead letter"), "the text is {description:?}");
-    ensure_eq("the count in the second copy", metadata(&copy, names::DELIVERY_COUNT), "2")?;
+    host.check_count(
+        &["m"],
+        ensure_eq("the count in the second copy", metadata(&copy, names::DELIVERY_COUNT), "2"),
+    )?;
     Ok(Holds)
 }
 
@@ -119,7 +123,7 @@ async fn ordinary_source(fixture: Fixture) -> Result<Verdict> {
     queues.wait_for_depth(Role::Invalid, 1).await?;
     host.stop().await?;
     let counts = host.calls.counts("m");
-    ensure_eq("the first count", counts.first(), Some(&0))?;
+    host.check_count(&["m"], ensure_eq("the first count", counts.first(), Some(&0)))?;
     ensure_increasing(&counts)?;
     for call in host.calls.all() {
         let header = call.message.headers.text(names::DELIVERY_COUNT);
@@ -140,7 +144,7 @@ async fn ordinary_source(fixture: Fixture) -> Result<Verdict> {
 
 async fn other_client(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    create_copy(&queues).await?;
+    let host = create_copy(&queues).await?;
     let Some(actual) = fixture.backend().read_raw(&queues.queue(Role::DeadLetter)).await? else {
         // No other client can open this queue. Read as an ordinary source, it shows the metadata as
         // headers.
@@ -154,7 +158,7 @@ async fn other_client(fixture: Fixture) -> Result<Verdict> {
         return Ok(NotApplicable);
     };
     ensure_eq("the reason", actual.metadata(names::REJECTION_REASON), "DeliveryError")?;
-    ensure_eq("the count", actual.metadata(names::DELIVERY_COUNT), "1")?;
+    host.check_count(&["m"], ensure_eq("the count", actual.metadata(names::DELIVERY_COUNT), "1"))?;
     let topic = fixture.backend().original_topic(&queues.names);
     ensure_eq("the source", actual.metadata(names::ORIGINAL_TOPIC), &topic)?;
     let mut sent = defer();

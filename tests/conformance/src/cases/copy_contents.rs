@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use pumphouse_contract::copy::names;
-use pumphouse_contract::ports::{Handler, Ordering};
+use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::{Delivery, HeaderValue, Headers, Message, OnFault, Outgoing, Timestamp};
 use serde_json::{Value, json};
 
@@ -111,8 +111,8 @@ fn as_message(sent: &Outgoing) -> Message {
 
 fn check_metadata(queues: &Queues, host: &Host, copy: &Delivery) -> Result<()> {
     let call = host.calls.all().pop().context("not handled")?;
-    let version = queues.fixture.shared().scripted.version();
-    let digest = version.digest().get(..12).context("the digest is too short")?.to_owned();
+    let digest =
+        queues.fixture.shared().scripted_digest.get(..12).context("the digest is too short")?;
     let rejected_by = format!("{}/{}@{digest}", host.name, host.handler());
     let deliveries = (call.count + 1).to_string();
     let source = queues.fixture.backend().original_topic(&queues.names);

@@ -72,7 +72,10 @@ async fn counter_attribute(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_ack("m").await?;
     host.stop().await?;
     let calls = host.calls.for_tag("m");
-    ensure_eq("the first count", calls.first().map(|call| call.count), Some(0))?;
+    host.check_count(
+        &["m"],
+        ensure_eq("the first count", calls.first().map(|call| call.count), Some(0)),
+    )?;
     ensure_increasing(&host.calls.counts("m"))?;
     let actual = calls.first().map(|call| {
         let mut names: Vec<_> = call.message.headers.iter().map(|(n, _)| n.to_owned()).collect();
@@ -95,7 +98,7 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_ack("m").await?;
     host.stop().await?;
     let deliveries = host.source.deliveries();
-    ensure!(deliveries.len() > 1, "expected two deliveries, saw {}", deliveries.len());
+    host.check_count(&["m"], ensure_eq("whether it came back", deliveries.len() > 1, true))?;
     for delivery in &deliveries {
         let read = || {
             let headers = &delivery.message.headers;
@@ -112,7 +115,7 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     let (_, control) = allocations::count(|| "counted".to_owned());
     ensure_eq("allocations of a new string", control, 1)?;
 
-    let Some(broker) = fixture.backend().allocations_of_counting()? else {
+    let Some(broker) = fixture.backend().allocations_of_counting().await? else {
         return Ok(NotApplicable);
     };
     ensure_eq("allocations of the source", broker, 0)?;
@@ -160,7 +163,11 @@ async fn calls(fixture: Fixture) -> Result<Verdict> {
     let failed = calls_for_message(&fixture, &queues, &host, "d", reject("delivery-error")).await?;
     host.stop().await?;
     let deliveries = host.source.batches();
-    ensure_eq("messages of each receive", deliveries, vec![1; 7])?;
+    let check = ensure_eq("messages of each receive", deliveries, vec![1; 7]);
+    if check.is_err() {
+        // The calls of this attempt must not get into the table.
+        return host.check_count(&["b"], check).map(|()| Holds);
+    }
     let release = subtract(&twice, &ack)?;
 
     let configuration = fixture.configuration();

@@ -11,7 +11,7 @@ use tracing::Level;
 
 use super::rejecting::REJECTED;
 use super::{
-    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_ms, defer_then_ack,
+    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_ms, defer_then_ack, ensure_calls,
     ensure_increasing, is_exact, metadata, steps,
 };
 use crate::backend::{QueueOptions, Role};
@@ -119,7 +119,7 @@ async fn restart(fixture: Fixture) -> Result<Verdict> {
     wait_for_ack_and_stop(&queues, &second, "m").await?;
     let counts = second.calls.counts("m");
     ensure_increasing(&counts)?;
-    ensure!(counts.len() > 1, "only {counts:?} over two hosts");
+    second.check_count(&["m"], ensure_eq("whether it was called again", counts.len() > 1, true))?;
     Ok(Holds)
 }
 
@@ -141,7 +141,10 @@ async fn competing(fixture: Fixture) -> Result<Verdict> {
         let counts = first_host.calls.counts(tag);
         ensure_increasing(&counts)?;
         if is_exact(&first_host) {
-            ensure_eq(&format!("counts of {tag}"), counts, vec![0, 1, 2])?;
+            first_host.check_count(
+                &[tag],
+                ensure_eq(&format!("counts of {tag}"), counts, vec![0, 1, 2]),
+            )?;
         }
     }
     Ok(Holds)
@@ -177,8 +180,7 @@ async fn first(fixture: Fixture) -> Result<Verdict> {
     }
     host.stop().await?;
     for tag in &tags {
-        // A higher count would mean that the answer to an earlier receive was lost.
-        ensure_eq(&format!("counts of {tag}"), host.calls.counts(tag), vec![0])?;
+        ensure_calls(&host, tag, 1)?;
     }
     Ok(Holds)
 }
@@ -204,7 +206,7 @@ async fn nth(fixture: Fixture) -> Result<Verdict> {
     wait_for_ack_and_stop(&queues, &host, "m").await?;
     let counts = host.calls.counts("m");
     if is_exact(&host) {
-        ensure_eq("counts", counts, vec![0, 1, 2, 3, 4])?;
+        host.check_count(&["m"], ensure_eq("counts", counts, vec![0, 1, 2, 3, 4]))?;
     } else {
         let is_high_enough = counts.iter().zip(0..).all(|(count, n)| *count >= n);
         ensure!(is_high_enough, "call n must have a count of at least n − 1, saw {counts:?}");

@@ -100,7 +100,8 @@ async fn copies(fixture: Fixture) -> Result<Verdict> {
     let reader = queues.start_host(options).await?;
     queues.wait_for_depth(Role::Invalid, 1).await?;
     reader.stop().await?;
-    ensure_eq("the counts", reader.calls.counts("m"), vec![1])?;
+    ensure_eq("calls for the copy", reader.calls.len(), 1)?;
+    host.check_count(&["m"], ensure_eq("the counts", reader.calls.counts("m"), vec![1]))?;
     Ok(Holds)
 }
 

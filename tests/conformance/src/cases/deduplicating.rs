@@ -15,7 +15,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;
 
-use super::{Case, Holds, Verdict, ack, case};
+use super::{Case, Holds, Verdict, ack, case, ensure_calls};
 use crate::backend::Role;
 use crate::fixture::{Fixture, Queues, ensure_eq, wait_until};
 use crate::host::{Host, HostOptions};
@@ -148,7 +148,7 @@ async fn before_the_ack(fixture: Fixture) -> Result<Verdict> {
     host.end_leases_after(1).await?;
     host.wait_for_events("Duplicate", 1).await?;
     stop_when_empty(&queues, &host).await?;
-    ensure_eq("calls", host.calls.counts("m"), vec![0])?;
+    ensure_calls(&host, "m", 1)?;
     ensure!(host.source.deliveries().len() > 1, "it was not delivered again");
     store.state.inner.close().await;
     Ok(Holds)
@@ -185,8 +185,8 @@ async fn no_key(fixture: Fixture) -> Result<Verdict> {
     queues.send("other", ack()).await?;
     host.wait_for_ack("other").await?;
     stop_when_empty(&queues, &host).await?;
-    ensure_eq("calls for the first message", host.calls.counts("one"), vec![0])?;
-    ensure_eq("calls for the second message", host.calls.counts("other"), vec![0])?;
+    ensure_calls(&host, "one", 1)?;
+    ensure_calls(&host, "other", 1)?;
     store.state.inner.close().await;
     Ok(Holds)
 }

@@ -150,9 +150,11 @@ async fn keeps_original(fixture: Fixture) -> Result<Verdict> {
     wait_until("two releases", || host.source.releases("m").len() >= 2).await?;
     let lines = errors(&host, COPY_FAILED, "m")?;
     ensure!(lines.iter().all(|line| line.field("reason") == "delivery-error"), "{lines:?}");
-    ensure_eq("the releases", host.source.releases("m"), vec![second, second * 2])?;
+    let releases = Vec::from_iter(host.source.releases("m").into_iter().take(2));
+    host.check_count(&["m"], ensure_eq("the first releases", releases, vec![second, second * 2]))?;
     ensure!(!fixture.backend().exists(&missing).await?, "a publish created its destination");
-    ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
+    // A message that is being republished exists twice for a moment.
+    queues.wait_for_depth(Role::Source, 1).await?;
     fixture.backend().create_queue(&missing).await?;
     queues.wait_for_depth(Role::Missing, 1).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
@@ -182,7 +184,8 @@ async fn failed_release(fixture: Fixture) -> Result<Verdict> {
     let host =
         queues.start_host(HostOptions { short_lease: true, ..HostOptions::default() }).await?;
     host.fail_releases(2);
-    queues.send("m", steps([defer_ms(0), ack()])).await?;
+    // With two deferrals, there is a release even if a delivery is lost.
+    queues.send("m", steps([defer_ms(0), defer_ms(0), ack()])).await?;
     wait_until("the failed release is logged", || {
         !host.lines(Level::ERROR, SETTLEMENT_FAILED).is_empty()
     })

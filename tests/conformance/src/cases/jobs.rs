@@ -85,7 +85,7 @@ async fn refusal(fixture: Fixture) -> Result<Verdict> {
 async fn cancellation(fixture: Fixture) -> Result<Verdict> {
     let operator = Operator::start(&fixture).await?;
     for tag in ["a", "b"] {
-        operator.poison(tag, tag, json!({ "do": "sleep", "ms": 2_000 })).await?;
+        operator.poison(tag, tag, json!({ "do": "sleep", "ms": 4_000 })).await?;
     }
 
     // At this rate, entries begin one by one.

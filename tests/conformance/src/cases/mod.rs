@@ -154,11 +154,18 @@ fn ensure_increasing(counts: &[u32]) -> Result<()> {
     Ok(())
 }
 
-/// Checks the number of calls for a queue's only message (C-4). Even an approximate counter must be
-/// right here, because the test servers count exactly unless a delivery is lost.
+/// Checks the number of calls for a message (C-4), and its first count. Even an approximate counter
+/// must be right here, because the test servers count exactly unless a delivery is lost.
 fn ensure_calls(host: &Host, tag: &str, times: usize) -> Result<()> {
     let calls = host.calls.counts(tag);
-    ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times)
+    let check = ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times);
+    // A high count explains fewer calls, but only if the message has reached its last delivery.
+    let has_finished = calls.last().is_some_and(|count| *count as usize + 1 >= times);
+    if has_finished && calls.len() < times {
+        return host.check_count(&[tag], check);
+    }
+    check?;
+    host.check_count(&[tag], ensure_eq("the first count", calls.first(), Some(&0)))
 }
 
 fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {

@@ -82,7 +82,8 @@ async fn unordered(fixture: &Fixture) -> Result<Verdict> {
     host.wait_for_calls("head", 1).await?;
     queues.send_keyed("k", "next", ack()).await?;
     host.wait_for_ack("next").await?;
-    ensure_eq("calls for the deferred message", host.calls.counts("head").len(), 1)?;
+    let check = ensure_eq("calls for the deferred message", host.calls.counts("head").len(), 1);
+    host.check_count(&["next"], check)?;
     host.wait_for_ack("head").await?;
     host.stop().await?;
     Ok(NotApplicable)
@@ -103,9 +104,13 @@ async fn other_keys_continue(fixture: Fixture) -> Result<Verdict> {
     let started = |tag: &str| -> Result<_> {
         Ok(host.calls.for_tag(tag).last().context("not handled")?.started)
     };
-    ensure!(started("b0")? < started("a0")?, "another key waited for the deferred message");
+    let ensure_overtook = |tag: &str| {
+        let what = format!("whether {tag} overtook the deferred message");
+        host.check_count(&["a0", tag], ensure_eq(&what, started(tag)? < started("a0")?, true))
+    };
+    ensure_overtook("b0")?;
     if host.capabilities().ordering == Ordering::None {
-        ensure!(started("a1")? < started("a0")?, "an unordered source delayed a message");
+        ensure_overtook("a1")?;
         return Ok(NotApplicable);
     }
     check_order(&host, "a")?;

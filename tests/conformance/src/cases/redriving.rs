@@ -164,7 +164,7 @@ async fn identity(fixture: Fixture) -> Result<Verdict> {
         let calls = operator.host.calls.for_tag(tag);
         let [old, new] = &*calls else { anyhow::bail!("{} calls", calls.len()) };
         ensure!(new.message.id != old.message.id, "the id is the same");
-        ensure_eq("count", new.count, 0)?;
+        operator.host.check_count(&[tag], ensure_eq("count", new.count, 0))?;
         let Message { mut headers, body, .. } = Message::clone(&new.message);
         ensure_eq("link", headers.text(names::REDRIVEN_FROM), Some(&old.message.id))?;
         ensure_eq("first id", headers.text(names::FIRST_MESSAGE_ID), Some(&old.message.id))?;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
+use pumphouse_contract::Delivery;
 use pumphouse_contract::copy::names;
 use tracing::Level;
 
@@ -70,25 +71,25 @@ async fn check_routing(fixture: &Fixture, dead: Option<Role>, invalid: Option<Ro
         let actual: Vec<_> = actual.iter().map(|(tag, wire)| (tag.as_str(), *wire)).collect();
         ensure_eq(&format!("copies at {role:?} with {dead:?} and {invalid:?}"), actual, expected)?;
         for copy in &copies {
-            check_log_line(&host, original_id(copy), &queues.queue(role))?;
+            check_log_line(&host, copy, &queues.queue(role))?;
         }
     }
     Ok(())
 }
 
-fn original_id(copy: &pumphouse_contract::Delivery) -> &str {
-    metadata(copy, names::ORIGINAL_MESSAGE_ID)
-}
-
 /// Checks that the host logged one line at info for a rejected message, with its destination,
 /// delivery and reason.
-fn check_log_line(host: &Host, id: &str, destination: &str) -> Result<()> {
+fn check_log_line(host: &Host, copy: &Delivery, destination: &str) -> Result<()> {
+    let id = metadata(copy, names::ORIGINAL_MESSAGE_ID);
     let mut lines = host.lines(Level::INFO, REJECTED);
     lines.retain(|line| line.field("message_id") == id);
     ensure_eq(&format!("lines about {id}"), lines.len(), 1)?;
     let line = lines.first().context("no line")?;
     ensure_eq("the destination", line.field("destination"), destination)?;
-    ensure_eq("the delivery", line.field("delivery"), "1")?;
+    host.check_count(
+        &[&tag(&copy.message.body)],
+        ensure_eq("the delivery", line.field("delivery"), "1"),
+    )?;
     ensure_eq("a reason", line.has("reason"), true)
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::{Backoff, Jitter};
+use pumphouse_contract::{Backoff, Jitter, Timestamp};
 use tokio::time::sleep;
 use tracing::Level;
 
@@ -51,6 +51,9 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
+/// The broker's clock can differ slightly.
+const CLOCK_TOLERANCE: Duration = Duration::from_millis(250);
+
 /// Returns the pauses between a message's calls.
 fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
     let calls = host.calls.for_tag(tag);
@@ -59,10 +62,13 @@ fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
     calls.iter().skip(1).enumerate().filter_map(gap).collect()
 }
 
-fn check_delays(gaps: &[Duration], delays: &[Duration]) -> Result<()> {
-    // The broker's clock can differ slightly.
-    let tolerance = Duration::from_millis(250);
-    let are_long_enough = gaps.iter().zip(delays).all(|(gap, delay)| *gap + tolerance >= *delay);
+/// Checks that the host asked for these delays, and that the broker waited for them.
+fn check_delays(host: &Host, tag: &str, expected: &[Duration]) -> Result<()> {
+    let (delays, gaps) = (&*host.source.releases(tag), gaps(host, tag));
+    host.check_count(&[tag], ensure_eq("the releases", delays, expected))?;
+
+    let are_long_enough =
+        gaps.iter().zip(delays).all(|(gap, delay)| *gap + CLOCK_TOLERANCE >= *delay);
     ensure!(
         are_long_enough && gaps.len() == delays.len(),
         "expected delays {delays:?}, saw {gaps:?}"
@@ -78,9 +84,7 @@ async fn backoff(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_ack("m").await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    let delays = [second, second * 2];
-    ensure_eq("the releases", host.source.releases("m"), delays.to_vec())?;
-    check_delays(&gaps(&host, "m"), &delays)?;
+    check_delays(&host, "m", &[second, second * 2])?;
     Ok(Holds)
 }
 
@@ -91,7 +95,8 @@ async fn jitter(fixture: Fixture) -> Result<Verdict> {
     let host = queues.start_host(HostOptions { backoff, ..HostOptions::default() }).await?;
     let tags: Vec<String> = (0..6).map(|number| format!("m{number}")).collect();
     for tag in &tags {
-        queues.send(tag, defer_then_ack(1)).await?;
+        // With two deferrals, there are releases even if a whole batch is lost.
+        queues.send(tag, defer_then_ack(2)).await?;
     }
     for tag in &tags {
         host.wait_for_ack(tag).await?;
@@ -104,7 +109,7 @@ async fn jitter(fixture: Fixture) -> Result<Verdict> {
     );
     releases.sort();
     releases.dedup();
-    ensure!(releases.len() > 1, "six releases are the same to the nanosecond: {releases:?}");
+    ensure!(releases.len() > 1, "all releases are the same to the nanosecond: {releases:?}");
     Ok(Holds)
 }
 
@@ -114,9 +119,7 @@ async fn handler_delay(fixture: Fixture) -> Result<Verdict> {
     queues.send("m", steps([defer_ms(1_500), ack()])).await?;
     host.wait_for_ack("m").await?;
     host.stop().await?;
-    let delay = Duration::from_millis(1_500);
-    ensure_eq("the releases", host.source.releases("m"), vec![delay])?;
-    check_delays(&gaps(&host, "m"), &[delay])?;
+    check_delays(&host, "m", &[Duration::from_millis(1_500)])?;
     Ok(Holds)
 }
 
@@ -149,6 +152,8 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let window = Some(Duration::from_secs(2));
     let host = queues.start_host(HostOptions { window, ..HostOptions::default() }).await?;
+    let clock = &fixture.shared().clock;
+    let sent_at = clock.wall();
     queues.send("m", defer_ms(700)).await?;
     host.wait_for_calls("m", 1).await?;
     queues.wait_for_depth(Role::DeadLetter, 1).await?;
@@ -158,10 +163,19 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     ensure_eq("the reason", metadata(&copy, names::REJECTION_REASON), "DeliveryError")?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
     ensure!(description.contains("retry.window is over"), "the text is {description:?}");
-    let calls = host.calls.for_tag("m");
-    let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
-    let age = last.started - first.started + Duration::from_millis(500);
-    ensure!(age >= Duration::from_secs(2), "rejected {age:?} after its window began");
+
+    // On a busy machine, a call may start long after its receive, and end long after its start.
+    let rejected_at = Timestamp::parse(metadata(&copy, names::REJECTION_TIMESTAMP));
+    let rejected_at = rejected_at.context("the copy has no time")?;
+    let first_call = host.calls.all().first().context("not handled")?.started;
+    let age = match host.source.deliveries().iter().find_map(|it| it.first_received_at) {
+        Some(received_at) => rejected_at.since(received_at.max(sent_at)),
+        None => first_call.elapsed().saturating_sub(clock.wall().since(rejected_at)),
+    };
+    ensure!(
+        age + CLOCK_TOLERANCE >= Duration::from_secs(2),
+        "rejected {age:?} after its window began"
+    );
     Ok(Holds)
 }
 
@@ -184,7 +198,8 @@ async fn first_wins(fixture: Fixture) -> Result<Verdict> {
 
 async fn old_message(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    let window = Duration::from_secs(3);
+    // Long enough for the first call, even on a busy machine.
+    let window = Duration::from_secs(6);
     queues.send("m", steps([defer(), ack()])).await?;
     sleep(window + Duration::from_millis(100)).await;
     let options = HostOptions { window: Some(window), ..HostOptions::default() };

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, reject};
 use crate::backend::{QueueOptions, Role};
-use crate::fixture::{Fixture, Queues, both, ensure_eq, request, settle};
+use crate::fixture::{Fixture, INSPECTION_LEASE, Queues, both, ensure_eq, request, settle};
 use crate::host::HostOptions;
 
 pub(super) const CASES: &[Case] = &[
@@ -160,11 +160,11 @@ async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
         queues.send("m", ack()).await?;
     }
     let lease = fixture.configuration().min_lease;
-    let delivery = receive_with_lease(&*source, lease).await?;
+    let (delivery, _) = receive_with_lease(&*source, INSPECTION_LEASE).await?;
     let delay = Duration::from_secs(2);
     let from = Instant::now();
     settle(&*source, &delivery, Action::Release(delay)).await?;
-    let delivery = receive_with_lease(&*source, lease).await?;
+    let (delivery, requested_at) = receive_with_lease(&*source, lease).await?;
     check_elapsed("a delay", from, delay)?;
     if !fixture.configuration().leases_expire {
         let received = source.receive(request(1, lease * 2)).await?;
@@ -174,10 +174,10 @@ async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
         return Ok(NotApplicable);
     }
 
-    // Let the lease expire.
+    // Let the lease expire. Its response may have been late, so measure from its earliest start.
     drop(delivery);
-    let from = Instant::now();
-    let delivery = receive_with_lease(&*source, lease).await?;
+    let from = requested_at.max(from + delay);
+    let (delivery, _) = receive_with_lease(&*source, INSPECTION_LEASE).await?;
     check_elapsed("a lease", from, lease - Duration::from_millis(500))?;
     settle(&*source, &delivery, Action::Remove).await?;
     source.close().await;
@@ -193,17 +193,18 @@ fn check_elapsed(what: &str, from: Instant, length: Duration) -> Result<()> {
     Ok(())
 }
 
-/// Receives the next message with this lease.
+/// Receives the next message with this lease. Also returns when the successful request started.
 async fn receive_with_lease(
     source: &dyn Source,
     lease: Duration,
-) -> Result<pumphouse_contract::Delivery> {
+) -> Result<(pumphouse_contract::Delivery, Instant)> {
     let started = Instant::now();
     loop {
         let mut request = request(1, Duration::from_secs(1));
         request.lease = lease;
+        let requested_at = Instant::now();
         if let Some(delivery) = source.receive(request).await?.pop() {
-            return Ok(delivery);
+            return Ok((delivery, requested_at));
         }
         ensure!(started.elapsed() < Duration::from_secs(60), "nothing came back");
     }
@@ -214,7 +215,7 @@ async fn max_delay(queues: &Queues) -> Result<()> {
     let capabilities = *source.capabilities();
     queues.send("m", ack()).await?;
     // This also tests the maximum lease.
-    let delivery = receive_with_lease(&*source, capabilities.max_lease).await?;
+    let (delivery, _) = receive_with_lease(&*source, capabilities.max_lease).await?;
     let mut max = capabilities.max_delay;
     if capabilities.delay_counts_from_receive {
         max = max.saturating_sub(Duration::from_secs(2));

@@ -12,7 +12,8 @@ use pumphouse_pump::SharedLimit;
 use serde_json::json;
 
 use super::{
-    Case, Holds, NotApplicable, Verdict, ack, case, defer_then_ack, is_exact, reject, steps,
+    Case, Holds, NotApplicable, Verdict, ack, case, defer_then_ack, ensure_calls, is_exact, reject,
+    steps,
 };
 use crate::backend::Role;
 use crate::configuration::Dispatch;
@@ -113,13 +114,15 @@ async fn shared_limit(fixture: Fixture) -> Result<Verdict> {
         let host = queues.start_host(options()).await?;
         queues.wait_for_depth(Role::Source, 0).await?;
         host.stop().await?;
+        for number in 0..MESSAGES {
+            ensure_calls(&host, &format!("{name}{number}"), 1)?;
+        }
         ensure_eq("releases without a call", host.events.count("ReleasedWithoutCall"), 0)?;
         ensure_eq("copies", host.events.count("CopyPublished"), 0)
     };
     both(subscription("a"), subscription("b")).await?;
     let calls = calls.all();
     ensure_eq("calls", calls.len(), 2 * MESSAGES)?;
-    ensure!(calls.iter().all(|call| call.count == 0), "deliveries were wasted");
     ensure_eq("concurrent calls", max_concurrency(&calls), 1)?;
     Ok(Holds)
 }

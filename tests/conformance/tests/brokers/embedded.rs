@@ -86,7 +86,7 @@ impl Backend for Embedded {
     }
 
     /// The broker is part of the process, and sends no responses.
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }
 

@@ -182,7 +182,7 @@ impl Backend for Topics {
     }
 
     /// The count isn't in a response.
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }
 }

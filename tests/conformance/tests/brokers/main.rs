@@ -3,9 +3,12 @@
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `PUMPHOUSE_SKIP=sqs,pubsub,rocketmq` | ignores the trials of these brokers |
-//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations |
-//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; skipped brokers keep their columns |
+//! | `PUMPHOUSE_TEST_GROUPS=quick,sqs` | runs only these groups of [`BROKERS`]; ignores other words |
+//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations; the embedded broker runs all its trials |
+//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; brokers that didn't run keep their columns |
+//!
+//! The number in `tests/conformance/sample-seed` selects the sample. Add one to it with each issue,
+//! so that all trials get their turn.
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
 // RocketMQ's client are `Send`.
@@ -32,13 +35,16 @@ use std::process::ExitCode;
 #[cfg(any(feature = "pubsub", feature = "sqs"))]
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::Result;
-use pumphouse_conformance::{Configuration, Suite};
+use anyhow::{Context, Result, ensure};
+use pumphouse_conformance::{Configuration, Suite, run_if_worker};
 
 use crate::report::{Committed, Coverage};
 
+const SEED_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-seed");
+
 struct Broker {
-    name: &'static str,
+    /// Its name in `PUMPHOUSE_TEST_GROUPS`.
+    group: &'static str,
     configurations: &'static [Configuration],
     add: fn(&mut Suite, Configuration),
 }
@@ -46,23 +52,26 @@ struct Broker {
 /// In the order of the table's columns.
 const BROKERS: &[Broker] = &[
     #[cfg(feature = "sqs")]
-    Broker { name: "sqs", configurations: sqs::CONFIGURATIONS, add: sqs::add },
+    Broker { group: "sqs", configurations: sqs::CONFIGURATIONS, add: sqs::add },
     #[cfg(feature = "pubsub")]
-    Broker { name: "pubsub", configurations: pubsub::CONFIGURATIONS, add: pubsub::add },
+    Broker { group: "pubsub", configurations: pubsub::CONFIGURATIONS, add: pubsub::add },
     #[cfg(feature = "rocketmq")]
-    Broker { name: "rocketmq", configurations: rocketmq::CONFIGURATIONS, add: rocketmq::add },
+    Broker { group: "rocketmq", configurations: rocketmq::CONFIGURATIONS, add: rocketmq::add },
     #[cfg(feature = "pgmq")]
-    Broker { name: "pgmq", configurations: pgmq::CONFIGURATIONS, add: pgmq::add },
+    Broker { group: "pgmq", configurations: pgmq::CONFIGURATIONS, add: pgmq::add },
     #[cfg(feature = "rabbitmq")]
-    Broker { name: "rabbitmq", configurations: rabbitmq::CONFIGURATIONS, add: rabbitmq::add },
+    Broker { group: "rabbitmq", configurations: rabbitmq::CONFIGURATIONS, add: rabbitmq::add },
     #[cfg(feature = "kafka")]
-    Broker { name: "kafka", configurations: kafka::CONFIGURATIONS, add: kafka::add },
-    Broker { name: "embedded", configurations: embedded::CONFIGURATIONS, add: embedded::add },
+    Broker { group: "kafka", configurations: kafka::CONFIGURATIONS, add: kafka::add },
+    Broker { group: "quick", configurations: embedded::CONFIGURATIONS, add: embedded::add },
 ];
 
 fn main() -> Result<ExitCode> {
+    if let Some(code) = run_if_worker() {
+        return Ok(code);
+    }
+
     set_aws_variables();
-    let skipped = std::env::var("PUMPHOUSE_SKIP").unwrap_or_default();
     let has_all_features = cfg!(all(
         feature = "sqs",
         feature = "pubsub",
@@ -77,34 +86,64 @@ fn main() -> Result<ExitCode> {
     for broker in BROKERS {
         for &configuration in broker.configurations {
             columns.push(configuration);
-            if skipped.split(',').any(|name| name == broker.name) {
-                suite.skip(configuration);
-            } else {
+            if is_selected(broker.group) {
                 (broker.add)(&mut suite, configuration);
             }
         }
     }
 
-    let is_sample = std::env::var_os("PUMPHOUSE_SAMPLE").is_some_and(|value| value == "1");
+    let is_sample = is_set("PUMPHOUSE_SAMPLE");
     if is_sample {
         let committed = Committed::read()?;
-        suite.sample(move |case, configuration| group_of(&committed, case, configuration));
+        suite.sample(read_seed()?, move |case, configuration| {
+            sample_group(&committed, case, configuration)
+        });
     }
+
+    let is_writing = is_set("PUMPHOUSE_WRITE_CONFORMANCE");
+    ensure!(
+        !is_writing || (has_all_features && !is_sample),
+        "PUMPHOUSE_WRITE_CONFORMANCE needs the features of all brokers, and no PUMPHOUSE_SAMPLE"
+    );
+    // The commit may change during a long run.
+    let commit = is_writing.then(report::current_commit).transpose()?;
 
     let results = suite.run()?;
     #[cfg(feature = "pgmq")]
     pgmq::stop_server();
     if !results.is_filtered() {
-        report::write_and_compare(&results, &Coverage { columns, has_all_features, is_sample })?;
+        report::write_and_compare(
+            &results,
+            &Coverage { columns, has_all_features },
+            commit.as_deref(),
+        )?;
     }
     Ok(results.exit_code())
 }
 
+fn is_set(variable: &str) -> bool {
+    std::env::var_os(variable).is_some_and(|value| value == "1")
+}
+
+fn is_selected(group: &str) -> bool {
+    let groups = std::env::var("PUMPHOUSE_TEST_GROUPS").ok();
+    groups.is_none_or(|groups| groups.split(',').any(|name| name.trim() == group))
+}
+
+fn read_seed() -> Result<usize> {
+    let text =
+        std::fs::read_to_string(SEED_FILE).with_context(|| format!("reading {SEED_FILE}"))?;
+    text.trim().parse().with_context(|| format!("{SEED_FILE} must contain a number"))
+}
+
 /// Two configurations can stand for each other if they have the same broker and the same marks in
 /// the table. Without the marks, a rule about order might be tested only on an unordered queue.
-fn group_of(committed: &Committed, case: &str, configuration: Configuration) -> String {
-    let broker = BROKERS.iter().find(|broker| broker.configurations.contains(&configuration));
-    format!("{} {}", broker.map_or("", |broker| broker.name), committed.cell(case, configuration))
+fn sample_group(committed: &Committed, case: &str, configuration: Configuration) -> Option<String> {
+    if embedded::CONFIGURATIONS.contains(&configuration) {
+        return None;
+    }
+    let broker = BROKERS.iter().find(|broker| broker.configurations.contains(&configuration))?;
+    Some(format!("{} {}", broker.group, committed.cell(case, configuration)))
 }
 
 /// Hosts find their AWS credentials in the environment. The test servers accept any.

@@ -5,7 +5,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Broker, Provision, Timeouts};
 use pumphouse_conformance::{
@@ -66,8 +66,8 @@ impl Database {
         let read_url = Arc::new(move || Ok(copy.clone()));
         let pgmq = Pgmq::new(read_url, Arc::new(SystemClock::new()), Timeouts::default());
 
-        // Installs pgmq.
-        pgmq.sink("first", Provision::Create).await?;
+        // The cases read messages with pgmq's own functions.
+        Postgres::install_pgmq(&url).await?;
         Ok(Self { server: Mutex::new(Some(server)), url, client, pgmq })
     }
 }
@@ -145,8 +145,10 @@ impl Backend for Queues {
         Ok(Some(RawMessage { body: row.try_get(0)?, metadata }))
     }
 
-    /// The count is an integer column.
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
-        Ok(Some(count_allocations(|| BrokerCount::approximate(7)).1))
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
+        let row = self.database.client.query_one("SELECT 7 AS read_ct", &[]).await?;
+        let (counted, allocated) = count_allocations(|| pumphouse_pgmq::broker_count(&row).ok());
+        ensure!(counted == Some(BrokerCount::approximate(7)), "the source read {counted:?}");
+        Ok(Some(allocated))
     }
 }

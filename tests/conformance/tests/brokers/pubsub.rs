@@ -329,10 +329,10 @@ impl Backend for Pubsub {
         rest::read(&self.endpoint, queue).await.map(Some)
     }
 
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let message = ReceivedMessage { delivery_attempt: 7, ..ReceivedMessage::default() };
         let (counted, allocated) = count_allocations(|| pumphouse_pubsub::broker_count(&message));
-        ensure!(counted != BrokerCount::Unreported, "the attempt was not read");
+        ensure!(counted == BrokerCount::approximate(7), "the source read {counted:?}");
         Ok(Some(allocated))
     }
 }

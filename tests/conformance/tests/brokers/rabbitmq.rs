@@ -189,7 +189,7 @@ impl Backend for Rabbitmq {
     }
 
     /// The source reads the count together with the rest of the message.
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_conformance::{Configuration, Dispatch, Mark, Results};
@@ -11,6 +12,7 @@ use crate::embedded;
 const HEAD: &str = include_str!("texts/head.md");
 const CALLS: &str = include_str!("texts/calls.md");
 const TAIL: &str = include_str!("texts/tail.md");
+const COMMITS: &str = include_str!("texts/commits.md");
 
 const OPERATIONS: [&str; 5] =
     ["delivery", "release", "acknowledgement", "rejection", "rejection whose publish fails"];
@@ -22,10 +24,9 @@ const NOT_RUN: &str = "–";
 
 /// Which of all trials a run has.
 pub(crate) struct Coverage {
-    /// The columns of this build, including those of skipped brokers.
+    /// The columns of this build, including those of brokers that didn't run.
     pub(crate) columns: Vec<Configuration>,
     pub(crate) has_all_features: bool,
-    pub(crate) is_sample: bool,
 }
 
 /// The committed tables: their cells by the title of the row and the heading of the column.
@@ -40,12 +41,21 @@ impl Committed {
     }
 
     pub(crate) fn cell(&self, row: &str, configuration: Configuration) -> &str {
-        self.0.get(&(row.to_owned(), configuration.name.to_owned())).map_or(NOT_RUN, String::as_str)
+        self.text(row, configuration.name)
+    }
+
+    fn text(&self, row: &str, column: &str) -> &str {
+        self.0.get(&(row.to_owned(), column.to_owned())).map_or(NOT_RUN, String::as_str)
     }
 }
 
-/// Writes the run's page. If all trials passed, also compares it with the committed page.
-pub(crate) fn write_and_compare(results: &Results, coverage: &Coverage) -> Result<()> {
+/// Writes the run's page. If all trials passed, also compares it with the committed page, or
+/// replaces that if there is a `commit`.
+pub(crate) fn write_and_compare(
+    results: &Results,
+    coverage: &Coverage,
+    commit: Option<&str>,
+) -> Result<()> {
     let page = render(results, &coverage.columns, &Committed::default());
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../conformance.md");
     std::fs::write(&output, page).with_context(|| format!("writing {}", output.display()))?;
@@ -53,24 +63,55 @@ pub(crate) fn write_and_compare(results: &Results, coverage: &Coverage) -> Resul
         return Ok(());
     }
 
-    // Skipped brokers, and the trials that a sample left out, keep their committed results.
-    let page = render(results, &coverage.columns, &Committed::read()?);
-    if std::env::var_os("PUMPHOUSE_WRITE_CONFORMANCE").is_some_and(|value| value == "1") {
-        ensure!(
-            coverage.has_all_features && !coverage.is_sample,
-            "PUMPHOUSE_WRITE_CONFORMANCE needs the features of all brokers, and no PUMPHOUSE_SAMPLE"
-        );
-        std::fs::write(PAGE, &page).context("writing docs/results/conformance.md")?;
+    // Trials that didn't run keep their committed results.
+    let fallback = Committed::read()?;
+    let page = render(results, &coverage.columns, &fallback);
+    if let Some(commit) = commit {
+        let page = page + COMMITS + &commit_rows(results, &coverage.columns, commit, &fallback);
+        return std::fs::write(PAGE, page).context("writing docs/results/conformance.md");
     }
 
     let committed = read_page()?;
+    let committed = committed.split_once(COMMITS).map_or(&*committed, |(results, _)| results);
     if coverage.has_all_features {
-        return compare(&committed, &page);
+        return compare(committed, &page);
     }
     for configuration in &coverage.columns {
-        compare(&column(&committed, configuration.name), &column(&page, configuration.name))?;
+        compare(&column(committed, configuration.name), &column(&page, configuration.name))?;
     }
     Ok(())
+}
+
+/// Names the commit of the working tree, and says if files other than results differ from it.
+pub(crate) fn current_commit() -> Result<String> {
+    let commit = git(&["rev-parse", "--short=8", "HEAD"])?;
+    let changes = git(&["diff", "--name-only", "HEAD", "--", ":/", ":/!docs/results"])?;
+    let note = if changes.is_empty() { "" } else { " with uncommitted changes" };
+    Ok(format!("`{commit}`{note}"))
+}
+
+fn git(arguments: &[&str]) -> Result<String> {
+    let output =
+        Command::new("git").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output();
+    let output = output.context("running git to find the commit for the table")?;
+    ensure!(output.status.success(), "git failed: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
+fn commit_rows(
+    results: &Results,
+    configurations: &[Configuration],
+    commit: &str,
+    fallback: &Committed,
+) -> String {
+    let cases = results.rows();
+    let to_row = |&it: &Configuration| {
+        let has_run =
+            cases.iter().all(|case| results.mark(case, it, Dispatch::Sequential).is_some());
+        let commit = if has_run { commit } else { fallback.text(it.name, "commit") };
+        format!("| {} | {commit} |\n", it.name)
+    };
+    configurations.iter().map(to_row).collect()
 }
 
 fn read_page() -> Result<String> {

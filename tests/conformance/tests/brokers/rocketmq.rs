@@ -312,9 +312,9 @@ impl Backend for Rocketmq {
         })
     }
 
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let (counted, allocated) = count_allocations(|| pumphouse_rocketmq::broker_count(7));
-        ensure!(counted != BrokerCount::Unreported, "the number was not read");
+        ensure!(counted == BrokerCount::approximate(8), "the source read {counted:?}");
         Ok(Some(allocated))
     }
 }

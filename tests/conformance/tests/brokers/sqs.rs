@@ -301,13 +301,13 @@ impl Backend for Sqs {
         Ok(Some(RawMessage { body, metadata: packed.into_iter().filter_map(text).collect() }))
     }
 
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         let message = aws_sdk_sqs::types::Message::builder()
             .attributes(MessageSystemAttributeName::ApproximateReceiveCount, "7")
             .attributes(MessageSystemAttributeName::SentTimestamp, "1")
             .build();
         let (counted, allocated) = count_allocations(|| pumphouse_sqs::broker_count(&message));
-        ensure!(counted != BrokerCount::Unreported, "the counter was not read");
+        ensure!(counted == BrokerCount::approximate(7), "the source read {counted:?}");
         Ok(Some(allocated))
     }
 }

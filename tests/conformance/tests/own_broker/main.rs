@@ -13,7 +13,9 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use pumphouse_broker_common::Broker;
-use pumphouse_conformance::{Backend, Configuration, QueueNames, Role, Suite, async_trait};
+use pumphouse_conformance::{
+    Backend, Configuration, QueueNames, Role, Suite, async_trait, run_if_worker,
+};
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
 
@@ -21,6 +23,10 @@ use crate::broker::TinyBroker;
 use crate::queue::{Queue, Server};
 
 fn main() -> Result<ExitCode> {
+    if let Some(code) = run_if_worker() {
+        return Ok(code);
+    }
+
     let mut suite = Suite::new();
     suite.add(Configuration::new("tiny"), || async {
         Ok(Box::new(TinyBackend::default()) as Box<dyn Backend>)
@@ -71,7 +77,7 @@ impl Backend for TinyBackend {
     }
 
     /// The broker is part of the process, and sends no responses.
-    fn allocations_of_counting(&self) -> Result<Option<u64>> {
+    async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }
 

@@ -1,0 +1,89 @@
+//! Runs handlers in workers, and checks that these are confined.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::OnceLock;
+
+use anyhow::{Context, Result, bail, ensure};
+use pumphouse_contract::isolation::Isolation;
+use pumphouse_contract::ports::Tenants;
+use pumphouse_sandbox::{Sandbox, SandboxSettings, WorkerProgram};
+
+/// An unknown option, so a program that forgets [`run_if_worker`] fails instead of running trials.
+const WORKER_ARGUMENT: &str = "--worker";
+
+/// More than the concurrent calls of any case. A small pool is quick to reserve.
+const MAX_INSTANCES: usize = 32;
+
+/// The value of `Seccomp` in `/proc/PID/status` if the process has a filter.
+const SECCOMP_MODE_FILTER: u32 = 2;
+
+/// The suite starts the test program again for each worker. Call this first in `main`, and exit if
+/// it returns a code.
+#[must_use]
+pub fn run_if_worker() -> Option<ExitCode> {
+    let mut arguments = std::env::args_os().skip(1);
+    (arguments.next()? == WORKER_ARGUMENT).then(|| pumphouse_sandbox::run_worker(arguments))
+}
+
+/// The sandbox of one host. Hosts can't share one, because each ends its tenant's worker when it
+/// stops.
+pub(crate) struct Workers {
+    pub(crate) sandbox: Sandbox,
+    inspection: OnceLock<Result<()>>,
+}
+
+impl Workers {
+    /// `cache` is the folder of compiled components.
+    pub(crate) fn new(cache: &Path) -> Result<Self> {
+        let program = WorkerProgram::this_program(WORKER_ARGUMENT);
+        let sandbox = Sandbox::new(SandboxSettings {
+            cache: Some(cache.to_owned()),
+            workers: Isolation::IS_SUPPORTED.then(|| program.clone()),
+            compile_worker: Some(program.into()),
+            max_instances: MAX_INSTANCES,
+            guest_threads: Some(2),
+            ..SandboxSettings::default()
+        })?;
+        Ok(Self { sandbox, inspection: OnceLock::new() })
+    }
+
+    /// Call this at the end of a call, while its worker still runs.
+    pub(crate) fn inspect(&self) {
+        if Isolation::IS_SUPPORTED {
+            self.inspection.get_or_init(|| check_confinement(&self.sandbox));
+        }
+    }
+
+    /// Fails if [`Self::inspect`] found no confined worker.
+    pub(crate) fn ensure_confined(&self) -> Result<()> {
+        if let Some(Err(error)) = self.inspection.get() {
+            bail!("the handler didn't run in a confined worker: {error:#}");
+        }
+        Ok(())
+    }
+}
+
+fn check_confinement(sandbox: &Sandbox) -> Result<()> {
+    let pids = Vec::from_iter(sandbox.tenants().into_iter().flat_map(|it| it.workers.processes));
+    let pid = pids.last().context("the host has no worker")?.to_string();
+
+    // Many kernels have no Landlock.
+    let mut missing = sandbox.isolation().missing;
+    missing.retain(|part| !part.starts_with("Landlock"));
+    ensure!(missing.is_empty(), "the worker lacks {}", missing.join(", "));
+
+    // A worker that skips its confinement reports nothing, so ask the kernel too. In a container,
+    // all processes inherit a filter. Linux shows their number since version 5.9.
+    let filters = read_status(&pid, "Seccomp_filters:")?;
+    let has_filter = read_status(&pid, "Seccomp:")? == Some(SECCOMP_MODE_FILTER);
+    let is_inherited = filters.is_some() && filters == read_status("self", "Seccomp_filters:")?;
+    ensure!(has_filter && !is_inherited, "the worker has installed no seccomp filter");
+    Ok(())
+}
+
+fn read_status(process: &str, field: &str) -> Result<Option<u32>> {
+    let path = format!("/proc/{process}/status");
+    let status = std::fs::read_to_string(&path).with_context(|| format!("reading {path}"))?;
+    Ok(status.lines().find_map(|line| line.strip_prefix(field)?.trim().parse().ok()))
+}
