@@ -71,7 +71,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
     let harness = if arguments.list { None } else { Some(runtime.block_on(Harness::new())?) };
     let rows: Vec<Arc<Row>> = rows::all().into_iter().map(Arc::new).collect();
     let mut trials = Vec::new();
-    for row in rows.iter().cloned() {
+    for row in rows.clone() {
         trials.push(trial(row.trial_name(), &runtime, harness.as_ref(), async move |harness| {
             trial::run(harness, &row).await
         }));
