@@ -24,8 +24,8 @@ use crate::status;
 
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
-/// Maximum time for closing the source.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for closing the source, even if the shutdown has none left.
+const MIN_CLOSE_TIME: Duration = Duration::from_secs(1);
 /// How long a retired pump may still start calls, from the start of [`Pump::wait_until_finished`].
 /// The calls use the old settings and secrets. This is longer than a long poll, so the messages of
 /// the last poll still get their calls.
@@ -291,7 +291,9 @@ impl Pump {
         }
 
         self.context.leases.stop_settling();
-        let _ = timeout(CLOSE_TIMEOUT, self.subscription().source.close()).await;
+        // A source may republish deferred messages now. If that is cut short, they exist twice.
+        let unused_time = if has_drained { abort_time } else { Duration::ZERO };
+        let _ = timeout(unused_time.max(MIN_CLOSE_TIME), self.subscription().source.close()).await;
         health.set_condition(Condition::Stopped);
         Stopped { clean: has_ended && !self.context.has_left_unsettled.load(Ordering::SeqCst) }
     }

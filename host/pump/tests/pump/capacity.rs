@@ -92,6 +92,19 @@ async fn a_shutdown_does_not_wait_for_room() {
     assert_eq!(setup.source.left(), 39);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_gives_a_slow_source_five_seconds_to_close() {
+    for (needed, granted) in [(3, 3), (60, 5)] {
+        let (setup, _room) = limited(Some(0));
+        *setup.source.close_delay.lock().unwrap() = Duration::from_secs(needed);
+        let pump = setup.start();
+
+        let started = Instant::now();
+        pump.stop(Duration::from_secs(30)).await;
+        assert_eq!(started.elapsed().as_secs(), granted);
+    }
+}
+
 /// With leases that can be extended, and without.
 const SOURCES: [Capabilities; 2] =
     [CAPABILITIES, Capabilities { extends_lease: false, ..CAPABILITIES }];

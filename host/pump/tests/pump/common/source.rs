@@ -54,6 +54,8 @@ pub struct FakeSource {
     pub settled: Mutex<Vec<(String, Action, bool)>>,
     /// The time between a settlement and its confirmation.
     pub settle_delay: Mutex<Duration>,
+    /// The time that closing takes.
+    pub close_delay: Mutex<Duration>,
     /// The time that a receive needs to reach the source.
     pub receive_delay: Mutex<Duration>,
     /// The number of receives that will hang.
@@ -83,6 +85,7 @@ impl FakeSource {
             settle_failures: Mutex::default(),
             settled: Mutex::default(),
             settle_delay: Mutex::default(),
+            close_delay: Mutex::default(),
             receive_delay: Mutex::default(),
             hang: Mutex::default(),
             receive_errors: Mutex::default(),
@@ -328,6 +331,7 @@ impl Source for FakeSource {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {})
+        let delay = *self.close_delay.lock().unwrap();
+        Box::pin(sleep(delay))
     }
 }
