@@ -18,6 +18,8 @@ use core::panic::PanicInfo;
 
 use bindings::exports::pumphouse::handler::incoming_handler::Guest;
 use bindings::pumphouse::handler::types::{Message, Outcome};
+// The bindings use it.
+use wit_bindgen as _;
 
 struct Bare;
 
