@@ -1,6 +1,7 @@
 //! Rejected deployments, and components from the cache.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use pumphouse_contract::Outcome;
@@ -193,6 +194,8 @@ async fn a_cached_artifact_is_reused_and_a_changed_one_is_replaced() {
     let middle = poisoned.len() / 2;
     poisoned[middle] ^= 0xff;
     for bytes in [&poisoned[..], &good[..good.len() / 2], b""] {
+        // Artifacts are read-only.
+        fs::set_permissions(artifact, fs::Permissions::from_mode(0o600)).unwrap();
         fs::write(artifact, bytes).unwrap();
         run().await;
         assert!(fs::read(artifact).unwrap().len() == good.len(), "it was not replaced");
@@ -201,7 +204,6 @@ async fn a_cached_artifact_is_reused_and_a_changed_one_is_replaced() {
 
 #[tokio::test]
 async fn a_link_to_a_folder_that_others_can_write_stops_the_start() {
-    use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
     let link = dir.path().join("link");
