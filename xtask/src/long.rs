@@ -16,8 +16,8 @@ const SECONDS: &str = "60";
 
 /// Runs all conformance trials of these groups, or of all brokers, and writes their columns of the
 /// table.
-pub(crate) fn conformance(groups: &[&str]) -> Result<()> {
-    let groups = if groups.is_empty() { BROKER_GROUPS } else { groups };
+pub(crate) fn conformance(named: &[&str]) -> Result<()> {
+    let groups = if named.is_empty() { BROKER_GROUPS } else { named };
     ensure!(
         groups.iter().all(|group| BROKER_GROUPS.contains(group)),
         "unknown group; expected one or more of {}",
@@ -31,7 +31,9 @@ pub(crate) fn conformance(groups: &[&str]) -> Result<()> {
     }
 
     let mut suite = Build::Full.cargo(&["test", "--test", "conformance"]);
-    suite.env("PUMPHOUSE_TEST_GROUPS", groups.join(","));
+    if !named.is_empty() {
+        suite.env("PUMPHOUSE_TEST_GROUPS", named.join(","));
+    }
     run(suite.env("PUMPHOUSE_WRITE_CONFORMANCE", "1"))
 }
 

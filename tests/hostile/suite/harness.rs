@@ -11,7 +11,6 @@ use pumphouse_sandbox::{
     CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
 };
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::compile_cache;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, OnceCell};
 
@@ -49,7 +48,8 @@ impl Harness {
         let folder = tempfile::tempdir()?;
         let settings = SandboxSettings {
             compile_worker: Some(WorkerProgram::this_program(WORKER).into()),
-            cache: Some(compile_cache()),
+            // Starts empty, so that every run attacks the compiler.
+            cache: Some(folder.path().join("cache")),
             guest_threads: Some(GUEST_THREADS),
             cleanup_interval: Duration::from_millis(50),
             ..environment()
