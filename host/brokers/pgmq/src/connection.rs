@@ -10,6 +10,7 @@ use pumphouse_contract::ports::{BoxFuture, ReadUrl, Sink, Source};
 use pumphouse_contract::{Clock, TextError};
 use pumphouse_postgres::url::read_settings;
 
+use crate::key_index;
 use crate::pool::Pool;
 use crate::provision::{Access, provision};
 use crate::queue::Queue;
@@ -47,6 +48,11 @@ impl Pgmq {
         mode: Provision,
     ) -> Result<Arc<dyn Source>, ProvisionError> {
         let queue = self.open(queue, Access::Receive, mode).await?;
+        if order == Order::ByKey && mode == Provision::Create {
+            let created = key_index::create_if_possible(&queue).await;
+            created
+                .map_err(|error| error.into_provision_error(&queue.name, "creating its index"))?;
+        }
         Ok(Arc::new(PgmqSource::new(queue, order, self.clock.clone())))
     }
 

@@ -23,6 +23,7 @@
 
 mod broker;
 mod connection;
+mod key_index;
 mod pool;
 mod provision;
 mod queue;

@@ -11,9 +11,9 @@ use pumphouse_postgres::login::{LoginError, Session, log_in};
 use pumphouse_postgres::url::MAX_CONNECTION_AGE;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
-use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{FromSql, ToSql, Type};
+use tokio_postgres::{Row, SimpleQueryMessage};
 
 const MAX_CONNECTIONS: usize = 12;
 
@@ -44,30 +44,46 @@ impl Pool {
         timeout: Duration,
     ) -> Result<Vec<Row>, CallError> {
         let _permit = self.permits.acquire().await;
-        let (session, logged_in_at) = match self.take_idle() {
-            Some(idle) => idle,
-            None => {
-                // Rare paths are boxed so they don't enlarge every call's future.
-                let session = Box::pin(log_in(self.read_url.clone(), timeout)).await;
-                (session.map_err(login_error)?, Instant::now())
+        if let Some(idle) = self.take_idle() {
+            if let Some(rows) = self.query_primary(idle, sql, parameters, timeout).await? {
+                return Ok(rows);
             }
-        };
+            // After a failover, all open connections lead to the former primary.
+            self.close_idle();
+        }
 
+        // Rare paths are boxed so they don't enlarge every call's future.
+        let session = Box::pin(log_in(self.read_url.clone(), timeout)).await;
+        let connection = (session.map_err(login_error)?, Instant::now());
+        let rows = self.query_primary(connection, sql, parameters, timeout).await?;
+        rows.ok_or_else(|| CallError::unavailable("the database is read-only"))
+    }
+
+    /// Returns `None` if the server is read-only. The statement has then changed nothing.
+    async fn query_primary(
+        &self,
+        (session, logged_in_at): (Session, Instant),
+        sql: &str,
+        parameters: &[Parameter<'_>],
+        timeout: Duration,
+    ) -> Result<Option<Vec<Row>>, CallError> {
         // The server gives up first, so that abandoned statements don't pile up.
         let limit = (timeout * 4 / 5).as_millis().to_string();
         let begin = include_str!("sql/begin.sql").replace("{limit}", &limit);
         let (begun, rows, committed) = join3(
-            session.client.batch_execute(&begin),
+            session.client.simple_query(&begin),
             session.client.query_typed(sql, parameters),
             session.client.batch_execute("COMMIT"),
         )
         .await;
 
-        // After a failover, the server may be alive but read-only, so its connection must go.
-        if begun.is_ok() && committed.is_ok() {
+        if begun.map_err(call_error)?.iter().any(says_read_only) {
+            return Ok(None);
+        }
+        if committed.is_ok() {
             self.idle.lock().push((session, logged_in_at));
         }
-        begun.and(rows).and_then(|rows| committed.map(|()| rows)).map_err(call_error)
+        rows.and_then(|rows| committed.map(|()| Some(rows))).map_err(call_error)
     }
 
     /// Closes the connections that aren't in use. If one has fallen silent, the others may have
@@ -83,6 +99,12 @@ impl Pool {
         });
         idle.pop()
     }
+}
+
+/// Reads the result of `begin.sql`.
+fn says_read_only(message: &SimpleQueryMessage) -> bool {
+    let SimpleQueryMessage::Row(row) = message else { return false };
+    matches!(row.try_get("read_only"), Ok(Some("on")))
 }
 
 /// Reads a column. Fails if somebody has changed its type.

@@ -7,7 +7,9 @@
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::Message;
 use pumphouse_contract::ports::ReceiveRequest;
@@ -15,7 +17,8 @@ use tokio::time::Instant;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
-use crate::pool::{CallError, column};
+use crate::key_index::{self, KeyIndex};
+use crate::pool::{CallError, Parameter, column};
 use crate::queue::Queue;
 use crate::wire::{MAX_BODY_BYTES, MAX_HEADER_BYTES, decode};
 
@@ -29,12 +32,19 @@ const MAX_DEPTH: usize = 1_000;
 /// From this delivery on, a large row whose statement runs out of time counts as too large.
 const MAX_SLOW_READS: i32 = 3;
 
+/// Without the index, the status reports an ordered receive that takes longer than this.
+const SLOW_RECEIVE: Duration = Duration::from_millis(250);
+/// How long the status then reports it.
+const PROBLEM_TIME: Duration = Duration::from_mins(1);
+
 /// A message without its id and time, and why it is undecodable if it is.
 pub(crate) type Content = (Message, Option<String>);
 
 pub(crate) struct RowReader {
-    /// Each runs only if the previous one has found nothing.
-    lease_statements: Vec<String>,
+    lease_statement: String,
+    /// `None` if the source is unordered.
+    key_index: Option<KeyIndex>,
+    last_slow_receive: Mutex<Option<Instant>>,
     read_statement: String,
     /// Drops to 1 after a failure, and doubles after a success. Otherwise a batch that is too much
     /// for the server or the network would fail forever.
@@ -43,19 +53,13 @@ pub(crate) struct RowReader {
 
 impl RowReader {
     pub(crate) fn new(is_ordered: bool) -> Self {
-        let heads = |rows| include_str!("sql/heads.sql").replace("{rows}", rows);
-        let conditions = if is_ordered {
-            let all_rows = r#"(SELECT * FROM pgmq."q_{queue}" ORDER BY msg_id) AS all_rows"#;
-            vec![heads(include_str!("sql/oldest.sql")), heads(all_rows)]
-        } else {
-            vec![include_str!("sql/due.sql").to_owned()]
-        };
-
-        let print_small = print_sql(MAX_SMALL_BYTES, MAX_SMALL_BYTES, MAX_SMALL_BYTES);
+        let due =
+            if is_ordered { include_str!("sql/heads.sql") } else { include_str!("sql/due.sql") };
         let print_large = print_sql(MAX_JSONB_BYTES, MAX_BODY_BYTES, MAX_HEADER_BYTES);
-        let lease = |due: &String| include_str!("sql/receive.sql").replace("{due}", due);
         Self {
-            lease_statements: conditions.iter().map(|due| lease(due) + &print_small).collect(),
+            lease_statement: lease_sql(due),
+            key_index: is_ordered.then(KeyIndex::default),
+            last_slow_receive: Mutex::default(),
             read_statement: include_str!("sql/read.sql").to_owned() + &print_large,
             max_batch: AtomicUsize::new(MAX_BATCH),
         }
@@ -97,13 +101,24 @@ impl RowReader {
         let seconds = request.lease.as_secs_f64();
         let parameters = [(&max as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
 
-        for sql in &self.lease_statements {
-            let rows = queue.query(sql, &parameters, queue.timeouts.poll_margin).await?;
-            if !rows.is_empty() {
-                return Ok(rows);
+        if let Some(index) = &self.key_index
+            && !index.is_usable(queue).await?
+        {
+            let started = Instant::now();
+            let rows = Box::pin(lease_without_index(queue, &parameters)).await;
+            if started.elapsed() > SLOW_RECEIVE {
+                *self.last_slow_receive.lock() = Some(Instant::now());
             }
+            return rows;
         }
-        Ok(Vec::new())
+        queue.query(&self.lease_statement, &parameters, queue.timeouts.poll_margin).await
+    }
+
+    /// Says why receives are slow, if they are and the index would help.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let is_slow = self.last_slow_receive.lock().is_some_and(|at| at.elapsed() < PROBLEM_TIME);
+        let cause = self.key_index.as_ref()?.problem().filter(|_| is_slow)?;
+        Some(format!("the ordered queue is slow, because {cause}"))
     }
 
     /// Returns `None` if the row no longer exists.
@@ -145,6 +160,28 @@ impl RowReader {
         );
         Ok(Some((Message::default(), Some(explanation))))
     }
+}
+
+/// Reads the whole queue, unless one of the oldest rows can be leased.
+async fn lease_without_index(
+    queue: &Queue,
+    parameters: &[Parameter<'_>],
+) -> Result<Vec<Row>, CallError> {
+    let all_rows = r#"(SELECT * FROM pgmq."q_{queue}" ORDER BY msg_id) AS all_rows"#;
+    for rows in [include_str!("sql/oldest.sql"), all_rows] {
+        let sql = lease_sql(&include_str!("sql/heads_without_index.sql").replace("{rows}", rows));
+        let leased = queue.query(&sql, parameters, queue.timeouts.poll_margin).await?;
+        if !leased.is_empty() {
+            return Ok(leased);
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// The statement that leases the rows of the query `due`, and prints the small ones.
+fn lease_sql(due: &str) -> String {
+    include_str!("sql/receive.sql").replace("{due}", &key_index::expand(due))
+        + &print_sql(MAX_SMALL_BYTES, MAX_SMALL_BYTES, MAX_SMALL_BYTES)
 }
 
 fn print_sql(max_jsonb_bytes: usize, max_body_bytes: usize, max_header_bytes: usize) -> String {

@@ -233,6 +233,10 @@ impl Source for PgmqSource {
         Box::pin(extend_by_release(self, receipt, lease))
     }
 
+    fn problem(&self) -> Option<String> {
+        self.rows.problem()
+    }
+
     fn interrupt(&self) {
         self.state.send_modify(|state| state.is_interrupted = true);
     }

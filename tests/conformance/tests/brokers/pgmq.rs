@@ -99,6 +99,10 @@ impl Backend for Queues {
 
     async fn create_queue(&self, queue: &str) -> Result<()> {
         self.database.client.execute("SELECT pgmq.create($1)", &[&queue]).await?;
+        if self.order == Order::ByKey {
+            // Adds the index.
+            self.database.pgmq.source(queue, self.order, Provision::Create).await?;
+        }
         Ok(())
     }
 

@@ -1,5 +1,6 @@
--- At a stricter level, hosts that compete for a row would fail. READ WRITE fails on a standby.
-BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;
+-- At a stricter level, hosts that compete for a row would fail.
+-- Not READ WRITE, which would override `default_transaction_read_only` on a former primary.
+BEGIN ISOLATION LEVEL READ COMMITTED;
 -- Otherwise a role that may create functions or operators could have us run them.
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL statement_timeout = {limit};
@@ -12,4 +13,5 @@ SET LOCAL enable_seqscan = off;
 SET LOCAL enable_bitmapscan = off;
 SET LOCAL jit = off;
 -- Messages and counts must survive a crash of the server. Every value but `off` waits for the disk.
-SELECT set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)
+SELECT set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true),
+    current_setting('transaction_read_only') AS read_only

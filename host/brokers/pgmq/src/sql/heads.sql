@@ -1,26 +1,48 @@
--- The messages that are due, and are the first of their keys.
-WHERE msg_id = ANY (ARRAY(
-    -- A delivered message stays first, even if a lower id commits or becomes due later.
-    SELECT coalesce(min(msg_id) FILTER (WHERE read_ct > 0), min(msg_id))
+-- The messages that are due, and are the first of their keys. key_index.rs describes the index.
+--
+-- The work doesn't depend on the backlog: we try the keys of the oldest rows, and then a sample of
+-- the other keys. The server stops as soon as it has $1 messages. Computing a key reads all headers
+-- of its row, so each part also ends after 4 MiB of headers.
+WITH RECURSIVE oldest AS (
+    SELECT msg_id, headers, coalesce(sum(pg_column_size(headers))
+        OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) < 4 << 20 AS fits
     FROM (
-        -- Not `->>`, because a key may be too large to print; see print.sql. 7 and "7" are one key.
-        SELECT msg_id, read_ct, CASE
-            WHEN jsonb_typeof(key) = 'string' THEN nullif(key ->> 0, '')
-            WHEN key BETWEEN '-1e40' AND '1e40' THEN round(key::numeric)::text
-            ELSE jsonb_hash(nullif(key, 'null'))::text
-        END AS key
-        -- Without `OFFSET 0`, the planner would merge the queries, and compute each key several times.
-        FROM (
-            SELECT msg_id, read_ct, headers -> 'x-pgmq-group' AS key FROM {rows}
-            -- A message that was sent with a delay doesn't block its key until it is due.
-            WHERE read_ct > 0 OR vt <= now()
-            OFFSET 0
-        ) AS found
-        OFFSET 0
-    ) AS keyed
-    -- Messages without a key don't wait for each other.
-    GROUP BY key, CASE WHEN key IS NULL THEN msg_id END
-))
--- With `now()`, the planner could use the index on `vt`, and search the array for each row.
-AND vt <= clock_timestamp()
-ORDER BY msg_id
+        SELECT msg_id, headers FROM pgmq."q_{queue}" WHERE vt <= now() ORDER BY vt LIMIT 200
+    ) AS due
+), oldest_keys AS (
+    SELECT {key_hash} AS key FROM oldest WHERE fits GROUP BY 1 ORDER BY min(msg_id)
+), sample AS (
+    -- Needed only if `oldest` may have missed a due row. It starts at a random place, so every key
+    -- gets its turn.
+    SELECT start AS key, start, false AS has_wrapped, 0 AS steps, 0::int8 AS bytes
+    FROM hashfloat8extended(random(), 0) AS start
+    WHERE (SELECT count(*) = 200 OR NOT bool_and(fits) FROM oldest)
+    UNION ALL
+    -- Each step jumps to the next key in the index, or wraps around to the first.
+    SELECT next.key, start, has_wrapped OR wraps, steps + 1, bytes + coalesce(header_bytes, 0)
+    FROM sample, LATERAL (
+        (
+            SELECT {key_hash} AS key, pg_column_size(headers) AS header_bytes, false AS wraps
+            FROM pgmq."q_{queue}" WHERE {key_hash} > sample.key ORDER BY 1 LIMIT 1
+        ) UNION ALL (
+            SELECT {key_hash}, pg_column_size(headers), true
+            FROM pgmq."q_{queue}" WHERE NOT has_wrapped ORDER BY 1 LIMIT 1
+        ) LIMIT 1
+    ) AS next
+    WHERE steps < 1000 AND bytes < 4 << 20 AND (next.key <= start OR NOT (has_wrapped OR wraps))
+)
+SELECT head.* FROM (
+    SELECT key FROM oldest_keys
+    UNION ALL
+    SELECT key FROM sample WHERE steps > 0 AND key NOT IN (SELECT key FROM oldest_keys)
+) AS keys, LATERAL (
+    SELECT msg_id, message, headers FROM pgmq."q_{queue}"
+    WHERE msg_id = (
+        SELECT msg_id FROM pgmq."q_{queue}" WHERE {key_hash} = keys.key AND {eligible_at} <= now()
+        ORDER BY {key_hash}, {order} LIMIT 1
+    )
+    -- With `now()`, the planner could use the index on `vt`, and read all due rows.
+    AND vt <= clock_timestamp()
+    FOR UPDATE SKIP LOCKED
+) AS head
+LIMIT $1

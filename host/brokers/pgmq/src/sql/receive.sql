@@ -9,7 +9,7 @@ WITH selected AS (
             FROM (
                 SELECT msg_id,
                     coalesce(pg_column_size(message), 0) + coalesce(pg_column_size(headers), 0) AS bytes
-                FROM pgmq."q_{queue}" {due} LIMIT $1 FOR UPDATE SKIP LOCKED
+                FROM ({due}) AS locked
             ) AS due
         ) AS summed
         -- A batch ends after 1 MiB on disk. Otherwise reading its rows could outlast their leases.

@@ -52,6 +52,13 @@ impl Fixture {
         Self { _server: Some(server), ..Self::at(&url, order).await }
     }
 
+    /// An ordered queue that another program has created.
+    pub(crate) async fn without_index() -> Self {
+        let fixture = Self::new(Order::ByKey).await;
+        fixture.execute("DROP INDEX pgmq.pumphouse_orders").await;
+        fixture
+    }
+
     pub(crate) async fn at(url: &str, order: Order) -> Self {
         let pgmq = connect(url);
         Self {

@@ -80,9 +80,8 @@ async fn messages_counts_and_receipts_survive_a_freeze_and_a_crash() {
 }
 
 /// Two servers stand for a primary and its standby. Their tables differ, so a test can tell them
-/// apart.
-#[tokio::test]
-async fn a_failover_leads_to_the_server_that_allows_writes() {
+/// apart. Returns the primary, its database, and the database on the shared server.
+async fn on_two_servers() -> (Postgres, Fixture, Fixture) {
     let new = Fixture::new(Order::Unordered).await;
     let (old_server, new_address) = (Postgres::start().await.unwrap(), server().await.address());
     let database = new.select("quote_ident(current_database())").await;
@@ -90,6 +89,13 @@ async fn a_failover_leads_to_the_server_that_allows_writes() {
     admin.batch_execute(&format!("CREATE DATABASE {database}")).await.unwrap();
     let old =
         Fixture::at(&new.url.replace(&new_address, &old_server.address()), Order::Unordered).await;
+    (old_server, old, new)
+}
+
+#[tokio::test]
+async fn a_failover_leads_to_the_server_that_allows_writes() {
+    let (old_server, old, new) = on_two_servers().await;
+    let database = new.select("quote_ident(current_database())").await;
     old.sink.publish(outgoing("1")).await.unwrap();
     new.sink.publish(outgoing("2")).await.unwrap();
 
@@ -106,6 +112,31 @@ async fn a_failover_leads_to_the_server_that_allows_writes() {
     old_server.freeze();
     new.execute(&format!("{read_only} off")).await;
     assert_eq!(bodies(&eventually_some("the new primary", next).await), ["2"]);
+}
+
+#[tokio::test]
+async fn a_former_primary_gets_no_messages_although_it_keeps_its_connections() {
+    let (old_server, old, new) = on_two_servers().await;
+    let database = new.select("quote_ident(current_database())").await;
+
+    let read_only = format!("ALTER DATABASE {database} SET default_transaction_read_only =");
+    new.execute(&format!("{read_only} on")).await;
+    let url = new.url.replace('@', &format!("@{},", old_server.address()));
+    let sink = connect(&url).sink(QUEUE, Provision::Validate).await.unwrap();
+    sink.publish(outgoing("1")).await.unwrap();
+
+    old.execute("ALTER SYSTEM SET default_transaction_read_only = on").await;
+    old.execute("SELECT pg_reload_conf()").await;
+    eventually_some("no primary", async || {
+        sink.depth().await.err().filter(|error| error.to_string().contains("does not allow writes"))
+    })
+    .await;
+    assert!(sink.publish(outgoing("2")).await.is_err());
+
+    new.execute(&format!("{read_only} off")).await;
+    sink.publish(outgoing("3")).await.unwrap();
+    let messages = "SELECT array_agg(message) FROM pgmq.q_orders";
+    assert_eq!([old.select(messages).await, new.select(messages).await], ["{1}", "{3}"]);
 }
 
 #[tokio::test]

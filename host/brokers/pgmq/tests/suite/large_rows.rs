@@ -73,7 +73,7 @@ async fn large_rows_arrive_in_small_batches() {
 /// Finding a key reads all headers of its row.
 #[tokio::test]
 async fn an_ordered_receive_does_not_read_a_backlog_of_large_headers() {
-    let fixture = Fixture::new(Order::ByKey).await;
+    let fixture = Fixture::without_index().await;
     fixture.execute("ALTER TABLE pgmq.q_orders ALTER headers SET STORAGE EXTERNAL").await;
     let headers = "jsonb_build_object('x-pgmq-group', 'a', 'padding', repeat('x', 900000))";
     fixture.insert(6, &format!("now(), to_jsonb(n), {headers}")).await;

@@ -2,73 +2,148 @@
 
 use std::time::Duration;
 
+use pumphouse_broker_common::Provision;
 use pumphouse_pgmq::Order;
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::{ack, keyed, outgoing, release};
+use pumphouse_test_support::{ack, eventually_some, keyed, outgoing, release};
 
-use crate::common::{Fixture, HOUR, bodies};
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
+use crate::provisioning::new_role;
+
+async fn with_and_without_index() -> [Fixture; 2] {
+    [Fixture::new(Order::ByKey).await, Fixture::without_index().await]
+}
 
 #[tokio::test]
 async fn s_6_messages_without_a_key_do_not_wait_for_each_other() {
-    let fixture = Fixture::new(Order::ByKey).await;
-    for message in [keyed("1", "a"), keyed("2", "a"), outgoing("3"), outgoing("4")] {
-        fixture.sink.publish(message).await.unwrap();
+    for fixture in with_and_without_index().await {
+        for message in [keyed("1", "a"), keyed("2", "a"), outgoing("3"), outgoing("4")] {
+            fixture.sink.publish(message).await.unwrap();
+        }
+        assert_eq!(bodies(&fixture.receive().await), ["1", "3", "4"]);
     }
-    assert_eq!(bodies(&fixture.receive().await), ["1", "3", "4"]);
 }
 
 #[tokio::test]
 async fn s_6_a_key_can_be_any_json() {
-    let fixture = Fixture::new(Order::ByKey).await;
-    let keys = ["7", r#""7""#, "[1]", "[1]", "[2]", "null", "null", r#""""#, r#""""#];
-    for (index, key) in keys.iter().enumerate() {
-        fixture.insert(1, &format!(r#"now(), '{index}', '{{"x-pgmq-group": {key}}}'"#)).await;
+    for fixture in with_and_without_index().await {
+        let keys = ["7", r#""7""#, "[1]", "[1]", "[2]", "null", "null", r#""""#, r#""""#];
+        for (index, key) in keys.iter().enumerate() {
+            fixture.insert(1, &format!(r#"now(), '{index}', '{{"x-pgmq-group": {key}}}'"#)).await;
+        }
+        assert_eq!(bodies(&fixture.receive().await), ["0", "2", "4", "5", "6", "7", "8"]);
     }
-    assert_eq!(bodies(&fixture.receive().await), ["0", "2", "4", "5", "6", "7", "8"]);
 }
 
 #[tokio::test]
 async fn s_6_a_deferred_key_with_many_messages_hides_no_other_key() {
-    let fixture = Fixture::new(Order::ByKey).await;
-    fixture.insert(5_000, r#"now(), to_jsonb(n), '{"x-pgmq-group": "a"}'"#).await;
-    for body in ["-1", "-2"] {
-        fixture.sink.publish(keyed(body, "b")).await.unwrap();
-    }
+    for fixture in with_and_without_index().await {
+        fixture.insert(5_000, r#"now(), to_jsonb(n), '{"x-pgmq-group": "a"}'"#).await;
+        release(&*fixture.source, &fixture.receive_one().await, HOUR).await;
+        for body in ["-1", "-2"] {
+            fixture.sink.publish(keyed(body, "b")).await.unwrap();
+        }
 
-    release(&*fixture.source, &fixture.receive_one().await, HOUR).await;
-    assert_eq!(bodies(&fixture.receive().await), ["-1"]);
-    assert!(fixture.receive().await.is_empty());
+        assert_eq!(bodies(&fixture.receive().await), ["-1"]);
+        assert!(fixture.receive().await.is_empty());
+    }
 }
 
 #[tokio::test]
 async fn s_6_a_delayed_message_neither_blocks_its_key_nor_joins_the_one_in_progress() {
-    let fixture = Fixture::new(Order::ByKey).await;
-    // The message in progress isn't among the oldest 1,000.
-    fixture.insert(1_000, r#"now() + '1h', to_jsonb(n), '{"x-pgmq-group": "a"}'"#).await;
-    fixture.sink.publish(keyed("0", "a")).await.unwrap();
-    let in_progress = fixture.receive_one().await;
+    for fixture in with_and_without_index().await {
+        fixture.insert(1_000, r#"now() + '1h', to_jsonb(n), '{"x-pgmq-group": "a"}'"#).await;
+        fixture.sink.publish(keyed("0", "a")).await.unwrap();
+        let in_progress = fixture.receive_one().await;
 
-    fixture.execute("UPDATE pgmq.q_orders SET vt = now() WHERE msg_id = 1").await;
-    assert!(fixture.receive().await.is_empty());
-    ack(&*fixture.source, &in_progress).await;
-    assert_eq!(bodies(&fixture.receive().await), ["1"]);
+        fixture.execute("UPDATE pgmq.q_orders SET vt = now() WHERE msg_id = 1").await;
+        assert!(fixture.receive().await.is_empty());
+        ack(&*fixture.source, &in_progress).await;
+        assert_eq!(bodies(&fixture.receive().await), ["1"]);
+    }
 }
 
 #[tokio::test]
 async fn s_6_a_message_that_commits_late_waits_for_the_one_in_progress() {
+    for fixture in with_and_without_index().await {
+        let slow = Postgres::connect(&fixture.url).await.unwrap();
+        let send = r#"BEGIN; SELECT pgmq.send('orders', '1', headers => '{"x-pgmq-group": "a"}')"#;
+        slow.batch_execute(send).await.unwrap();
+        fixture.sink.publish(keyed("2", "a")).await.unwrap();
+
+        let first = fixture.receive_one().await;
+        slow.batch_execute("COMMIT").await.unwrap();
+        assert!(fixture.receive().await.is_empty());
+
+        release(&*fixture.source, &first, Duration::ZERO).await;
+        let again = fixture.receive_one().await;
+        assert_eq!(again.message.id, first.message.id);
+        ack(&*fixture.source, &again).await;
+        assert_eq!(bodies(&fixture.receive().await), ["1"]);
+    }
+}
+
+#[tokio::test]
+async fn a_receive_reads_few_rows_of_a_backlog_with_a_hot_key_in_front() {
     let fixture = Fixture::new(Order::ByKey).await;
-    let slow = Postgres::connect(&fixture.url).await.unwrap();
-    let send = r#"BEGIN; SELECT pgmq.send('orders', '1', headers => '{"x-pgmq-group": "a"}')"#;
-    slow.batch_execute(send).await.unwrap();
-    fixture.sink.publish(keyed("2", "a")).await.unwrap();
+    fixture.insert(2_000, r#"now(), '0', '{"x-pgmq-group": "hot"}'"#).await;
+    fixture.insert(20_000, "now(), to_jsonb(n), jsonb_build_object('x-pgmq-group', n % 3)").await;
 
-    let first = fixture.receive_one().await;
-    slow.batch_execute("COMMIT").await.unwrap();
-    assert!(fixture.receive().await.is_empty());
+    // The server updates its statistics when this connection ends.
+    let source =
+        connect(&fixture.url).source(QUEUE, Order::ByKey, Provision::Validate).await.unwrap();
+    assert_eq!(bodies(&receive(&*source).await), ["0", "1", "2", "3"]);
+    drop(source);
 
-    release(&*fixture.source, &first, Duration::ZERO).await;
-    let again = fixture.receive_one().await;
-    assert_eq!(again.message.id, first.message.id);
-    ack(&*fixture.source, &again).await;
-    assert_eq!(bodies(&fixture.receive().await), ["1"]);
+    let query = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables
+        WHERE relname = 'q_orders' AND n_tup_upd = 4";
+    let statistics = async || fixture.admin.query_opt(query, &[]).await.unwrap();
+    let rows_read: i64 = eventually_some("the statistics", statistics).await.get(0);
+    assert!(rows_read < 300, "{rows_read}");
+}
+
+#[tokio::test]
+async fn s_6_more_deferred_keys_than_a_receive_tries_hide_no_other_key() {
+    for fixture in with_and_without_index().await {
+        let key = "jsonb_build_object('x-pgmq-group', n)";
+        fixture.insert(2_000, &format!("now() + '1h', '0', {key}")).await;
+        fixture.execute("UPDATE pgmq.q_orders SET read_ct = 1").await;
+        fixture.insert(2_000, &format!("now(), '0', {key}")).await;
+
+        for message in [keyed("1", "free"), outgoing("1")] {
+            fixture.sink.publish(message).await.unwrap();
+            let next = async || Some(fixture.receive().await).filter(|it| !it.is_empty());
+            assert_eq!(bodies(&eventually_some("the free message", next).await), ["1"]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_slow_receive_says_what_would_let_it_use_the_index() {
+    let fixture = Fixture::without_index().await;
+    let (role, url) = new_role(&fixture.url).await;
+    fixture
+        .execute(&format!(
+            "GRANT USAGE ON SCHEMA pgmq TO {role};
+            GRANT ALL ON ALL TABLES IN SCHEMA pgmq TO {role};
+            ALTER TABLE pgmq.q_orders ENABLE ROW LEVEL SECURITY;
+            CREATE POLICY host ON pgmq.q_orders USING (msg_id > 0);
+            CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql
+                AS 'BEGIN PERFORM pg_sleep(0.3); RETURN NULL; END';
+            CREATE TRIGGER slow AFTER UPDATE ON pgmq.q_orders EXECUTE FUNCTION slow()"
+        ))
+        .await;
+    let receive_for_problem = async || {
+        let source = connect(&url).source(QUEUE, Order::ByKey, Provision::Create).await.unwrap();
+        fixture.sink.publish(outgoing("1")).await.unwrap();
+        assert_eq!(bodies(&receive(&*source).await), ["1"]);
+        source.problem()
+    };
+
+    let problem = receive_for_problem().await.unwrap();
+    let mut quoted = problem.split('`');
+    fixture.execute(quoted.find(|it| it.starts_with("CREATE INDEX CONCURRENTLY")).unwrap()).await;
+    assert!(receive_for_problem().await.unwrap().contains("`USING (true)`"));
+    fixture.execute("ALTER POLICY host ON pgmq.q_orders USING (true)").await;
+    assert_eq!(receive_for_problem().await, None);
 }

@@ -9,7 +9,7 @@ use pumphouse_test_support::{ack, outgoing};
 use crate::common::{Fixture, QUEUE, bodies, connect, receive, server};
 
 /// Creates a role without privileges. Returns its quoted name and its URL.
-async fn new_role(url: &str) -> (String, String) {
+pub(crate) async fn new_role(url: &str) -> (String, String) {
     let name = unique("role");
     let create = format!("CREATE ROLE \"{name}\" LOGIN PASSWORD 'secret'");
     Postgres::connect(url).await.unwrap().batch_execute(&create).await.unwrap();

@@ -1,0 +1,128 @@
+//! The index that finds the first message of an ordering key, however long the queue is.
+//!
+//! The server uses it only for exactly these expressions. If you change one, rename the index.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tokio_postgres::Row;
+
+use crate::pool::{CallError, column};
+use crate::queue::Queue;
+
+/// How often a source looks for the index. Somebody may create or drop it at any time.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A hash of the row's key. Two keys with the same hash count as one. A message without a
+/// key gets the hash of its id, and so waits for no other.
+///
+/// It never prints a key that isn't a string, because that can fail; see `print.sql`. 7 and "7" are
+/// one key.
+const KEY_HASH: &str = "coalesce(hashtextextended(CASE \
+    WHEN jsonb_typeof(headers->'x-pgmq-group') = 'string' THEN nullif(headers->>'x-pgmq-group', '') \
+    WHEN headers->'x-pgmq-group' BETWEEN '-1e40' AND '1e40' THEN round((headers->'x-pgmq-group')::numeric)::text \
+    ELSE jsonb_hash(nullif(headers->'x-pgmq-group', 'null'))::text END, 0), hashint8extended(msg_id, 0))";
+
+/// The order within a key. A delivered message stays first, even if a lower id commits or becomes
+/// due later.
+const ORDER: &str = "(read_ct < 1), msg_id";
+
+/// When a row takes its place in that order. A message that was sent with a delay does so when it
+/// is due.
+const ELIGIBLE_AT: &str = "(CASE WHEN read_ct < 1 THEN vt ELSE '-infinity' END)";
+
+/// Puts the index's expressions into a statement.
+pub(crate) fn expand(template: &str) -> String {
+    template
+        .replace("{key_hash}", KEY_HASH)
+        .replace("{order}", ORDER)
+        .replace("{eligible_at}", ELIGIBLE_AT)
+}
+
+/// Creates the index if it's missing, and if the table is small and belongs to the host's role.
+pub(crate) async fn create_if_possible(queue: &Queue) -> Result<(), CallError> {
+    let Some(row) = describe(queue).await? else { return Ok(()) };
+    let is_missing = column::<Option<bool>>(&row, "is_valid")?.is_none();
+    if is_missing && column(&row, "may_create")? {
+        let create = include_str!("sql/create_key_index.sql")
+            .replace("{definition}", &definition(&queue.name));
+        queue.query(&create, &[], queue.timeouts.admin).await?;
+    }
+    Ok(())
+}
+
+/// Remembers whether a source can use the index.
+#[derive(Default)]
+pub(crate) struct KeyIndex(Mutex<LastCheck>);
+
+#[derive(Default)]
+struct LastCheck {
+    time: Option<Instant>,
+    problem: Option<String>,
+}
+
+impl KeyIndex {
+    pub(crate) async fn is_usable(&self, queue: &Queue) -> Result<bool, CallError> {
+        let is_due = self.0.lock().time.is_none_or(|time| time.elapsed() > CHECK_INTERVAL);
+        if is_due && let Some(row) = Box::pin(describe(queue)).await? {
+            let problem = find_problem(&row, &queue.name)?;
+            let mut last = self.0.lock();
+            if problem.is_some() && problem != last.problem {
+                tracing::warn!(
+                    queue = queue.name,
+                    problem,
+                    "a backlog will slow down this ordered queue"
+                );
+            }
+            *last = LastCheck { time: Some(Instant::now()), problem };
+        }
+        Ok(self.0.lock().problem.is_none())
+    }
+
+    /// Why the index can't be used, and the remedy.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.0.lock().problem.clone()
+    }
+}
+
+/// `None` if the queue doesn't exist.
+async fn describe(queue: &Queue) -> Result<Option<Row>, CallError> {
+    Ok(queue.query(include_str!("sql/key_index.sql"), &[], queue.timeouts.poll_margin).await?.pop())
+}
+
+fn find_problem(row: &Row, queue: &str) -> Result<Option<String>, CallError> {
+    let mut problems = Vec::new();
+    if column(row, "has_row_condition")? {
+        problems.push("row-level security keeps the server from using an index: give the host's role a policy with `USING (true)`, and no restrictive one".to_owned());
+    }
+    match column(row, "is_valid")? {
+        Some(true) => {}
+        Some(false) => problems.push(format!(
+            "its index isn't complete: wait until it is built, or run `REINDEX INDEX CONCURRENTLY pgmq.{}`", identifier("pumphouse", queue)
+        )),
+        None => {
+            let how = if column(row, "is_partitioned")? { "" } else { " CONCURRENTLY" };
+            problems.push(format!(
+                "it has no index for its keys: as the table's owner, run `CREATE INDEX{how} {}`",
+                definition(queue)
+            ));
+        }
+    }
+    Ok((!problems.is_empty()).then(|| problems.join("; ")))
+}
+
+/// The text after `CREATE INDEX`.
+fn definition(queue: &str) -> String {
+    let (index, table) = (identifier("pumphouse", queue), identifier("q", queue));
+    format!("{index} ON pgmq.{table} (({KEY_HASH}), {ORDER}, {ELIGIBLE_AT})")
+}
+
+/// Adds quotes only if necessary. The log escapes them, which spoils a pasted statement.
+fn identifier(prefix: &str, queue: &str) -> String {
+    if queue.contains(['-', '.']) {
+        format!(r#""{prefix}_{queue}""#)
+    } else {
+        format!("{prefix}_{queue}")
+    }
+}
