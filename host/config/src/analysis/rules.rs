@@ -62,6 +62,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     }
     for handler in config.handlers.values() {
         check_shutdown_timeout(handler, config.host.shutdown_timeout, report);
+        check_manual_publishing(handler, report);
     }
 }
 
@@ -121,6 +122,18 @@ fn check_marks(subscription: &Subscription, config: &Config, report: &Report<'_>
         );
         let problem = Problem::new(Code::Contradiction, message);
         report.error(&subscription.key_path("deduplicate"), problem);
+    }
+}
+
+/// T-8: a manual commit stays if the call's messages are never published.
+fn check_manual_publishing(handler: &HandlerConfig, report: &Report<'_>) {
+    if handler.has_manual_transactions() && !handler.grants.publish.is_empty() {
+        let message = format!(
+            "handler {} commits before its messages are published, so a failure in between loses them; let a retry publish again, even if its rows already exist",
+            handler.name
+        );
+        let key = handler.key_path("grants.database.transactions");
+        report.warn(&key, Problem::new(Code::Grant, message));
     }
 }
 

@@ -106,6 +106,19 @@ fn t_8_manual_transactions_rule_out_deduplicate() {
 }
 
 #[test]
+fn t_8_manual_transactions_with_publishing_are_a_warning() {
+    let publish = "publish.events.sqs.queue = 'events'";
+    for (mode, other_grant, is_warning) in
+        [("manual", publish, true), ("manual", "", false), ("per_call", publish, false)]
+    {
+        let grant = format!("database = {{ url.env = 'URL', transactions = '{mode}' }}");
+        let found = warnings(&orders(&format!("{grant}\n{other_grant}")));
+        let expected = (format!("{GRANTS}.database.transactions"), Code::Grant);
+        assert_eq!(found.contains(&expected), is_warning, "{mode} {other_grant}");
+    }
+}
+
+#[test]
 fn a_broker_that_only_a_grant_uses_needs_its_section() {
     let error = single_error(&orders("publish.events.rocketmq.topic = 'events'"));
     assert_eq!(error.key, "rocketmq.name_servers");
