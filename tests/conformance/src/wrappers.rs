@@ -223,6 +223,14 @@ impl Source for RecordingSource {
         Box::pin(self.settle_and_record(batch))
     }
 
+    fn routes_rejections(&self) -> bool {
+        self.inner.routes_rejections()
+    }
+
+    fn mark_rejected(&self, receipt: &Receipt) {
+        self.inner.mark_rejected(receipt);
+    }
+
     fn interrupt(&self) {
         self.inner.interrupt();
     }

@@ -85,6 +85,12 @@ impl Subscriptions for TenantView {
         self.all.subscriptions.depths(Some(&self.tenant))
     }
 
+    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
+        let (mut warnings, names) = (self.all.subscriptions.warnings(), self.subscription_names());
+        warnings.retain(|name, _| names.contains(name));
+        warnings
+    }
+
     fn unread_queues(&self) -> Vec<UnreadQueue> {
         Vec::new()
     }

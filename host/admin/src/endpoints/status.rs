@@ -70,6 +70,12 @@ pub(crate) async fn status(
     let reports = ports.hosts.reports(local).await;
     let living = reports.living();
 
+    let mut subscriptions = totals::subscriptions(&reports, &depths, &ports.limits.concurrency());
+    let mut warnings = ports.subscriptions.warnings();
+    for subscription in &mut subscriptions {
+        subscription.warnings = warnings.remove(&subscription.name).unwrap_or_default();
+    }
+
     let handlers = ports.handlers.list().into_iter().map(|it| totals::handler(it, &living));
     let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| UnreadQueue {
         name: queue.name,
@@ -78,7 +84,7 @@ pub(crate) async fn status(
     });
     let status = Status {
         configuration_problem: ports.subscriptions.rejected_configuration(),
-        subscriptions: totals::subscriptions(&reports, &depths, &ports.limits.concurrency()),
+        subscriptions,
         handlers: handlers.collect(),
         unread_queues: unread_queues.collect(),
         hosts: reports.is_store_shared.then(|| reports.hosts()),

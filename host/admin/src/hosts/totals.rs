@@ -57,6 +57,7 @@ fn subscription(
         healthy: shown.healthy,
         condition: shown.condition.clone(),
         problem: shown.problem.clone(),
+        warnings: Vec::new(),
         // Without rounding, 0.1 and 0.2 would add up to 0.30000000000000004.
         messages_per_second: (rate * 10.0).round() / 10.0,
         handled: sum(|it| it.handled),

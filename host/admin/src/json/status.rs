@@ -55,6 +55,9 @@ pub struct Subscription {
     pub healthy: bool,
     pub condition: String,
     pub problem: Option<String>,
+    /// What this host can't verify about its queues, each with the remedy. Missing if there is nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Handled, deferred, failed and rejected together, as the average of the last 10 seconds.
     pub messages_per_second: f64,
     pub handled: u64,

@@ -8,7 +8,7 @@ use pumphouse_broker_common::keys::{
 };
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
-    NativePolicy, OpenError, Provision, Resource, Section, Settings, SinkConfig, SourceConfig,
+    NativePolicy, OpenError, Provision, Section, Settings, SinkConfig, SourceConfig,
     SubscriptionView,
 };
 use pumphouse_contract::ports::BoxFuture;
@@ -24,17 +24,20 @@ use crate::source::capabilities;
 
 const MAX_NAME_BYTES: usize = 255;
 const MAX_LIMIT: i64 = 1_000_000;
+const UNVERIFIED_LIMIT: &str = "RabbitMQ's delivery limit is unverified, so a policy may drop a message after some retries, or a dead letter after some scans; set `management_port` in `[rabbitmq]`";
 
 /// RabbitMQ as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone)]
 pub struct RabbitmqBroker {
     /// The host replaces a connection on which the server has been silent for this long.
     pub max_silence: Duration,
+    /// How often a source looks for a changed policy, and for dropped messages.
+    pub check_interval: Duration,
 }
 
 impl Default for RabbitmqBroker {
     fn default() -> Self {
-        Self { max_silence: Duration::from_secs(20) }
+        Self { max_silence: Duration::from_secs(20), check_interval: Duration::from_secs(10) }
     }
 }
 
@@ -56,16 +59,20 @@ impl Broker for RabbitmqBroker {
 
     fn read_section(&self, table: &Table<'_>) -> Section {
         require_both_or_neither(table, "username", "password");
+        require_with(table, "management_port", "username");
         let addresses = table.required("addresses", addresses(5672)).unwrap_or_default();
         let virtual_host = table.optional("virtual_host", name("virtual host"));
         let username = table.optional("username", Setting::parser(table.directory()));
         let password = table.optional("password", Secret::parser(table.directory()));
+        let management_port = table.optional("management_port", integer(1..=65_535));
         let settings = ClientSettings {
             addresses,
             virtual_host: virtual_host.unwrap_or_else(|| "/".to_owned()),
             user: username.zip(password),
             tls: Tls::read(&table.table("tls")),
+            management_port: management_port.and_then(|port| port.try_into().ok()),
             max_silence: self.max_silence,
+            check_interval: self.check_interval,
         };
         if settings.user.is_some() && settings.tls.is_none() {
             warn_about_missing_tls(table, "addresses", &settings.addresses);
@@ -92,18 +99,10 @@ impl Broker for RabbitmqBroker {
         let republish = table.optional("republish", boolean()).unwrap_or(false);
         let exchange = table.optional("exchange", name("exchange name")).unwrap_or_default();
         let routing_keys = table.optional("routing_keys", routing_keys()).unwrap_or_default();
-        let policy_limit = read_policy_limit(table);
 
         let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
         let bindings = routing_keys.into_iter().map(route).collect();
-        let spec = SourceSpec {
-            queue: queue?,
-            kind,
-            bindings,
-            republish,
-            policy_limit,
-            ..SourceSpec::default()
-        };
+        let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
         Some(to_source(connection, spec))
     }
 
@@ -114,8 +113,8 @@ impl Broker for RabbitmqBroker {
         _source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
         let queue = table.required("queue", name("queue name"));
-        let (route, policy_limit) = (read_route(table), read_policy_limit(table));
-        Some(to_sink(connection, queue?, route, policy_limit))
+        let route = read_route(table);
+        Some(to_sink(connection, queue?, route))
     }
 
     fn read_publish_grant(
@@ -132,7 +131,7 @@ impl Broker for RabbitmqBroker {
             Some(name) => SinkSpec::Queue { name, route, reader: None },
             None => SinkSpec::Exchange(route?),
         };
-        Some(to_endpoint(connection, spec))
+        Some(spec.into_endpoint(connection))
     }
 
     fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
@@ -150,8 +149,7 @@ impl Broker for RabbitmqBroker {
         }
 
         let connection = &source.endpoint.connection;
-        let sink =
-            dead_letter.clone().map(|queue| Box::new(to_sink(connection, queue, None, None)));
+        let sink = dead_letter.clone().map(|queue| Box::new(to_sink(connection, queue, None)));
         let native = Some(Native { limit, dead_letter });
         source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
         // RabbitMQ's number doesn't include the first delivery.
@@ -160,7 +158,6 @@ impl Broker for RabbitmqBroker {
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
         for subscription in subscriptions {
-            rules::check_dead_letter_limits(subscription, report);
             rules::review(subscription, report);
         }
     }
@@ -184,10 +181,6 @@ fn read_route(table: &Table<'_>) -> Option<Route> {
     let exchange = table.optional("exchange", name("exchange name"));
     let routing_key = table.optional("routing_key", name("routing key")).unwrap_or_default();
     Some(Route { exchange: exchange?, routing_key })
-}
-
-fn read_policy_limit(table: &Table<'_>) -> Option<i64> {
-    table.optional("policy_delivery_limit", integer(-1..=MAX_LIMIT))
 }
 
 fn name(what: &'static str) -> Parser<String> {
@@ -215,34 +208,21 @@ fn check_name(name: &str, what: &str) -> Result<(), TextError> {
 
 fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
     // A redrive goes straight to the queue, so that no other queue of its exchange gets a copy.
-    let queue = SinkSpec::Queue { name: spec.queue.clone(), route: None, reader: None };
-    let mut source = SourceConfig::new(to_endpoint(connection, queue), capabilities(&spec, None));
+    let queue = SinkSpec::to_queue(&spec.queue).into_endpoint(connection);
+    let mut source = SourceConfig::new(queue, capabilities(&spec, None));
+    if spec.kind == Kind::Quorum && !rules::reads_policies(connection) {
+        source.warning = Some(UNVERIFIED_LIMIT);
+    }
     source.endpoint.settings = Settings::new(spec);
     source
 }
 
-fn to_sink(
-    connection: &Arc<ConnectionConfig>,
-    queue: String,
-    route: Option<Route>,
-    policy_limit: Option<i64>,
-) -> SinkConfig {
-    let reader = SourceSpec { queue: queue.clone(), policy_limit, ..SourceSpec::default() };
+fn to_sink(connection: &Arc<ConnectionConfig>, queue: String, route: Option<Route>) -> SinkConfig {
+    let reader = SourceSpec { queue: queue.clone(), ..SourceSpec::default() };
     let spec = SinkSpec::Queue { name: queue, route, reader: Some(Box::new(reader.clone())) };
     SinkConfig {
-        endpoint: to_endpoint(connection, spec),
+        endpoint: spec.into_endpoint(connection),
         reader: to_source(connection, reader),
-        has_custom_reader: policy_limit.is_some(),
-    }
-}
-
-fn to_endpoint(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Endpoint {
-    let name = spec.name();
-    let prefix = if spec.queue().is_some() { "" } else { "exchanges/" };
-    let virtual_host = connection.section.identity.clone();
-    Endpoint {
-        resource: Resource { prefix, name: name.clone(), scope: virtual_host },
-        settings: Settings::new(spec),
-        ..Endpoint::new(connection, &name)
+        has_custom_reader: false,
     }
 }

@@ -28,7 +28,7 @@ pub(crate) struct Client {
     pub(crate) tasks: Tasks,
     /// The idle sessions for management requests.
     pub(crate) management: Mutex<Vec<Session>>,
-    settings: ClientSettings,
+    pub(crate) settings: ClientSettings,
     /// The index of the address to try first.
     preferred: Arc<AtomicUsize>,
 }
@@ -115,11 +115,23 @@ impl Client {
 
     /// Opens a TCP or TLS stream to the preferred node. The caller signs in, over AMQP 0-9-1.
     pub(crate) async fn connect_stream(&self) -> Result<(Box<dyn Stream>, Login), Error> {
+        self.connect_stream_to(self.addresses().next().unwrap_or_default()).await
+    }
+
+    /// Opens a TCP or TLS stream to `HOST:PORT`. The caller signs in.
+    pub(crate) async fn connect_stream_to(
+        &self,
+        address: &str,
+    ) -> Result<(Box<dyn Stream>, Login), Error> {
         let credentials = self.read_credentials().await.map_err(denied)?;
-        let mut addresses = self.settings.addresses.iter().cycle();
-        let address = addresses.nth(self.preferred.load(Ordering::Relaxed));
-        let stream = self.open_stream(address.map_or("", String::as_str), &credentials).await?;
+        let stream = self.open_stream(address, &credentials).await?;
         Ok((stream, credentials.login))
+    }
+
+    /// The addresses of all nodes, starting with the preferred one.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = &str> {
+        let (addresses, first) = (&self.settings.addresses, self.preferred.load(Ordering::Relaxed));
+        addresses.iter().cycle().skip(first).take(addresses.len()).map(String::as_str)
     }
 
     async fn open_stream(

@@ -31,8 +31,15 @@ impl Connection for Rabbitmq {
                 queue.as_ref().map(|queue| Limit::of(queue, spec))
             {
                 info.native_limit = Some(deliveries);
-                info.native_queue = source.native_dead_letter().map(|sink| sink.endpoint.clone());
             }
+            let moves_to = queue.as_ref().and_then(|queue| limit::moves_to(queue, spec));
+            info.native_queue = match source.native_dead_letter() {
+                Some(sink) => moves_to.map(|_| sink.endpoint.clone()),
+                None => moves_to.map(|name| Endpoint {
+                    provision: Provision::Assume,
+                    ..SinkSpec::to_queue(name).into_endpoint(&source.endpoint.connection)
+                }),
+            };
 
             let source = QueueSource::new(self.0.clone(), spec.clone(), queue);
             Ok(OpenSource { source: Arc::new(source), info })

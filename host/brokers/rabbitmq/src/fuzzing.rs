@@ -26,7 +26,7 @@ pub fn encode(message: &Outgoing) -> Bytes {
 /// Makes the copy of a message that is republished.
 #[must_use]
 pub fn encode_again(payload: &[u8]) -> Bytes {
-    wire::encode_again(payload, &wire::hash(payload), 1)
+    wire::encode_again(payload, &wire::hash(payload), 1, Some(Timestamp(1)))
 }
 
 /// Repairs a message of AMQP 0-9-1. Takes the arguments of `basic.get-ok`, the header frame and the

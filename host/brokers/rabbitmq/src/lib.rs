@@ -20,7 +20,7 @@
 //! 1. `broker` and `rules` read the configuration, and `connection` opens sources and sinks.
 //! 2. `source`, `sink` and `provision` do the work. `limit` knows when RabbitMQ drops a message.
 //!    `repair` replaces a message that RabbitMQ can't deliver.
-//! 3. `client` connects, `management` asks about queues, and `wire` converts messages.
+//! 3. `client` connects, `management` and `policy` ask about queues, and `wire` converts messages.
 //! 4. `amqp` is the protocol, and `settings` has the plain data.
 
 mod amqp;
@@ -31,6 +31,7 @@ mod connection;
 pub mod fuzzing;
 mod limit;
 mod management;
+mod policy;
 mod provision;
 mod repair;
 mod rules;

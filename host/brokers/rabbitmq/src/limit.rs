@@ -7,14 +7,14 @@
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
 
-use crate::management::Queue;
+use crate::management::{Queue, dropped_queue};
 use crate::settings::{Kind, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
 /// The deliveries that a message may need after its budget: the calls that the crash guard allows,
 /// and its rejection (C-17).
 const RESERVE: u32 = MAX_UNFINISHED_CALLS + 1;
-pub(crate) const REMOVE_LIMIT_ADVICE: &str = "remove the queue's delivery limit with `rabbitmqctl set_policy`, and set `policy_delivery_limit = -1`";
+pub(crate) const REMOVE_LIMIT_ADVICE: &str = "give the queue a policy with a `delivery-limit` of -1, which the host sees through `management_port`";
 
 /// What a queue does with a message after this many deliveries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,15 +26,13 @@ pub(crate) enum Limit {
 
 impl Limit {
     pub(crate) fn of(queue: &Queue, spec: &SourceSpec) -> Self {
-        // As in RabbitMQ, the lower limit applies, and a negative number is no limit.
-        let limits = queue.delivery_limit.into_iter().chain(spec.policy_limit);
-        let limit = limits.min_by_key(|limit| limit.cast_unsigned()).unwrap_or(DEFAULT_LIMIT);
+        let limit = queue.delivery_limit.unwrap_or(DEFAULT_LIMIT);
 
         // RabbitMQ's number counts the returns, and the first delivery comes before those.
         let deliveries = u32::try_from(limit).ok().map(|limit| limit.saturating_add(1));
         match deliveries.filter(|_| queue.kind == Kind::Quorum) {
             None => Self::None,
-            Some(max) if moves_to(queue, spec).is_some() => Self::Moves(max),
+            Some(max) if is_move_wanted(queue, spec) => Self::Moves(max),
             Some(max) => Self::Drops(max),
         }
     }
@@ -76,9 +74,14 @@ pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a
             Some(routing_key.as_str()).filter(|name| !name.is_empty())
         }
         Some(_) => configured,
-        // Only a policy can have set the exchange.
-        None => configured.filter(|_| spec.policy_limit.is_some()),
+        None => None,
     }
+}
+
+/// The queue for dropped messages is only a last resort, unless `native` names it.
+fn is_move_wanted(queue: &Queue, spec: &SourceSpec) -> bool {
+    moves_to(queue, spec)
+        .is_some_and(|to| spec.native.is_some() || to != dropped_queue(&spec.queue))
 }
 
 /// Whether the source may have to republish a message.
@@ -99,12 +102,12 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
     let limit = Limit::of(queue, spec);
     if spec.native.is_some() && !matches!(limit, Limit::Moves(_)) {
         return Err(text_error!(
-            "`native` is set, but the queue shows no limit that moves messages to `native.dead_letter.queue`; set that key, and if a policy moves them, `policy_delivery_limit` too"
+            "`native` is set, but the queue shows no limit that moves messages to `native.dead_letter.queue`; set that key, and set `management_port` if a policy has the limit"
         ));
     }
 
     limit.check(spec.purpose).map_err(|problem| match (&queue.dead_letter_route, limit) {
-        (Some(_), Limit::Drops(_)) if spec.purpose != Purpose::DeadLetters => text_error!(
+        (Some(_), Limit::Drops(_)) if spec.purpose != Purpose::DeadLetters && moves_to(queue, spec).is_none() => text_error!(
             "name the queue behind its dead-letter exchange in `native`, or the host assumes that {problem}"
         ),
         _ => problem,
@@ -116,30 +119,8 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
             Kind::Quorum => REMOVE_LIMIT_ADVICE,
         };
         return Err(text_error!(
-            "if the queue is full, a republished message pushes out another one; set its `x-overflow` to `reject-publish`, or {advice}"
+            "if the queue is full, a republished message pushes out another one; set its overflow to `reject-publish`, or {advice}"
         ));
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_lower_of_argument_and_policy_applies() {
-        for (argument, policy, expected) in [
-            (None, None, Limit::Drops(21)),
-            (Some(-1), None, Limit::None),
-            (None, Some(-1), Limit::None),
-            (None, Some(50), Limit::Drops(51)),
-            (Some(-1), Some(50), Limit::Drops(51)),
-            (Some(5), Some(-1), Limit::Drops(6)),
-            (Some(60), Some(50), Limit::Drops(51)),
-        ] {
-            let queue = Queue { delivery_limit: argument, ..Queue::default() };
-            let spec = SourceSpec { policy_limit: policy, ..SourceSpec::default() };
-            assert_eq!(Limit::of(&queue, &spec), expected, "{argument:?} {policy:?}");
-        }
-    }
 }

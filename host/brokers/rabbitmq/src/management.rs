@@ -1,5 +1,5 @@
 //! Reads and creates queues, exchanges and bindings. RabbitMQ takes these requests as AMQP messages
-//! that imitate HTTP, so the host needs neither its management plugin nor a second port.
+//! that imitate HTTP, so the host needs the management plugin only to read policies.
 
 use std::time::Duration;
 
@@ -8,89 +8,133 @@ use pumphouse_broker_common::{ErrorKind, with_timeout};
 use crate::amqp::Field::{self, List, Long, Map, Null, Text};
 use crate::amqp::{ALARM, Error, Links, Value, escape, queue_address, section};
 use crate::client::Client;
-use crate::settings::{Kind, Native, Route};
+use crate::policy::{self, Policy};
+use crate::settings::{Kind, Route};
 use crate::wire::Sections;
 
-const DELIVERY_LIMIT: &str = "x-delivery-limit";
-const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
-const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
-const OVERFLOW: &str = "x-overflow";
+pub(crate) const NO_LIMIT: i64 = -1;
 const CONFLICT: u16 = 409;
 /// The host asks for this many depths concurrently.
 const MAX_IDLE_SESSIONS: usize = 16;
 
-/// What RabbitMQ reports about a queue. It includes the queue's arguments, but not its policies.
+/// What RabbitMQ reports about a queue. Its policy is included only with `management_port`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
     pub(crate) kind: Kind,
-    /// The messages that wait, without those that are delivered and unsettled.
-    pub(crate) messages: Option<u64>,
+    /// How often a message may return. Negative for no limit, and `None` for the default.
     pub(crate) delivery_limit: Option<i64>,
-    /// Where it sends a message that is over that limit.
+    /// Where it sends a message that is rejected, or over that limit.
     pub(crate) dead_letter_route: Option<Route>,
     pub(crate) consumer_timeout: Option<Duration>,
     /// Whether it has a length limit, and makes room by removing its oldest message.
     pub(crate) drops_oldest: bool,
     /// Whether the queue or its messages disappear after some time, or after its last consumer.
     pub(crate) expires: bool,
+    /// The other fields already include it.
+    pub(crate) policy: Policy,
+}
+
+/// A durable queue to create.
+#[derive(Clone, Copy)]
+pub(crate) enum NewQueue<'a> {
+    Classic,
+    /// A quorum queue without a delivery limit or a dead-letter exchange.
+    Unlimited,
+    /// A quorum queue that moves a message if it is rejected, or has returned more than `limit` times.
+    DeadLettering {
+        limit: i64,
+        to: &'a str,
+    },
+}
+
+/// The name of the queue that keeps what RabbitMQ would drop from a queue that we have created.
+pub(crate) fn dropped_queue(queue: &str) -> String {
+    format!("{queue}.dropped")
+}
+
+/// The messages that wait, without those that are delivered and unsettled.
+pub(crate) async fn get_depth(client: &Client, name: &str) -> Result<Option<u64>, Error> {
+    let read = |queue: Value<'_>| queue.get("message_count").integer();
+    request(client, "GET", &queue_address(name), Null, read).await
 }
 
 pub(crate) async fn get_queue(client: &Client, name: &str) -> Result<Queue, Error> {
-    let read = |queue: Value<'_>| {
-        let kind = match queue.get("type").text().unwrap_or_default() {
-            "quorum" => Kind::Quorum,
-            "classic" => Kind::Classic,
-            other => {
-                let text = format!("its type is {other:?}; use a quorum queue or a classic queue");
-                return Err(Error::new(ErrorKind::Refused, text));
-            }
-        };
-        let arguments = queue.get("arguments");
-        let has = |name| !arguments.get(name).is_null();
-        let text = |name| arguments.get(name).text().unwrap_or_default().to_owned();
-        let route =
-            Route { exchange: text(DEAD_LETTER_EXCHANGE), routing_key: text(DEAD_LETTER_KEY) };
-        // A quorum queue treats `reject-publish-dlx` like the default.
-        let rejects_when_full = matches!(
-            (&*text(OVERFLOW), kind),
-            ("reject-publish", _) | ("reject-publish-dlx", Kind::Classic)
-        );
-
-        Ok(Queue {
-            kind,
-            messages: queue.get("message_count").integer(),
-            delivery_limit: arguments.get(DELIVERY_LIMIT).integer(),
-            dead_letter_route: has(DEAD_LETTER_EXCHANGE).then_some(route),
-            consumer_timeout: arguments
-                .get("x-consumer-timeout")
-                .integer()
-                .map(Duration::from_millis),
-            drops_oldest: (has("x-max-length") || has("x-max-length-bytes")) && !rejects_when_full,
-            expires: has("x-message-ttl") || has("x-expires") || queue.get("auto_delete").is_true(),
-        })
-    };
-    request(client, "GET", &queue_address(name), Null, read).await?
+    let copy = |queue: Value<'_>| queue.encoded.to_vec();
+    let encoded = request(client, "GET", &queue_address(name), Null, copy).await?;
+    let policy = Box::pin(policy::read(client, name)).await?;
+    to_queue(Value::take(&mut encoded.as_slice()).unwrap_or_default(), &policy)
 }
 
-/// Creates a durable queue that drops no message. If somebody else was first, their queue stays.
+/// Like [`get_queue`], but without a request to the management plugin.
+pub(crate) async fn get_queue_with(
+    client: &Client,
+    name: &str,
+    policy: &Policy,
+) -> Result<Queue, Error> {
+    request(client, "GET", &queue_address(name), Null, |queue| to_queue(queue, policy)).await?
+}
+
+fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
+    let kind = match queue.get("type").text().unwrap_or_default() {
+        "quorum" => Kind::Quorum,
+        "classic" => Kind::Classic,
+        other => {
+            let text = format!("its type is {other:?}; use a quorum queue or a classic queue");
+            return Err(Error::new(ErrorKind::Refused, text));
+        }
+    };
+
+    // As in RabbitMQ, the lower of two limits applies, and a negative number is no limit.
+    let argument = |key: &str| queue.get("arguments").get(&format!("x-{key}"));
+    let limit = |key| {
+        let limits = argument(key).integer().into_iter().chain(policy.integer(key));
+        limits.min_by_key(|limit: &i64| limit.cast_unsigned())
+    };
+    let has = |key| limit(key).is_some();
+    // Otherwise the argument overrides the policy, except for a quorum queue's overflow.
+    let text = |key| argument(key).text().or(policy.text(key));
+    let rejects_when_full = match kind {
+        Kind::Classic => matches!(text("overflow"), Some("reject-publish" | "reject-publish-dlx")),
+        // It treats `reject-publish-dlx` like the default.
+        Kind::Quorum => policy.text("overflow").or(text("overflow")) == Some("reject-publish"),
+    };
+
+    Ok(Queue {
+        kind,
+        delivery_limit: limit("delivery-limit"),
+        dead_letter_route: text("dead-letter-exchange").map(|exchange| Route {
+            exchange: exchange.to_owned(),
+            routing_key: text("dead-letter-routing-key").unwrap_or_default().to_owned(),
+        }),
+        consumer_timeout: limit("consumer-timeout")
+            .and_then(|millis| millis.try_into().ok())
+            .map(Duration::from_millis),
+        drops_oldest: (has("max-length") || has("max-length-bytes")) && !rejects_when_full,
+        expires: has("message-ttl") || has("expires") || queue.get("auto_delete").is_true(),
+        policy: policy.clone(),
+    })
+}
+
+/// If somebody else was first, their queue stays.
 pub(crate) async fn create_queue(
     client: &Client,
     name: &str,
-    kind: Kind,
-    native: Option<&Native>,
+    queue: NewQueue<'_>,
 ) -> Result<(), Error> {
-    let arguments = match (kind, native) {
-        (Kind::Classic, _) => vec![("x-queue-type", Text("classic"))],
-        (Kind::Quorum, Some(Native { limit, dead_letter: Some(dead_letter) })) => vec![
+    let arguments = match queue {
+        NewQueue::Classic => vec![("x-queue-type", Text("classic"))],
+        NewQueue::Unlimited => {
+            vec![("x-queue-type", Text("quorum")), ("x-delivery-limit", Long(NO_LIMIT))]
+        }
+        NewQueue::DeadLettering { limit, to } => vec![
             ("x-queue-type", Text("quorum")),
-            (DELIVERY_LIMIT, Long(*limit)),
-            (DEAD_LETTER_EXCHANGE, Text("")),
-            (DEAD_LETTER_KEY, Text(dead_letter)),
+            ("x-delivery-limit", Long(limit)),
+            ("x-dead-letter-exchange", Text("")),
+            ("x-dead-letter-routing-key", Text(to)),
             // By default, a move can lose the message. The safe way needs both of these.
             ("x-dead-letter-strategy", Text("at-least-once")),
-            (OVERFLOW, Text("reject-publish")),
+            ("x-overflow", Text("reject-publish")),
         ],
-        (Kind::Quorum, _) => vec![("x-queue-type", Text("quorum")), (DELIVERY_LIMIT, Long(-1))],
     };
     let arguments = Vec::from_iter(arguments.into_iter().map(|(key, value)| (Text(key), value)));
     create(client, &queue_address(name), Map(&[(Text("arguments"), Map(&arguments))])).await

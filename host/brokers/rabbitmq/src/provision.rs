@@ -5,8 +5,8 @@ use pumphouse_broker_common::{Difference, ErrorKind, Provision, ProvisionError, 
 use crate::amqp::{Error, Links, queue_address};
 use crate::client::Client;
 use crate::limit::{self, Limit};
-use crate::management::{self, Queue};
-use crate::settings::{Kind, Native, Route, SinkSpec, SourceSpec};
+use crate::management::{self, NO_LIMIT, NewQueue, Queue, dropped_queue};
+use crate::settings::{Kind, Native, Purpose, Route, SinkSpec, SourceSpec};
 use crate::sink::Publisher;
 
 /// Returns the queue. Even `assume` reads it, because its limit could destroy messages. `None` if
@@ -19,11 +19,21 @@ pub(crate) async fn source(
     let SourceSpec { queue: name, kind, native, .. } = spec;
     let mut differences = Vec::new();
 
-    let dead_letter = native.as_ref().and_then(|native| native.dead_letter.as_deref());
-    if let (Some(dead_letter), Provision::Create) = (dead_letter, provision) {
-        ensure_queue(client, dead_letter, Kind::Quorum, None, provision).await?;
-    }
-    let queue = ensure_queue(client, name, *kind, native.as_ref(), provision).await?;
+    let dropped = dropped_queue(name);
+    let new_queue = match (kind, native) {
+        (Kind::Classic, _) => NewQueue::Classic,
+        (Kind::Quorum, Some(Native { limit, dead_letter: Some(to) })) => {
+            // Also if the source already exists.
+            if provision == Provision::Create {
+                ensure_queue(client, to, NewQueue::Unlimited, provision).await?;
+            }
+            NewQueue::DeadLettering { limit: *limit, to }
+        }
+        (Kind::Quorum, _) if spec.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
+        // A policy can set a limit at any time.
+        (Kind::Quorum, _) => NewQueue::DeadLettering { limit: NO_LIMIT, to: &dropped },
+    };
+    let queue = ensure_queue(client, name, new_queue, provision).await?;
 
     if provision != Provision::Assume {
         match &queue {
@@ -52,7 +62,7 @@ async fn check_move(
         return Ok(None);
     };
 
-    let exists = ensure_queue(client, to, Kind::Quorum, None, Provision::Validate).await?.is_some();
+    let exists = find_queue(client, to).await?.is_some();
     let is_reached = match &queue.dead_letter_route {
         Some(route) if exists && !route.exchange.is_empty() => {
             ensure_binding(client, to, route, Provision::Validate).await?.is_none()
@@ -73,8 +83,14 @@ pub(crate) async fn sink_queue(
     spec: &SinkSpec,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
-    let SinkSpec::Queue { name, route, .. } = spec else { return Ok(None) };
-    let Some(queue) = ensure_queue(client, name, Kind::Quorum, None, provision).await? else {
+    let SinkSpec::Queue { name, route, reader } = spec else { return Ok(None) };
+    let dropped = dropped_queue(name);
+    let new_queue = match reader {
+        Some(_) => NewQueue::Unlimited,
+        // It may be the source of a subscription that starts later.
+        None => NewQueue::DeadLettering { limit: NO_LIMIT, to: &dropped },
+    };
+    let Some(queue) = ensure_queue(client, name, new_queue, provision).await? else {
         return Err(ProvisionError::missing("queue", name));
     };
     if let Some(route) = route {
@@ -131,22 +147,46 @@ pub(crate) async fn connect_publisher(
 async fn ensure_queue(
     client: &Client,
     name: &str,
-    kind: Kind,
-    native: Option<&Native>,
+    new_queue: NewQueue<'_>,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
-    let failed =
-        |call| move |error: Error| error.into_provision_error(&format!("queue {name}"), call);
-
-    let found = none_if_missing(management::get_queue(client, name).await);
-    let found = found.map_err(failed("reading its settings"))?;
+    let found = find_queue(client, name).await?;
     if found.is_some() || provision != Provision::Create {
         return Ok(found);
     }
 
-    management::create_queue(client, name, kind, native).await.map_err(failed("creating it"))?;
-    tracing::info!(queue = name, "queue created");
-    management::get_queue(client, name).await.map(Some).map_err(failed("reading its settings"))
+    if let NewQueue::DeadLettering { to, .. } = new_queue
+        && find_queue(client, to).await?.is_none()
+    {
+        create_queue(client, to, NewQueue::Unlimited).await?;
+    }
+    create_queue(client, name, new_queue).await?;
+    find_queue(client, name).await
+}
+
+async fn find_queue(client: &Client, name: &str) -> Result<Option<Queue>, ProvisionError> {
+    none_if_missing(management::get_queue(client, name).await).map_err(|error| {
+        error.into_provision_error(&format!("queue {name}"), "reading its settings")
+    })
+}
+
+async fn create_queue(
+    client: &Client,
+    name: &str,
+    queue: NewQueue<'_>,
+) -> Result<(), ProvisionError> {
+    let created = management::create_queue(client, name, queue).await;
+    created.map_err(|error| error.into_provision_error(&format!("queue {name}"), "creating it"))?;
+
+    match queue {
+        NewQueue::DeadLettering { to, .. } => tracing::info!(
+            queue = name,
+            dead_letter_queue = to,
+            "queue created with a dead-letter exchange, which overrides that of a policy"
+        ),
+        NewQueue::Classic | NewQueue::Unlimited => tracing::info!(queue = name, "queue created"),
+    }
+    Ok(())
 }
 
 /// Creates the binding if `provision` allows that. Returns a difference if it's still missing.

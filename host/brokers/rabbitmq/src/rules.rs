@@ -1,12 +1,12 @@
 //! The rules for a subscription that involve several keys.
 
-use pumphouse_broker_common::{Endpoint, Provision, Settings, SubscriptionView};
+use pumphouse_broker_common::{ConnectionConfig, Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;
 use pumphouse_reader::{Code, Problem, Report};
 
 use crate::limit::Limit;
 use crate::management::Queue;
-use crate::settings::{Purpose, SinkSpec, SourceSpec};
+use crate::settings::{ClientSettings, Purpose, SinkSpec, SourceSpec};
 
 /// Tells a source what its subscription needs, and checks that.
 pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
@@ -18,7 +18,8 @@ pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_
             || subscription.handlers > 1
             || !subscription.publishes_to.is_empty(),
     };
-    let spec = SourceSpec { purpose, ..spec.clone() };
+    let has_dead_letter = subscription.sinks.iter().any(|(key, _)| *key == "dead_letter");
+    let spec = SourceSpec { purpose, has_dead_letter, ..spec.clone() };
 
     check_limit(subscription, &spec, report);
     check_loops(subscription, &spec, report);
@@ -34,28 +35,19 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
 
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };
-    let finding = |text| Problem::new(Code::Rule(Rule::F2), text);
-    if spec.policy_limit.is_some() {
-        report.error(key, finding(problem.to_string()));
-    } else if subscription.source.endpoint.provision != Provision::Create {
-        let condition =
-            format!("the host won't start if queue {} has the default limit", spec.queue);
-        report.warn(key, finding(format!("{condition}: {problem}")));
+    // The advice ends with setting `management_port`, so that must end the warning.
+    let source = &subscription.source.endpoint;
+    if source.provision != Provision::Create && !reads_policies(&source.connection) {
+        let message = format!(
+            "the host won't start if queue {} has the default limit: {problem}",
+            spec.queue
+        );
+        report.warn(key, Problem::new(Code::Rule(Rule::F2), message));
     }
 }
 
-/// Warns about a destination that a policy limits. Its arguments are checked when the host starts.
-pub(crate) fn check_dead_letter_limits(subscription: &SubscriptionView<'_>, report: &Report<'_>) {
-    for (key, sink) in &subscription.sinks {
-        if let Some(reader) = sink.reader.endpoint.settings.get::<SourceSpec>()
-            && reader.policy_limit.is_some()
-            && let Err(problem) = Limit::of(&Queue::default(), reader).check(reader.purpose)
-        {
-            let key = format!("{}.{key}.rabbitmq.policy_delivery_limit", subscription.path);
-            let message = format!("the dead-letter commands won't work: {problem}");
-            report.warn(&key, Problem::new(Code::Unsupported, message));
-        }
-    }
+pub(crate) fn reads_policies(connection: &ConnectionConfig) -> bool {
+    connection.settings::<ClientSettings>().is_ok_and(|it| it.management_port.is_some())
 }
 
 /// The general rule F-5 sees only names. It can't know that an exchange leads to the source.

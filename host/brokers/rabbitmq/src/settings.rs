@@ -1,8 +1,10 @@
 //! What the configuration says, as plain data.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::keys::Tls;
+use pumphouse_broker_common::{ConnectionConfig, Endpoint, Resource, Settings};
 use pumphouse_reader::{Secret, Setting};
 
 use crate::amqp::{escape, queue_address};
@@ -15,7 +17,10 @@ pub(crate) struct ClientSettings {
     /// `username` and `password`.
     pub(crate) user: Option<(Setting, Secret)>,
     pub(crate) tls: Option<Tls>,
+    /// The port of the management API, on the hosts in `addresses`.
+    pub(crate) management_port: Option<u16>,
     pub(crate) max_silence: Duration,
+    pub(crate) check_interval: Duration,
 }
 
 /// The type of a queue.
@@ -35,8 +40,8 @@ pub(crate) struct SourceSpec {
     pub(crate) bindings: Vec<Route>,
     /// Whether a deferral on a classic queue publishes the message again, with its count.
     pub(crate) republish: bool,
-    /// The delivery limit that a policy sets. AMQP doesn't show policies.
-    pub(crate) policy_limit: Option<i64>,
+    /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
+    pub(crate) has_dead_letter: bool,
     pub(crate) native: Option<Native>,
     pub(crate) purpose: Purpose,
 }
@@ -84,6 +89,22 @@ pub(crate) enum SinkSpec {
 }
 
 impl SinkSpec {
+    /// Publishes straight to a queue.
+    pub(crate) fn to_queue(name: &str) -> Self {
+        Self::Queue { name: name.to_owned(), route: None, reader: None }
+    }
+
+    pub(crate) fn into_endpoint(self, connection: &Arc<ConnectionConfig>) -> Endpoint {
+        let name = self.name();
+        let prefix = if self.queue().is_some() { "" } else { "exchanges/" };
+        let virtual_host = connection.section.identity.clone();
+        Endpoint {
+            resource: Resource { prefix, name: name.clone(), scope: virtual_host },
+            settings: Settings::new(self),
+            ..Endpoint::new(connection, &name)
+        }
+    }
+
     pub(crate) fn queue(&self) -> Option<&str> {
         let Self::Queue { name, .. } = self else { return None };
         Some(name)

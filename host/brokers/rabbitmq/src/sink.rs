@@ -121,8 +121,8 @@ impl Sink for RabbitmqSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             let Some(name) = &self.queue else { return Ok(Depth::default()) };
-            match management::get_queue(&self.publisher.client, name).await {
-                Ok(queue) => Ok(Depth { messages: queue.messages, oldest_age: None }),
+            match management::get_depth(&self.publisher.client, name).await {
+                Ok(messages) => Ok(Depth { messages, oldest_age: None }),
                 Err(error) => Err(error.into_publish_error(name, false)),
             }
         })

@@ -1,6 +1,8 @@
 //! `pumphouse status`: shows the subscriptions and handlers of a running host, or of all hosts
 //! that share its store.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, anyhow};
 use pumphouse_admin::{Handler, Readiness, Status, Subscription};
 use pumphouse_contract::names::{short_digest, tenant_of};
@@ -159,6 +161,9 @@ fn show(status: &Status) {
     show_canaries(&status.handlers);
     show_failures(status);
     show_unread_queues(status);
+    for warning in describe_warnings(&status.subscriptions) {
+        print(format!("\n{warning}"));
+    }
 
     for handler in status.handlers.iter().filter(|it| is_undeployed(it, &status.subscriptions)) {
         let name = Escaped(&handler.name);
@@ -167,6 +172,20 @@ fn show(status: &Status) {
     if let Some(hosts) = &status.hosts {
         print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
     }
+}
+
+/// One line for each warning, which names all its subscriptions.
+pub(super) fn describe_warnings(subscriptions: &[Subscription]) -> Vec<String> {
+    let mut names_by_warning = BTreeMap::<_, Vec<_>>::new();
+    for Subscription { name, warnings, .. } in subscriptions {
+        for warning in warnings {
+            names_by_warning.entry(warning).or_default().push(escape(name));
+        }
+    }
+    names_by_warning
+        .into_iter()
+        .map(|(warning, names)| format!("warning: {}: {}", names.join(", "), Escaped(warning)))
+        .collect()
 }
 
 fn is_undeployed(handler: &Handler, subscriptions: &[Subscription]) -> bool {

@@ -110,6 +110,11 @@ pub trait Subscriptions: Send + Sync {
     /// With a tenant, it asks only about that tenant's sources, because brokers may charge for it.
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>>;
 
+    /// What the host can't verify about each subscription's queues, with the remedies.
+    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
+        BTreeMap::new()
+    }
+
     /// The embedded queues whose messages no subscription reads, sorted by name.
     fn unread_queues(&self) -> Vec<UnreadQueue>;
 

@@ -135,6 +135,16 @@ pub trait Source: Send + Sync {
     /// each of its deliveries.
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>>;
 
+    /// Whether the broker can route rejected messages itself, as RabbitMQ does with a dead-letter
+    /// exchange (C-12).
+    fn routes_rejections(&self) -> bool {
+        false
+    }
+
+    /// Makes a later [`Action::Remove`] of this delivery a rejection. The host calls it for a
+    /// rejected message that has no destination. Implement it with [`Source::routes_rejections`].
+    fn mark_rejected(&self, _receipt: &Receipt) {}
+
     /// Extends the lease of a delivery, so that it ends `lease` from now. Doesn't raise the
     /// delivery count. Only called if [`Capabilities::extends_lease`] is true.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;

@@ -340,6 +340,10 @@ impl Processor<'_> {
             return false;
         };
 
+        if schedule.was_rejected {
+            self.context.subscription.source.mark_rejected(&self.leased.delivery().receipt);
+        }
+
         let last = self.call_due_bindings(bindings, &mut schedule, waiter).await;
         let action = match schedule.action() {
             Action::Release(delay) => Action::Release(delay.min(self.leased.max_delay())),
@@ -395,7 +399,7 @@ impl Processor<'_> {
             if schedule.action() == Action::Remove {
                 return Some((binding, decision));
             }
-            if schedule.save(binding, waiter).await.is_err() {
+            if self.save_result(binding, &decision, schedule, waiter).await.is_err() {
                 log::state_not_saved(self.context.name(), binding.name(), self.leased.message());
                 break;
             }
@@ -404,6 +408,25 @@ impl Processor<'_> {
             }
         }
         None
+    }
+
+    /// Saves one binding's result. A rejection that the broker must route is saved first, because
+    /// a binding that is done never repeats it (C-12).
+    async fn save_result(
+        &self,
+        binding: &Binding,
+        decision: &Decision,
+        schedule: &mut Schedule<'_>,
+        waiter: &mut Waiter<'_>,
+    ) -> Result<(), Recalled> {
+        let subscription = &self.context.subscription;
+        if let Decision::Reject(reason, _) = decision
+            && subscription.sinks.for_reason(*reason).is_none()
+            && subscription.source.routes_rejections()
+        {
+            Box::pin(schedule.save_rejection(waiter)).await?;
+        }
+        schedule.save(binding, waiter).await
     }
 
     /// Waits before the call of one of several bindings. Fails if the pump is paused or drains.

@@ -91,7 +91,8 @@ impl Rejected<'_> {
     async fn publish_or_discard(&self, record: &AttemptRecord<'_>) -> Result<(), PublishError> {
         let (subscription, reason) = (&self.context.subscription, self.reason);
         let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
-            self.log_discarded();
+            subscription.source.mark_rejected(&self.leased.delivery().receipt);
+            self.log_missing_destination();
             self.recorder.observer.record(Event::Discarded { reason });
             return Ok(());
         };
@@ -176,14 +177,19 @@ impl Rejected<'_> {
         );
     }
 
-    fn log_discarded(&self) {
+    fn log_missing_destination(&self) {
+        let event = if self.context.subscription.source.routes_rejections() {
+            "message rejected at its broker, which may discard it; no destination is configured"
+        } else {
+            "rejected message discarded; no destination is configured"
+        };
         tracing::warn!(
             subscription = self.context.name(),
             handler = &*self.recorder.name,
             message_id = short_id(self.incoming.message),
             reason = self.reason.label(),
             rejection = self.description(),
-            "rejected message discarded; no destination is configured"
+            "{event}"
         );
     }
 

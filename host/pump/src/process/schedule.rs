@@ -16,6 +16,10 @@ use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
 use crate::incoming::Incoming;
 use crate::waiter::{GRACE, Recalled, Waiter};
 
+/// The store has a state with this name if the message must be rejected at its source (C-12). No
+/// handler has that name, because theirs contain a slash.
+const REJECTION_MARK: &str = "rejected";
+
 /// The states of one message's bindings during one delivery.
 pub(crate) struct Schedule<'a> {
     context: &'a Context,
@@ -24,6 +28,8 @@ pub(crate) struct Schedule<'a> {
     due: BTreeMap<&'a str, Instant>,
     /// Whether the store may have states for the message.
     is_stored: bool,
+    /// Whether an earlier delivery has called [`Self::save_rejection`].
+    pub(crate) was_rejected: bool,
     backoff: Option<SharedBackoff>,
 }
 
@@ -57,8 +63,14 @@ impl<'a> Schedule<'a> {
             saved = wait_for_store(waiter, request).await?;
         }
 
-        let is_stored = !saved.is_empty();
-        let mut schedule = Self { context, key, due: BTreeMap::new(), is_stored, backoff: None };
+        let mut schedule = Self {
+            context,
+            key,
+            due: BTreeMap::new(),
+            is_stored: !saved.is_empty(),
+            was_rejected: saved.contains_key(REJECTION_MARK),
+            backoff: None,
+        };
         for binding in bindings {
             let state = saved.remove(binding.name());
             schedule.set(binding, state.unwrap_or(BindingState::DueIn(Duration::ZERO)));
@@ -105,6 +117,16 @@ impl<'a> Schedule<'a> {
         self.is_stored = true;
 
         let save = || states.save(&self.key, binding.name(), self.state(binding));
+        wait_for_store(waiter, retry(self.context, save)).await
+    }
+
+    /// Saves that the message must be rejected at its source when all bindings are done. Retries
+    /// until the message is recalled.
+    pub(crate) async fn save_rejection(&mut self, waiter: &mut Waiter<'_>) -> Result<(), Recalled> {
+        let Some(states) = self.states() else { return Ok(()) };
+        self.is_stored = true;
+
+        let save = || states.save(&self.key, REJECTION_MARK, BindingState::Done);
         wait_for_store(waiter, retry(self.context, save)).await
     }
 

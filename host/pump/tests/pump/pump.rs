@@ -11,7 +11,7 @@ use crate::common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeHandler, GRACE, Setup, always, eventually, setup, stop,
 };
 
-fn rejecting() -> FakeHandler {
+pub(crate) fn rejecting() -> FakeHandler {
     always(Outcome::Reject(Rejection { reason: Reason::DeliveryError, description: "no".into() }))
 }
 
@@ -299,6 +299,7 @@ async fn c_12_without_a_destination_a_rejected_message_is_removed() {
     eventually("removed", || setup.source.left() == 0).await;
     stop(&pump).await;
     assert_eq!(setup.events.count("Discarded"), 1);
+    assert_eq!(*setup.source.marked_rejected.lock().unwrap(), [("m".to_owned(), 1)]);
 }
 
 #[tokio::test(start_paused = true)]

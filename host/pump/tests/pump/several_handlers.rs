@@ -18,6 +18,7 @@ use crate::common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, GRACE, Setup, always,
     counting_concurrency, eventually, setup,
 };
+use crate::pump::rejecting;
 
 const S: fn(u64) -> Duration = Duration::from_secs;
 const NAMES: [&str; 3] = ["test/a", "test/b", "test/c"];
@@ -84,6 +85,25 @@ async fn each_handler_has_its_delay_and_all_share_the_count() {
             .iter()
             .map(|it| (it.activity.counts.deferred, it.activity.counts.rejected));
         assert_eq!(each.collect::<Vec<_>>(), [(3, 1), (2, 1)]);
+        assert!(states.rows.lock().unwrap().is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_12_a_rejection_for_the_broker_lasts_until_all_handlers_are_done() {
+    for (has_destination, marked_deliveries) in [(false, &[1, 2][..]), (true, &[])] {
+        let (a, b) = (rejecting(), defers_once(S(5)));
+        let (mut setup, states) = setup_with(CAPABILITIES, 1, &[&a, &b]);
+        if !has_destination {
+            setup.subscription.sinks.dead_letter = None;
+        }
+        setup.source.publish("m", None);
+        let _pump = setup.start();
+        wait_until_empty(&setup).await;
+
+        assert_eq!((counts(&a), counts(&b)), (vec![0], vec![0, 1]));
+        let marked = setup.source.marked_rejected.lock().unwrap();
+        assert_eq!(Vec::from_iter(marked.iter().map(|(_, number)| *number)), marked_deliveries);
         assert!(states.rows.lock().unwrap().is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! The subscriptions of a running host. Reloads change them, and the admin API shows them.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -273,6 +273,20 @@ impl Subscriptions for Registry {
 
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>> {
         Box::pin(async move { depths::of_sources(&self.active(), tenant).await })
+    }
+
+    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
+        let mut all = BTreeMap::new();
+        for subscription in &self.active().config.subscriptions {
+            let readers = subscription.sinks().map(|(_, sink)| &sink.reader);
+            let queues = readers.chain([&subscription.source]);
+            let warnings = BTreeSet::from_iter(queues.filter_map(|queue| queue.warning));
+            all.insert(
+                subscription.name.clone(),
+                warnings.into_iter().map(str::to_owned).collect(),
+            );
+        }
+        all
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

@@ -69,6 +69,7 @@ pub struct RabbitMq {
     python: PathBuf,
     port: Port,
     tls_port: Port,
+    management_port: Option<Port>,
     // Declared before the folder, so that the processes end before their files are removed.
     process: Option<Process>,
     _port_mapper: Process,
@@ -88,6 +89,18 @@ impl RabbitMq {
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start() -> Result<Self, Error> {
+        Self::start_with(None).await
+    }
+
+    /// Like [`Self::start`], but with the management plugin.
+    ///
+    /// # Errors
+    /// The server can't be installed, or doesn't start.
+    pub async fn start_with_management() -> Result<Self, Error> {
+        Self::start_with(Some(Port::reserve()?)).await
+    }
+
+    async fn start_with(management_port: Option<Port>) -> Result<Self, Error> {
         let installed = install_once(&RECIPE).await?;
         let folder = cache::run_directory(NAME)?;
         make_private(folder.path())?;
@@ -96,7 +109,11 @@ impl RabbitMq {
         let (mapper_port, cluster_port) = (Port::reserve()?, Port::reserve()?);
         // Erlang accepts no client certificate that is self-signed.
         write_with_authority(folder.path(), &["server", Self::CERTIFICATE_USER])?;
-        write_settings(folder.path(), &port, &tls_port)?;
+        write_settings(folder.path(), &port, &tls_port, management_port.as_ref())?;
+        let plugins = match management_port {
+            Some(_) => "rabbitmq_auth_mechanism_ssl,rabbitmq_management",
+            None => "rabbitmq_auth_mechanism_ssl",
+        };
 
         let command = |program: PathBuf, arguments: &[&dyn ToString]| ServerCommand {
             server: NAME,
@@ -111,7 +128,13 @@ impl RabbitMq {
         let script = installed.join("run.sh");
         let launch = command(
             "sh".into(),
-            &[&script.display(), &installed.display(), &mapper_port.number, &cluster_port.number],
+            &[
+                &script.display(),
+                &installed.display(),
+                &mapper_port.number,
+                &cluster_port.number,
+                &plugins,
+            ],
         );
 
         let shortcut = link_to(folder.path())?;
@@ -120,6 +143,7 @@ impl RabbitMq {
             python: installed.join("venv/bin/python"),
             port,
             tls_port,
+            management_port,
             process: None,
             _port_mapper: Process::spawn(&mapper)?,
             _internal_ports: [mapper_port, cluster_port],
@@ -141,6 +165,12 @@ impl RabbitMq {
     #[must_use]
     pub fn tls_address(&self) -> String {
         format!("127.0.0.1:{}", self.tls_port.number)
+    }
+
+    /// The port of the management API, if the server has that plugin.
+    #[must_use]
+    pub fn management_port(&self) -> Option<u16> {
+        self.management_port.as_ref().map(|port| port.number)
     }
 
     /// The folder with `ca.pem`, and with the client's `client.pem` and `client.key`.
@@ -221,6 +251,23 @@ impl RabbitMq {
         self.eval(&create).await.map(drop)
     }
 
+    /// Sets the policy of one queue, which needn't exist yet.
+    ///
+    /// # Errors
+    /// The server is away, or refuses the definition.
+    pub async fn set_policy(
+        &self,
+        queue: &str,
+        definition: &serde_json::Value,
+    ) -> Result<(), Error> {
+        let set = format!(
+            r#"ok = rabbit_policy:set(<<"/">>, <<"{queue}">>, <<"^{queue}$">>,
+                maps:to_list(json:decode(<<{:?}>>)), 0, <<"queues">>, <<"test">>)"#,
+            definition.to_string()
+        );
+        self.eval(&set).await.map(drop)
+    }
+
     /// The number of messages in a queue, including those that are delivered and unsettled.
     ///
     /// # Errors
@@ -276,8 +323,13 @@ fn remove_at_exit(folder: &Path) -> Result<Child, Error> {
     shell.map_err(Error::path("scheduling the removal of", folder))
 }
 
-fn write_settings(folder: &Path, port: &Port, tls_port: &Port) -> Result<(), Error> {
-    let text = format!(
+fn write_settings(
+    folder: &Path,
+    port: &Port,
+    tls_port: &Port,
+    management_port: Option<&Port>,
+) -> Result<(), Error> {
+    let mut text = format!(
         "{SETTINGS}\n\
          listeners.tcp.1 = 127.0.0.1:{}\n\
          listeners.ssl.1 = 127.0.0.1:{}\n\
@@ -288,6 +340,9 @@ fn write_settings(folder: &Path, port: &Port, tls_port: &Port) -> Result<(), Err
         tls_port.number,
         folder = folder.display()
     );
+    if let Some(Port { number, .. }) = management_port {
+        text += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {number}\n");
+    }
     write(folder, "rabbitmq.conf", &text)
 }
 

@@ -4,6 +4,7 @@ use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use pumphouse_contract::Delivery;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::ports::Source;
 use tracing::Level;
 
 use super::failing::COPY_FAILED;
@@ -39,6 +40,8 @@ const REASONS: [(&str, &str); 3] =
 
 pub(super) const REJECTED: &str = "message rejected";
 const DISCARDED: &str = "rejected message discarded; no destination is configured";
+const LEFT_TO_BROKER: &str =
+    "message rejected at its broker, which may discard it; no destination is configured";
 
 async fn routing(fixture: Fixture) -> Result<Verdict> {
     let (dead, invalid) = (Some(Role::DeadLetter), Some(Role::Invalid));
@@ -124,8 +127,9 @@ async fn discarding(fixture: Fixture) -> Result<Verdict> {
         HostOptions { dead_letter: None, invalid_message: None, ..HostOptions::default() };
     let host = queues.start_host(options).await?;
     reject_each(&queues, &host).await?;
-    wait_until("three warnings", || host.lines(Level::WARN, DISCARDED).len() >= 3).await?;
-    let lines = host.lines(Level::WARN, DISCARDED);
+    let warning = if host.source.routes_rejections() { LEFT_TO_BROKER } else { DISCARDED };
+    wait_until("three warnings", || host.lines(Level::WARN, warning).len() >= 3).await?;
+    let lines = host.lines(Level::WARN, warning);
     ensure_eq("warnings", lines.len(), 3)?;
     for (reason, _) in REASONS {
         let call = host.calls.for_tag(reason).into_iter().next().context("not handled")?;

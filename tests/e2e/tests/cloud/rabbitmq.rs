@@ -15,6 +15,8 @@ use crate::common::{
 pumphouse_e2e::tests! {
     c_17_a_message_that_kills_its_host_drops_no_neighbours,
     a_default_queue_gets_a_dead_letter_in_time_or_is_refused,
+    c_12_without_a_destination_the_dead_letter_exchange_gets_the_message,
+    the_status_and_a_scan_say_that_the_limit_is_unverified,
     the_example_works,
 }
 
@@ -161,6 +163,28 @@ fn a_default_queue_gets_a_dead_letter_in_time_or_is_refused() {
     env.configure(&rabbitmq.quorum_config("max_deliveries = 17\nretry.backoff = \"0s\""));
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
     assert_eq!(take_headers(&format!("{queue}-dead"))["deliveryCount"], "17");
+}
+
+fn c_12_without_a_destination_the_dead_letter_exchange_gets_the_message() {
+    let rabbitmq = Rabbitmq::new();
+    let config = rabbitmq.quorum_config("max_deliveries = 3\nretry.backoff = \"0s\"");
+    let env = new_env("", &config.replace("dead_letter.", "# dead_letter."));
+    let (host, queue) = (env.start(), rabbitmq.queue("quorum"));
+    send("", &queue, &json!({ "do": "trap" }));
+
+    let dropped = format!("{queue}.dropped");
+    host.wait_until(TIMEOUT, "the rejected message", || depth(&dropped) == 1);
+}
+
+fn the_status_and_a_scan_say_that_the_limit_is_unverified() {
+    const WARNING: &str = "warning: quorum: RabbitMQ's delivery limit is unverified";
+    let rabbitmq = Rabbitmq::new();
+    let env = new_env("", &rabbitmq.quorum_config(""));
+    let _host = env.start();
+
+    let (status, scan) = (env.command("status", &[]), env.dead_letters(&["--scan"]));
+    assert!(status.stdout.contains(WARNING), "{status:?}");
+    assert!(scan.stderr.starts_with(WARNING), "{scan:?}");
 }
 
 fn the_example_works() {

@@ -21,6 +21,7 @@ pub(super) const SASL_INIT: u64 = 0x41;
 
 // The descriptors of a delivery's outcomes.
 pub(super) const ACCEPTED: u64 = 0x24;
+pub(super) const REJECTED: u64 = 0x25;
 pub(super) const RELEASED: u64 = 0x26;
 pub(super) const MODIFIED: u64 = 0x27;
 

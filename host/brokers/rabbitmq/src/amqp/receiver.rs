@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use super::Field;
 use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Uint};
-use super::frame::{ACCEPTED, DISPOSITION, FLOW, MODIFIED, Output, WINDOW};
+use super::frame::{ACCEPTED, DISPOSITION, FLOW, MODIFIED, Output, REJECTED, WINDOW};
 
 pub(super) const HANDLE: u32 = 1;
 /// RabbitMQ passes more credit to a queue in steps, and delays its answer meanwhile.
@@ -33,10 +33,12 @@ pub(crate) struct Transfer {
 pub(crate) enum DeliveryState {
     /// Remove the message.
     Accepted,
+    /// Remove it, and send it to the queue's dead-letter exchange if there is one.
+    Rejected,
     /// Requeue it without raising its count.
     Released,
-    /// Requeue it and raise its count. A quorum queue also adds this annotation to it.
-    Failed(Option<(&'static str, String)>),
+    /// Requeue it and raise its count. A quorum queue also adds these annotations to it.
+    Failed(Vec<(&'static str, String)>),
 }
 
 #[derive(Default)]
@@ -127,9 +129,13 @@ impl Receiver {
             match outcome {
                 DeliveryState::Accepted => write(ACCEPTED, &[]),
                 DeliveryState::Released => write(MODIFIED, &[Bool(false)]),
-                DeliveryState::Failed(None) => write(MODIFIED, &[Bool(true)]),
-                DeliveryState::Failed(Some((key, value))) => {
-                    write(MODIFIED, &[Bool(true), Bool(false), Map(&[(Symbol(key), Text(value))])]);
+                DeliveryState::Rejected => write(REJECTED, &[]),
+                DeliveryState::Failed(annotations) if annotations.is_empty() => {
+                    write(MODIFIED, &[Bool(true)]);
+                }
+                DeliveryState::Failed(annotations) => {
+                    let pairs = annotations.iter().map(|(key, value)| (Symbol(key), Text(value)));
+                    write(MODIFIED, &[Bool(true), Bool(false), Map(&Vec::from_iter(pairs))]);
                 }
             }
             self.dispositions_sent += 1;

@@ -6,6 +6,9 @@
 //!
 //! If RabbitMQ doesn't take the copy, the next receive gets it from our memory. So the handler
 //! still runs and the count still rises, even if the queue is full or the copy is too large.
+//!
+//! A consumer that stops returns its deferred messages early, each with the time when it is due.
+//! The next consumer waits for that time, and then returns the message without counting.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -18,25 +21,30 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::delay_queue::DelayQueue;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
-use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt};
+use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt, Timestamp};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::monitor::Monitor;
 use crate::amqp::{DeliveryState, Error, Links, Session, Transfer, queue_address};
 use crate::client::Client;
 use crate::limit::{self, Limit, REMOVE_LIMIT_ADVICE};
-use crate::management::{self, Queue};
 use crate::repair::{self, Repair};
 use crate::settings::{Kind, Purpose, SourceSpec};
 use crate::sink::Publisher;
 use crate::wire::{self, Decoded};
 
+/// If less than this is left of a delay, the message counts as due.
+const MIN_REMAINING_DELAY: Duration = Duration::from_millis(500);
+/// How far another host's clock may be ahead.
+const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);
+
 /// What a source shares with its consumers.
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
-    /// What the server has last reported about the queue.
-    pub(super) last_queue: Mutex<Option<Queue>>,
+    pub(super) max_delay: Duration,
+    pub(super) monitor: Monitor,
     /// A consumer locks it until its session ends, so that the next one knows of a crash.
     pub(super) repair: Arc<tokio::sync::Mutex<Repair>>,
     pub(super) publisher: Publisher,
@@ -52,20 +60,38 @@ pub(super) struct Consumer {
     /// receipt could settle another message.
     prefix: String,
     kind: Kind,
-    limit: Limit,
     /// The deliveries that the host is working on, by their id in the session.
-    unsettled: Mutex<HashMap<u32, ReleaseMethod>>,
-    deferred: DelayQueue<(u32, ReleaseMethod)>,
+    unsettled: Mutex<HashMap<u32, Unsettled>>,
+    deferred: DelayQueue<Deferred>,
     /// The ids from `make_id` that are in use. Requeuing a dead letter frees its id.
     derived_ids: Mutex<HashSet<String>>,
     has_delivered: AtomicBool,
+    stopping: CancellationToken,
+}
+
+/// How to settle a delivery that the host is working on.
+struct Unsettled {
+    on_release: ReleaseMethod,
+    on_removal: DeliveryState,
+}
+
+/// A delivery that waits for its return to the queue.
+struct Deferred {
+    id: u32,
+    method: ReleaseMethod,
+    /// When a handler may get the message again, if it has a delay.
+    due: Option<Timestamp>,
 }
 
 /// How a message goes back to its queue.
 enum ReleaseMethod {
+    /// Requeues a message that no handler has seen, with its count and annotations unchanged.
+    Uncounted,
     /// Reports a failed delivery. A quorum queue stores `new_id` with a message that had no id.
     Requeue {
         new_id: Option<String>,
+        /// Whether it has a due time, which may be forged, and must be replaced.
+        has_due: bool,
     },
     Republish {
         payload: Bytes,
@@ -89,16 +115,9 @@ impl AsRef<Session> for Consumer {
 
 impl Consumer {
     pub(super) async fn start(shared: Arc<Shared>) -> Result<Arc<Self>, Error> {
-        let Shared { client, spec, last_queue, publisher, .. } = &*shared;
+        let Shared { client, spec, monitor, publisher, .. } = &*shared;
 
-        // Somebody may have replaced the queue since the last connection. An alarm blocks this
-        // request, and may last until we empty the queue, so we then use the previous answer.
-        let result = management::get_queue(client, &spec.queue).await;
-        let queue = result.or_else(|error| match error.kind {
-            ErrorKind::Throttled => last_queue.lock().clone().ok_or(error),
-            _ => Err(error),
-        })?;
-        *last_queue.lock() = Some(queue.clone());
+        let queue = monitor.refresh(client, spec).await?;
         let refused = |problem| Error::new(ErrorKind::Refused, format!("{problem}"));
         limit::check_queue(&queue, spec).map_err(refused)?;
 
@@ -116,7 +135,7 @@ impl Consumer {
 
         let consumer = Arc::new(Self {
             session: client.connect(Links::Receiver(&queue_address(&spec.queue))).await?,
-            limit,
+            stopping: shared.closing.child_token(),
             shared,
             prefix: format!("{:016x}/", rand::random::<u64>()),
             kind: queue.kind,
@@ -126,6 +145,7 @@ impl Consumer {
             has_delivered: false.into(),
         });
         tokio::spawn(consumer.clone().run(repair));
+        tokio::spawn(consumer.clone().stop_if_unsafe());
         Ok(consumer)
     }
 
@@ -151,7 +171,7 @@ impl Consumer {
     /// Returns `None` if the message must go back to its queue before a handler may get it.
     fn admit(&self, transfer: Transfer, lease: Lease) -> Option<Delivery> {
         let Transfer { id, payload, is_local } = transfer;
-        let Decoded { mut message, error, counters } =
+        let Decoded { mut message, error, counters, due, has_due } =
             wire::decode(&payload, self.shared.spec.purpose);
         let new_id = message.id.is_empty().then(|| self.make_id(&payload));
         if let Some(new_id) = &new_id {
@@ -161,29 +181,42 @@ impl Consumer {
 
         let count = counters.before_republish.saturating_add(counters.failed_deliveries);
         let republish = |count| ReleaseMethod::Republish { payload, id: message.id.clone(), count };
+        let limit = self.shared.monitor.limit(&self.shared.spec);
+        let is_near_limit = limit.is_near(counters.all_returns.saturating_add(1));
+        if is_near_limit && !is_local {
+            self.defer(Deferred { id, method: republish(count), due }, Duration::ZERO);
+            return None;
+        }
+
+        if let Some(delay) = self.remaining_delay(due) {
+            // In a classic queue, a requeue would look like a crash, and count.
+            let needs_copy = is_local || (self.kind == Kind::Classic && self.shared.spec.republish);
+            let method = if needs_copy { republish(count) } else { ReleaseMethod::Uncounted };
+            self.release(Deferred { id, method, due }, delay);
+            return None;
+        }
+
         let (method, skips_handler) = match self.kind {
             _ if is_local => (republish(count.saturating_add(1)), false),
-            Kind::Quorum if self.limit.is_near(counters.all_returns.saturating_add(1)) => {
-                (republish(count), true)
-            }
             // The crash guard needs a stable id (C-17), but a message that kills its host is never
             // released. So a redelivered message without an id is requeued with one first.
             Kind::Quorum => {
                 let needs_id = new_id.is_some() && counters.failed_deliveries > 0;
-                (ReleaseMethod::Requeue { new_id }, needs_id)
+                (ReleaseMethod::Requeue { new_id, has_due }, needs_id)
             }
             // A classic queue has a redelivered flag, but no count. Republishing before the call
             // adds the lost delivery to the count, and clears the flag for the next crash.
             Kind::Classic if self.shared.spec.republish => {
                 (republish(count.saturating_add(1)), counters.is_redelivered)
             }
-            Kind::Classic => (ReleaseMethod::Requeue { new_id }, false),
+            Kind::Classic => (ReleaseMethod::Requeue { new_id, has_due }, false),
         };
         if skips_handler {
-            self.defer(id, method, Duration::ZERO);
+            self.defer(Deferred { id, method, due: None }, Duration::ZERO);
             return None;
         }
-        self.unsettled.lock().insert(id, method);
+        let unsettled = Unsettled { on_release: method, on_removal: DeliveryState::Accepted };
+        self.unsettled.lock().insert(id, unsettled);
         self.has_delivered.store(true, Ordering::Relaxed);
 
         let is_counted = self.kind == Kind::Quorum || self.shared.spec.republish;
@@ -200,6 +233,15 @@ impl Consumer {
             lease,
             receipt: receipt.into(),
         })
+    }
+
+    /// How long to wait until a message is due. Ignores a time that no host can have chosen, so
+    /// that a forged one doesn't hold the message forever.
+    fn remaining_delay(&self, due: Option<Timestamp>) -> Option<Duration> {
+        let Shared { client, spec, max_delay, .. } = &*self.shared;
+        let delay = due?.since(client.clock.wall());
+        let is_plausible = (MIN_REMAINING_DELAY..*max_delay + MAX_CLOCK_SKEW).contains(&delay);
+        (is_plausible && spec.purpose != Purpose::DeadLetters).then_some(delay.min(*max_delay))
     }
 
     /// Returns a random id, except for a dead letter in a classic queue. That queue can't store an
@@ -225,6 +267,14 @@ impl Consumer {
         }
     }
 
+    pub(super) fn mark_rejected(&self, receipt: &Receipt) {
+        if let Some(id) = self.delivery_id(receipt)
+            && let Some(unsettled) = self.unsettled.lock().get_mut(&id)
+        {
+            unsettled.on_removal = DeliveryState::Rejected;
+        }
+    }
+
     /// Defers the releases. Returns whether each receipt was valid, and a future that sends the
     /// removals and waits for their confirmation.
     pub(super) fn begin_settling(
@@ -237,10 +287,14 @@ impl Consumer {
             let delivery = id.and_then(|id| self.unsettled.lock().remove_entry(&id));
             are_known.push(delivery.is_some());
 
-            match (delivery, *action) {
-                (None, _) => {}
-                (Some((id, _)), Action::Remove) => removals.push((id, DeliveryState::Accepted)),
-                (Some((id, method)), Action::Release(delay)) => self.release(id, method, delay),
+            let Some((id, Unsettled { on_release, on_removal })) = delivery else { continue };
+            match *action {
+                Action::Remove => removals.push((id, on_removal)),
+                Action::Release(delay) => {
+                    let now = self.shared.client.clock.wall();
+                    let due = Some(Timestamp(now.0.saturating_add(delay.as_millis() as u64)));
+                    self.release(Deferred { id, method: on_release, due }, delay);
+                }
             }
         }
         (are_known, self.session.settle(removals))
@@ -248,33 +302,36 @@ impl Consumer {
 
     /// Defers a message. If the delay queue has no room for its payload, drops the payload if
     /// possible, because a full delay queue stops receiving.
-    fn release(&self, id: u32, method: ReleaseMethod, delay: Duration) {
+    fn release(&self, message: Deferred, delay: Duration) {
         let Shared { spec, publisher, .. } = &*self.shared;
-        let bytes = method.bytes();
+        let bytes = message.method.bytes();
         let is_too_large = || publisher.max_message_bytes().is_some_and(|max| bytes > max);
 
         match self.kind {
-            _ if self.deferred.has_room_for(bytes) => self.defer(id, method, delay),
+            _ if self.deferred.has_room_for(bytes) => self.defer(message, delay),
             // It comes back as a redelivery, and is republished then.
-            Kind::Classic => self.defer(id, ReleaseMethod::Requeue { new_id: None }, delay),
+            Kind::Classic => {
+                let method = ReleaseMethod::Requeue { new_id: None, has_due: false };
+                self.defer(Deferred { method, ..message }, delay);
+            }
             // RabbitMQ would refuse a copy, and drop the original after a few more requeues.
             Kind::Quorum if is_too_large() => tracing::error!(
                 queue = spec.queue,
                 advice = REMOVE_LIMIT_ADVICE,
                 "message is too large to republish; it stays unsettled until the host reconnects"
             ),
-            Kind::Quorum => self.defer(id, method, delay),
+            Kind::Quorum => self.defer(message, delay),
         }
     }
 
-    fn defer(&self, id: u32, method: ReleaseMethod, delay: Duration) {
-        let bytes = method.bytes();
-        self.deferred.insert((id, method), bytes, delay);
+    fn defer(&self, message: Deferred, delay: Duration) {
+        let bytes = message.method.bytes();
+        self.deferred.insert(message, bytes, delay);
     }
 
-    /// Returns messages to the queue, until the source is closed or the connection ends.
+    /// Returns messages to the queue, until the consumer stops or the connection ends.
     async fn run(self: Arc<Self>, mut repair: OwnedMutexGuard<Repair>) {
-        let Shared { is_paused, closing, client, .. } = &*self.shared;
+        let Shared { is_paused, client, .. } = &*self.shared;
         let mut is_paused = is_paused.subscribe();
 
         let work = async {
@@ -286,7 +343,7 @@ impl Consumer {
                             self.return_surplus().await?;
                         }
                     }
-                    () = closing.cancelled() => break,
+                    () = self.stopping.cancelled() => break,
                 }
             }
 
@@ -306,6 +363,14 @@ impl Consumer {
         repair.on_session_end(error, self.has_delivered.load(Ordering::Relaxed));
     }
 
+    /// Stops this consumer if a new policy could drop messages. The next receive then reports why.
+    async fn stop_if_unsafe(self: Arc<Self>) {
+        let Shared { client, spec, monitor, .. } = &*self.shared;
+        let monitoring = monitor.wait_until_unsafe(client, spec);
+        self.session.ended().run_until_cancelled(monitoring).await;
+        self.stopping.cancel();
+    }
+
     /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
     async fn return_surplus(&self) -> Result<(), Error> {
         let surplus = self.session.take_surplus().await?;
@@ -318,24 +383,31 @@ impl Consumer {
             .await
     }
 
-    async fn return_all(&self, messages: Vec<(u32, ReleaseMethod)>) -> Result<(), Error> {
-        let states = messages.into_iter().map(|(id, method)| self.prepare_return(id, method));
+    async fn return_all(&self, messages: Vec<Deferred>) -> Result<(), Error> {
+        let states = messages.into_iter().map(|message| self.prepare_return(message));
         self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
     }
 
-    /// Republishes the message if `method` says so, and returns how to settle the original. `None`
+    /// Republishes the message if its method says so, and returns how to settle the original. `None`
     /// if republishing failed, and the host retries the message from memory.
-    async fn prepare_return(&self, id: u32, method: ReleaseMethod) -> Option<(u32, DeliveryState)> {
+    async fn prepare_return(&self, message: Deferred) -> Option<(u32, DeliveryState)> {
+        let Deferred { id, method, due } = message;
+        let due = due.filter(|_| self.remaining_delay(due).is_some());
+
         let copy = match method {
-            ReleaseMethod::Requeue { new_id } => {
+            ReleaseMethod::Uncounted => return Some((id, DeliveryState::Released)),
+            ReleaseMethod::Requeue { new_id, has_due } => {
                 if let Some(new_id) = &new_id {
                     self.derived_ids.lock().remove(new_id);
                 }
-                let annotation = new_id.map(|new_id| (wire::ID_ANNOTATION, new_id));
-                return Some((id, DeliveryState::Failed(annotation)));
+                let mut annotations = Vec::new();
+                annotations.extend(new_id.map(|new_id| (wire::ID_ANNOTATION, new_id)));
+                let due = due.or(has_due.then_some(Timestamp(0)));
+                annotations.extend(due.map(|due| (wire::DUE_ANNOTATION, due.0.to_string())));
+                return Some((id, DeliveryState::Failed(annotations)));
             }
             ReleaseMethod::Republish { payload, id, count } => {
-                wire::encode_again(&payload, &id, count)
+                wire::encode_again(&payload, &id, count, due)
             }
         };
 

@@ -4,11 +4,11 @@
 //! consumer's connection. The next receive replaces a consumer whose connection has ended.
 
 mod consumer;
+mod monitor;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use pumphouse_broker_common::delay_queue::{MAX_BYTES, MAX_MESSAGES};
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{
@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::consumer::{Consumer, Shared};
+use self::monitor::Monitor;
 use crate::amqp::{Error, INTERNAL_ERROR, queue_address};
 use crate::client::{Client, Reconnecting};
 use crate::management::Queue;
@@ -65,8 +66,9 @@ pub(crate) struct QueueSource {
 impl QueueSource {
     pub(crate) fn new(client: Arc<Client>, spec: SourceSpec, queue: Option<Queue>) -> Self {
         let closing = CancellationToken::new();
+        let capabilities = capabilities(&spec, queue.as_ref());
         Self {
-            capabilities: capabilities(&spec, queue.as_ref()),
+            capabilities,
             consumer: Reconnecting::default(),
             _close_on_drop: closing.clone().drop_guard(),
             shared: Arc::new(Shared {
@@ -74,8 +76,9 @@ impl QueueSource {
                 publisher: Publisher::new(client.clone(), queue_address(&spec.queue)),
                 client,
                 spec,
+                max_delay: capabilities.max_delay,
                 repair: Arc::default(),
-                last_queue: Mutex::new(queue),
+                monitor: Monitor::new(queue),
                 is_paused: watch::Sender::new(false),
                 closing,
                 warned_missing_id: false.into(),
@@ -91,6 +94,11 @@ impl QueueSource {
             match self.receive_from(&consumer, request, deadline).await {
                 // The next consumer repairs the queue first, or says why it can't.
                 Err(error) if error.status == Some(INTERNAL_ERROR) => {}
+                // All messages have skipped the handler, but more may be waiting.
+                Ok(deliveries)
+                    if deliveries.is_empty()
+                        && Instant::now() < deadline
+                        && !*self.shared.is_paused.borrow() => {}
                 result => return result,
             }
         }
@@ -165,6 +173,17 @@ impl Source for QueueSource {
         })
     }
 
+    /// A policy can set a dead-letter exchange that the host doesn't see.
+    fn routes_rejections(&self) -> bool {
+        true
+    }
+
+    fn mark_rejected(&self, receipt: &Receipt) {
+        if let Some(consumer) = self.consumer.current() {
+            consumer.mark_rejected(receipt);
+        }
+    }
+
     /// Needs no request. Heartbeats keep the connection open, and end it if RabbitMQ is silent.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let result = match self.consumer_of(&receipt) {
@@ -192,6 +211,10 @@ impl Source for QueueSource {
 
     fn buffered(&self) -> usize {
         self.consumer.current().map_or(0, |consumer| consumer.session.buffered())
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.shared.monitor.problem()
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {

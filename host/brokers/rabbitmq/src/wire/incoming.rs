@@ -8,8 +8,9 @@ use serde_json::Value as Json;
 
 use super::{
     APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
-    ENCODED_BODY_TYPE, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, ORIGINAL_USER_ID, OWN_PREFIX,
-    PRIORITY, REPLY_TO, RETURNS_ANNOTATION, SUBJECT, Sections, TYPE, TYPE_ANNOTATION, USER_ID,
+    DUE_ANNOTATION, ENCODED_BODY_TYPE, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, ORIGINAL_USER_ID,
+    OWN_PREFIX, PRIORITY, REPLY_TO, RETURNS_ANNOTATION, SUBJECT, Sections, TYPE, TYPE_ANNOTATION,
+    USER_ID,
 };
 use crate::amqp::{Data, Value, section};
 use crate::settings::Purpose;
@@ -28,6 +29,10 @@ pub(crate) struct Decoded {
     /// Why it can't be decoded. Its body is then the whole AMQP message.
     pub(crate) error: Option<&'static str>,
     pub(crate) counters: Counters,
+    /// When it is due, if a host has stopped during its delay.
+    pub(crate) due: Option<Timestamp>,
+    /// Whether it has the annotation for `due`, even a forged one.
+    pub(crate) has_due: bool,
 }
 
 /// What a message says about its earlier deliveries.
@@ -69,7 +74,17 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
         add_properties(&mut message, &sections, purpose);
         add_body(&mut message, &sections, payload);
     }
-    Decoded { message, error, counters: counters(&sections) }
+    let counters = counters(&sections);
+    let has_due = !sections.annotations.get(DUE_ANNOTATION).is_null();
+    Decoded { message, error, counters, due: due(&sections, counters), has_due }
+}
+
+/// Ignores the annotation on a new message from an exchange, because only its sender can have set it.
+fn due(sections: &Sections<'_>, counters: Counters) -> Option<Timestamp> {
+    let millis = sections.annotations.get(DUE_ANNOTATION).text()?.parse().ok()?;
+    let [exchange, ..] = sections.origin();
+    let may_be_ours = counters.failed_deliveries > 0 || exchange.is_null();
+    may_be_ours.then_some(Timestamp(millis))
 }
 
 fn counters(sections: &Sections<'_>) -> Counters {

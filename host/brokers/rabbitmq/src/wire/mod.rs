@@ -23,6 +23,9 @@ const OWN_PREFIX: &str = "x-pumphouse-";
 pub(crate) const ID_ANNOTATION: &str = "x-pumphouse-id";
 /// The deliveries before the message was republished.
 const COUNT_ANNOTATION: &str = "x-pumphouse-count";
+/// When a deferred message is due, in milliseconds since 1970, as text. A host sets it if it stops
+/// before that time.
+pub(crate) const DUE_ANNOTATION: &str = "x-pumphouse-due";
 const KEY_ANNOTATION: &str = "x-pumphouse-ordering-key";
 
 // The annotations that RabbitMQ adds.

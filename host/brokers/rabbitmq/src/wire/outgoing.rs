@@ -7,8 +7,8 @@ use pumphouse_contract::{HeaderValue, Outgoing, RejectionMetadata, Timestamp};
 
 use super::{
     APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
-    ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, PRIORITY, REPLY_TO, SUBJECT, Sections, TYPE,
-    TYPE_ANNOTATION,
+    DUE_ANNOTATION, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, PRIORITY, REPLY_TO, SUBJECT, Sections,
+    TYPE, TYPE_ANNOTATION,
 };
 use crate::amqp::Field::{self, Binary, Bool, Encoded, List, Map, Null, Symbol, Text, Ubyte, Uint};
 use crate::amqp::{queue_address, section};
@@ -96,17 +96,19 @@ fn to_field(value: &HeaderValue) -> Field<'_> {
 
 /// Makes the copy of a delivered message that is republished. Changes as little as possible, so
 /// that headers keep their types.
-pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32) -> Bytes {
+pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32, due: Option<Timestamp>) -> Bytes {
     let sections = Sections::split(payload);
 
+    let due = due.map(|due| due.0.to_string());
     let mut own = vec![(ID_ANNOTATION, Text(id)), (COUNT_ANNOTATION, Uint(count))];
+    own.extend(due.as_deref().map(|due| (DUE_ANNOTATION, Text(due))));
     for ((_, name), value) in ORIGIN.into_iter().zip(sections.origin()) {
         own.extend((!value.is_null()).then_some((name, Encoded(value.encoded))));
     }
 
     // `x-cc` would send the copy to other queues too.
     let is_dropped = |name: &str| {
-        let is_replaced = own.iter().any(|(other, _)| *other == name);
+        let is_replaced = name == DUE_ANNOTATION || own.iter().any(|(other, _)| *other == name);
         is_replaced || name == "x-cc" || DELIVERY_ANNOTATIONS.contains(&name)
     };
     let kept =

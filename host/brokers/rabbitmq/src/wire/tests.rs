@@ -137,7 +137,7 @@ proptest! {
         }
         prop_assert_eq!((&received.body, &received.ordering_key), (&sent.body, &sent.ordering_key));
 
-        let again = decode(&encode_again(&first, "m-1", 3));
+        let again = decode(&encode_again(&first, "m-1", 3, None));
         prop_assert_eq!((again.message, again.counters.before_republish), (received, 3));
     }
 
@@ -150,7 +150,7 @@ proptest! {
             let length = bytes.len();
             bytes[position % length] = byte;
         }
-        decode(&encode_again(&bytes, "m", 1));
+        decode(&encode_again(&bytes, "m", 1, None));
         decode(&bytes.into());
     }
 }

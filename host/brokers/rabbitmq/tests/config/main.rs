@@ -35,24 +35,36 @@ fn with_keys(keys: &str) -> String {
 }
 
 #[test]
-fn a_limit_that_may_drop_messages_is_a_warning_and_a_known_one_is_an_error() {
+fn a_limit_that_may_drop_messages_is_a_warning() {
     let finding = at_key("max_deliveries", Code::Rule(Rule::F2));
     assert_eq!(warnings(&with_keys("max_deliveries = 17")), []);
     assert_eq!(warnings(&with_keys("max_deliveries = 18")), finding);
     let created = config("provision = 'create'", "", "handler = 'acme/work'\nmax_deliveries = 18");
     assert_eq!(warnings(&created), []);
 
-    let limited = "source.rabbitmq.policy_delivery_limit = 10\nmax_deliveries = 7";
-    assert_eq!(errors(&with_keys(limited)), []);
-    let two = config(
-        "",
-        "",
-        &format!(
-            "handlers = [{{ handler = 'acme/work' }}, {{ handler = 'acme/other' }}]\n{limited}"
-        ),
+    let two = "handlers = [{ handler = 'acme/work' }, { handler = 'acme/other' }]";
+    assert_eq!(
+        warnings(&config(
+            "",
+            "",
+            &format!(
+                "{two}
+max_deliveries = 16"
+            )
+        )),
+        []
     );
-    assert_eq!(errors(&two), finding);
-    assert!(single_error(&two).message.contains("at most 6"));
+    assert_eq!(
+        warnings(&config(
+            "",
+            "",
+            &format!(
+                "{two}
+max_deliveries = 17"
+            )
+        )),
+        finding
+    );
 }
 
 #[test]
@@ -122,11 +134,9 @@ fn a_password_without_tls_is_a_warning_unless_it_stays_on_the_machine() {
 }
 
 #[test]
-fn dead_letters_that_cannot_be_read_are_a_warning() {
-    let key = "dead_letter.rabbitmq.policy_delivery_limit";
-    let with_limit = |limit| warnings(&with_keys(&format!("max_deliveries = 3\n{key} = {limit}")));
-    assert_eq!(with_limit(50), at_key(key, Code::Unsupported));
-    assert_eq!(with_limit(-1), []);
+fn the_management_api_needs_a_user() {
+    let text = config("management_port = 15672", "", "handler = 'acme/work'");
+    assert_eq!(errors(&text), [("rabbitmq.username".to_owned(), Code::Missing)]);
 }
 
 #[test]

@@ -22,7 +22,9 @@ pub(crate) const CLASSIC: &str =
 
 async fn lock() -> &'static RwLock<RabbitMq> {
     static SERVER: OnceCell<RwLock<RabbitMq>> = OnceCell::const_new();
-    SERVER.get_or_init(|| async { RwLock::new(RabbitMq::start().await.unwrap()) }).await
+    SERVER
+        .get_or_init(|| async { RwLock::new(RabbitMq::start_with_management().await.unwrap()) })
+        .await
 }
 
 pub(crate) async fn server() -> RwLockReadGuard<'static, RabbitMq> {

@@ -97,7 +97,7 @@ async fn a_message_that_cannot_be_republished_is_retried_from_memory() {
 
     // With room, the count reaches the queue.
     ack(&*source, &next(&*source).await).await;
-    release(&*source, &again, Duration::from_secs(600)).await;
+    release(&*source, &again, Duration::from_secs(2)).await;
     source.close().await;
     let copy = next(&*host.source().await).await;
     assert_eq!((body(&copy), count(&copy)), ("deferred", Count(2)));

@@ -26,17 +26,14 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
         (&default, "", Some("after 21 deliveries; set `max_deliveries` to at most 17")),
         (&default, "max_deliveries = 18", Some("at most 17")),
         (&default, "max_deliveries = 17", None),
-        (&default, "source.rabbitmq.policy_delivery_limit = -1", None),
         (&default, "native.delivery_limit = 20", Some("`native` is set, but")),
         (&default, &format!("{native}\nmax_deliveries = 30"), Some("`native` is set, but")),
-        (&default, &format!("{native}\nsource.rabbitmq.policy_delivery_limit = 50"), None),
         (&higher, "max_deliveries = 48", Some("at most 47")),
         (&higher, "max_deliveries = 47", None),
         (&moving, "", None),
         (&exchange, "", Some("name the queue behind its dead-letter exchange")),
         (&exchange, native, None),
         (&short, "max_deliveries = 3", Some("pushes out another one")),
-        (&short, "source.rabbitmq.policy_delivery_limit = -1", None),
         (&short_classic, CLASSIC, Some("pushes out another one")),
         (&short_classic, "source.rabbitmq.kind = 'classic'", None),
         (&short_classic, "max_deliveries = 2", Some("it is a classic queue")),
@@ -102,16 +99,13 @@ async fn a_queue_that_gets_a_limit_later_is_refused_then() {
 #[tokio::test]
 async fn dead_letters_are_not_read_from_a_limited_queue() {
     let server = server().await;
-    let mut setup = Setup::new(&server, "");
+    let setup = Setup::new(&server, "");
     server.create_queue(&format!("{}-dead", setup.queue), &json!({})).await.unwrap();
     let error = setup.connect().await.dead_letter_reader().await.err().unwrap();
     assert_says(&error, "RabbitMQ removes it after 21");
     let host = setup.connect().await;
     let sink = &host.subscription.dead_letter.as_ref().unwrap().endpoint;
     assert_says(&host.connection.validate_sink(sink).await.unwrap_err(), "removes it after 21");
-
-    setup.keys = "dead_letter.rabbitmq.policy_delivery_limit = -1".to_owned();
-    assert!(setup.connect().await.dead_letter_reader().await.is_ok());
 }
 
 /// The host keeps releasing a message whose dead letter it can't publish.

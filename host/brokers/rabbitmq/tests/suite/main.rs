@@ -13,6 +13,7 @@ mod common;
 mod faults;
 mod limits;
 mod pika;
+mod policies;
 mod provisioning;
 mod receiving;
 mod repair;

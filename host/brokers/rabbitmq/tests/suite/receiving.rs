@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use pumphouse_contract::ports::{PublishError, Source};
 use pumphouse_contract::{BrokerCount, Count, Outgoing};
 use pumphouse_test_support::{
-    ack, body, count, eventually, outgoing, release, request, within_a_minute,
+    ack, body, count, eventually, eventually_some, outgoing, release, request, within_a_minute,
 };
 use serde_json::json;
 
@@ -94,6 +94,54 @@ async fn a_delay_lasts_at_most_half_of_the_consumer_timeout() {
 }
 
 #[tokio::test]
+async fn restarts_neither_end_a_delay_nor_count() {
+    const DELAY: Duration = Duration::from_secs(8);
+    let server = server().await;
+    // Two restarts bring a message near this limit, and six would exceed it.
+    let limited = Setup::existing(&server, json!({ "x-delivery-limit": 5 }), "max_deliveries = 2");
+    let setups = [Setup::new(&server, ""), Setup::new(&server, CLASSIC), limited.await];
+
+    let restart_during_delay = async |setup: Setup| {
+        let host = setup.connect().await;
+        let mut source = host.source().await;
+        server.pika(&format!("channel.basic_publish('', '{}', 'a')", setup.queue)).await.unwrap();
+        let (first, released_at) = (next(&*source).await, Instant::now());
+        release(&*source, &first, DELAY).await;
+
+        let again = eventually_some("the end of the delay", async || {
+            if released_at.elapsed() < DELAY / 2 {
+                source.close().await;
+                source = host.source().await;
+            }
+            source.receive(request(1, Duration::from_millis(200), LEASE)).await.unwrap().pop()
+        });
+        let again = again.await;
+        assert!(released_at.elapsed() > DELAY - Duration::from_secs(1), "{}", setup.keys);
+        assert_eq!((&again.message, count(&again)), (&first.message, Count(1)), "{}", setup.keys);
+    };
+    futures_util::future::join_all(setups.map(restart_during_delay)).await;
+}
+
+#[tokio::test]
+async fn a_sender_cannot_forge_a_long_delay_or_one_through_an_exchange() {
+    let server = server().await;
+    let keys = "source.rabbitmq.exchange = 'QUEUE'\nsource.rabbitmq.routing_keys = ['#']";
+    let setup = Setup::new(&server, keys);
+    let (source, queue) = (setup.connect().await.source().await, &*setup.queue);
+
+    for (exchange, seconds) in [("", 86_400), (queue, 600)] {
+        let publish = format!(
+            "import time\n\
+             headers = {{'x-pumphouse-due': str(int(time.time() + {seconds}) * 1000)}}\n\
+             channel.basic_publish('{exchange}', '{queue}', 'a', pika.BasicProperties(headers=headers))"
+        );
+        server.pika(&publish).await.unwrap();
+        release(&*source, &next(&*source).await, Duration::ZERO).await;
+        next(&*source).await;
+    }
+}
+
+#[tokio::test]
 async fn a_large_message_arrives_and_a_larger_one_is_refused() {
     let server = server().await;
     let host = Setup::new(&server, CLASSIC).connect().await;
@@ -161,7 +209,7 @@ async fn equal_messages_without_ids_get_different_ids_that_outlast_the_host() {
             format!("for _ in 1, 2: channel.basic_publish('', '{}', 'same')", setup.queue);
         server.pika(&publish).await.unwrap();
 
-        let ids = release_two(&*source, 0, LONG_WAIT).await;
+        let ids = release_two(&*source, 0, Duration::from_secs(2)).await;
         assert_ne!(ids[0], ids[1]);
         source.close().await;
         assert_eq!(release_two(&*host.source().await, 1, LONG_WAIT).await, ids, "{keys}");

@@ -24,6 +24,7 @@ use serde_json::{Value, json};
 use self::job::{Ending, Results};
 use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
 use crate::args::quote;
+use crate::commands::status::describe_warnings;
 use crate::exit::{Exit, note, print, suggest, try_print};
 use crate::remote::client::{Client, encode};
 
@@ -52,6 +53,9 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
 
     let client = Client::find(&arguments.host)?;
     let mut selected = Selected { client: &client, filter, all, as_json: arguments.json };
+    if arguments.scan || matches!(arguments.command, Some(Redrive(_) | Discard(_) | Export(_))) {
+        selected.warn_before_reading();
+    }
     selected.resolve_names(arguments.scan)?;
 
     let must_scan = match &arguments.command {
@@ -123,6 +127,16 @@ impl Selected<'_> {
     /// Whether messages that the host doesn't know can't change the selection.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
+    }
+
+    /// Says what the host can't verify about the queues. If the host doesn't answer, the next
+    /// request reports that.
+    fn warn_before_reading(&self) {
+        let Ok(mut status) = self.client.local_status() else { return };
+        if let Some(name) = &self.filter.subscription {
+            status.subscriptions.retain(|subscription| subscription.name == *name);
+        }
+        describe_warnings(&status.subscriptions).into_iter().for_each(note);
     }
 
     /// Fails after a signal, because that must also stop what follows the scan.

@@ -52,6 +52,8 @@ pub struct FakeSource {
     settle_failures: Mutex<BTreeMap<String, VecDeque<SettleFailure>>>,
     /// All settlements: the message id, the action, and whether it succeeded.
     pub settled: Mutex<Vec<(String, Action, bool)>>,
+    /// The message id of each delivery that was marked as rejected, and its number, from 1.
+    pub marked_rejected: Mutex<Vec<(String, u32)>>,
     /// The time between a settlement and its confirmation.
     pub settle_delay: Mutex<Duration>,
     /// The time that closing takes.
@@ -84,6 +86,7 @@ impl FakeSource {
             arrived: Arc::default(),
             settle_failures: Mutex::default(),
             settled: Mutex::default(),
+            marked_rejected: Mutex::default(),
             settle_delay: Mutex::default(),
             close_delay: Mutex::default(),
             receive_delay: Mutex::default(),
@@ -258,6 +261,17 @@ impl FakeSource {
 impl Source for FakeSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn routes_rejections(&self) -> bool {
+        true
+    }
+
+    fn mark_rejected(&self, receipt: &Receipt) {
+        let queue = self.queue.lock().unwrap();
+        if let Some((id, _)) = queue.leased.get(&*receipt.as_text()) {
+            self.marked_rejected.lock().unwrap().push((id.clone(), queue.deliveries[id]));
+        }
     }
 
     fn problem(&self) -> Option<String> {

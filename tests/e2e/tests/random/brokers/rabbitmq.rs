@@ -22,23 +22,30 @@ const FRAMES: [&[u8]; 2] = [b"\x00\x53\x14", b"\x00\x53\x15"];
 struct Rabbitmq {
     /// The test locks it for each request, and so waits during a crash.
     server: Mutex<RabbitMq>,
+    /// The keys that let the main connection read policies.
+    login: String,
     is_classic: bool,
     proxy: TcpProxy,
     events_proxy: TcpProxy,
 }
 
-fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
-    let server = block_on(RabbitMq::start()).unwrap();
+fn connect(features: &Features, env: &TestEnv) -> Box<dyn Broker> {
+    let server = block_on(RabbitMq::start_with_management()).unwrap();
+    let (password, port) = (env.path("rabbitmq-password"), server.management_port().unwrap());
+    std::fs::write(&password, "guest").unwrap();
+    let login =
+        format!("username = 'guest'\npassword.file = {password:?}\nmanagement_port = {port}");
     let [proxy, events_proxy] =
         [(); 2].map(|()| block_on(TcpProxy::start(&server.address())).unwrap());
 
-    // If the host accepts it, the orders' queue has a limit that would drop messages.
+    // If the host accepts it, the orders' queue has a policy that would drop messages.
     let is_classic = features.is_classic;
     if !is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_)) {
-        let arguments = json!({ "x-delivery-limit": DELIVERY_LIMIT });
-        block_on(server.create_queue(Queue::Orders.name(), &arguments)).unwrap();
+        let policy = json!({ "delivery-limit": DELIVERY_LIMIT });
+        block_on(server.set_policy(Queue::Orders.name(), &policy)).unwrap();
+        block_on(server.create_queue(Queue::Orders.name(), &json!({}))).unwrap();
     }
-    Box::new(Rabbitmq { server: Mutex::new(server), is_classic, proxy, events_proxy })
+    Box::new(Rabbitmq { server: Mutex::new(server), login, is_classic, proxy, events_proxy })
 }
 
 impl Rabbitmq {
@@ -52,7 +59,8 @@ impl Broker for Rabbitmq {
         let keys =
             |it: &TcpProxy| format!("addresses = ['{}']\nprovision = 'create'", it.address());
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
-        format!("[rabbitmq]\n{main}\n[rabbitmq.connections.{EVENTS_CONNECTION}]\n{events}")
+        let login = &self.login;
+        format!("[rabbitmq]\n{main}\n{login}\n[rabbitmq.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
     fn source(&self, queue: Queue) -> String {

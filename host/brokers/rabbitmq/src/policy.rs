@@ -1,0 +1,106 @@
+//! Reads a queue's policy from the HTTP API of the management plugin. AMQP doesn't show policies.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::header::{AUTHORIZATION, HOST};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
+use pumphouse_broker_common::{ErrorKind, with_timeout};
+use serde_json::Value as Json;
+
+use crate::amqp::{Error, Login, escape};
+use crate::client::Client;
+
+const MAX_RESPONSE_BYTES: usize = 4 << 20;
+
+/// What a queue's policy and its operator policy set together. A key is like the queue's argument,
+/// without the `x-`.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Policy(Json);
+
+impl Policy {
+    pub(crate) fn integer(&self, key: &str) -> Option<i64> {
+        self.0.get(key)?.as_i64()
+    }
+
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+        self.0.get(key)?.as_str()
+    }
+}
+
+/// Reads the policy of a queue that exists. It is empty without `management_port`.
+pub(crate) async fn read(client: &Client, queue: &str) -> Result<Policy, Error> {
+    let Some(port) = client.settings.management_port else { return Ok(Policy::default()) };
+
+    let (mut problems, mut kind) = (Vec::new(), ErrorKind::Unavailable);
+    for address in Vec::from_iter(client.addresses()) {
+        let (host, _) = address.rsplit_once(':').unwrap_or_default();
+        let address = format!("{host}:{port}");
+        match with_timeout(client.timeouts.admin, read_from(client, &address, queue)).await {
+            Ok(policy) => return Ok(policy),
+            Err(error) => {
+                problems.push(format!("{address}: {}", error.text));
+                kind = error.kind;
+            }
+        }
+        if !kind.is_retryable() {
+            break;
+        }
+    }
+
+    let text = format!("can't read the policy through `management_port`: {}", problems.join("; "));
+    Err(Error::new(kind, text))
+}
+
+async fn read_from(client: &Client, address: &str, queue: &str) -> Result<Policy, Error> {
+    let path = format!("/api/queues/{}/{}", escape(client.virtual_host()), escape(queue));
+
+    // The statistics have the policy too, but they lag by seconds. So they are the second choice.
+    for query in ["disable_stats=true", "columns=effective_policy_definition"] {
+        let mut queue = get(client, address, &format!("{path}?{query}")).await?;
+        if let Some(policy) = queue.get_mut("effective_policy_definition") {
+            return Ok(Policy(policy.take()));
+        }
+    }
+    Err(Error::unavailable("the response has no policy"))
+}
+
+async fn get(client: &Client, address: &str, path: &str) -> Result<Json, Error> {
+    let (stream, login) = client.connect_stream_to(address).await?;
+    let mut request = Request::get(path).header(HOST, address);
+    if let Login::Password { username, password } = login {
+        let credentials = STANDARD.encode(format!("{username}:{password}"));
+        request = request.header(AUTHORIZATION, format!("Basic {credentials}"));
+    }
+    let request = request.body(Empty::<Bytes>::new()).map_err(unavailable)?;
+
+    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+    let (mut sender, connection) = handshake.map_err(unavailable)?;
+    let round_trip = async move {
+        let response = sender.send_request(request).await.map_err(unavailable)?;
+        check_status(response.status())?;
+        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
+        serde_json::from_slice(&body.map_err(unavailable)?.to_bytes()).map_err(unavailable)
+    };
+
+    // The connection ends when `round_trip` drops its sender.
+    let (json, _) = tokio::join!(round_trip, connection);
+    json
+}
+
+fn check_status(status: StatusCode) -> Result<(), Error> {
+    match status {
+        StatusCode::OK => Ok(()),
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Err(Error::new(
+            ErrorKind::Denied,
+            "access denied; give the user the tag `management` with `rabbitmqctl set_user_tags`",
+        )),
+        _ => Err(unavailable(status)),
+    }
+}
+
+fn unavailable(error: impl ToString) -> Error {
+    Error::unavailable(error.to_string())
+}
