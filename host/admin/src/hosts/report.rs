@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::json::{BindingCounts, CanaryStatus, LastError, WorkerReport, last_error};
 
 /// A handler chooses the text of its errors, so it could make the report very large.
-const MAX_TEXT_BYTES: usize = 1_000;
+const MAX_TEXT_BYTES: usize = 500;
 
 /// The status of one host, as the other hosts see it.
 #[derive(Debug, Default, Serialize, Deserialize)]
