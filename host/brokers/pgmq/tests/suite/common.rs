@@ -9,7 +9,7 @@ use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pgmq::{Order, Pgmq};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::{body, request};
+use pumphouse_test_support::{body, eventually_some, request};
 use tokio::sync::Mutex;
 use tokio_postgres::Client;
 
@@ -77,6 +77,16 @@ impl Fixture {
     /// The only value of a query, as text.
     pub(crate) async fn select(&self, query: &str) -> String {
         self.admin.query_one(&format!("SELECT ({query})::text"), &[]).await.unwrap().get(0)
+    }
+
+    /// Waits until the table's statistics meet a condition. Returns how many rows were read.
+    pub(crate) async fn rows_read_when(&self, condition: &str) -> i64 {
+        let query = format!(
+            "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables
+             WHERE relname = 'q_orders' AND {condition}"
+        );
+        let statistics = async || self.admin.query_opt(&query, &[]).await.unwrap();
+        eventually_some("the statistics", statistics).await.get(0)
     }
 
     /// Inserts messages quickly. `columns` has `vt`, `message` and `headers`, and can use `n`.

@@ -95,10 +95,7 @@ async fn a_receive_reads_few_rows_of_a_backlog_with_a_hot_key_in_front() {
     assert_eq!(bodies(&receive(&*source).await), ["0", "1", "2", "3"]);
     drop(source);
 
-    let query = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables
-        WHERE relname = 'q_orders' AND n_tup_upd = 4";
-    let statistics = async || fixture.admin.query_opt(query, &[]).await.unwrap();
-    let rows_read: i64 = eventually_some("the statistics", statistics).await.get(0);
+    let rows_read = fixture.rows_read_when("n_tup_upd = 4").await;
     assert!(rows_read < 300, "{rows_read}");
 }
 

@@ -8,7 +8,7 @@ use pumphouse_broker_common::Provision;
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
 use pumphouse_pgmq::Order;
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::{ack, count, eventually_some, outgoing, request, settle};
+use pumphouse_test_support::{ack, count, outgoing, request, settle};
 use tokio::time::{sleep, timeout};
 
 use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
@@ -130,10 +130,7 @@ async fn a_due_message_is_found_without_reading_100_000_delayed_ones() {
 
     // A session reports its statistics when it ends.
     drop(source);
-    let query = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables
-                 WHERE relname = 'q_orders' AND n_tup_del = 1";
-    let statistics = async || fixture.admin.query_opt(query, &[]).await.unwrap();
-    let rows_read: i64 = eventually_some("the statistics", statistics).await.get(0);
+    let rows_read = fixture.rows_read_when("n_tup_del = 1").await;
     assert!(rows_read < 10, "{rows_read}");
 }
 

@@ -43,28 +43,9 @@ fn a_limit_that_may_drop_messages_is_a_warning() {
     assert_eq!(warnings(&created), []);
 
     let two = "handlers = [{ handler = 'acme/work' }, { handler = 'acme/other' }]";
-    assert_eq!(
-        warnings(&config(
-            "",
-            "",
-            &format!(
-                "{two}
-max_deliveries = 16"
-            )
-        )),
-        []
-    );
-    assert_eq!(
-        warnings(&config(
-            "",
-            "",
-            &format!(
-                "{two}
-max_deliveries = 17"
-            )
-        )),
-        finding
-    );
+    let with_two = |max| config("", "", &format!("{two}\nmax_deliveries = {max}"));
+    assert_eq!(warnings(&with_two(16)), []);
+    assert_eq!(warnings(&with_two(17)), finding);
 }
 
 #[test]
