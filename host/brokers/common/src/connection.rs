@@ -54,26 +54,29 @@ pub trait Connection: Send + Sync {
         self.open_source(reader)
     }
 
-    /// Checks a source again while the host runs. Creates nothing and logs nothing.
+    /// Checks a source as `provision = "validate"` does, whatever its `provision` is. Receives
+    /// nothing, changes nothing and logs nothing. `check --connect` calls it, and a running host
+    /// repeats it.
     ///
     /// # Errors
-    /// The same as [`open_source`](Self::open_source).
+    /// Exactly those that would make [`open_source`](Self::open_source) fail. Everything else is a
+    /// [`Warning`].
     fn validate_source<'a>(
         &'a self,
         _source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(ready(Ok(())))
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        Box::pin(ready(Ok(SourceInfo::default())))
     }
 
     /// Does the same for a destination.
     ///
     /// # Errors
-    /// The same as [`open_source`](Self::open_source).
+    /// Exactly those that would make [`open_sink`](Self::open_sink) fail.
     fn validate_sink<'a>(
         &'a self,
         _sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(ready(Ok(())))
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        Box::pin(ready(Ok(SinkInfo::default())))
     }
 
     /// Names another subscription or consumer group that would also get a message that is
@@ -149,6 +152,39 @@ pub struct SourceInfo {
     pub native_queue: Option<Endpoint>,
     /// The size of the largest message.
     pub max_message_bytes: Option<usize>,
+    /// Whether the broker counts deliveries, if that depends on its settings.
+    pub counts_deliveries: Option<bool>,
+    /// Where the broker sends a rejected message that has no destination (C-12), such as
+    /// `the exchange failed`.
+    pub routes_rejections_to: Option<String>,
+    /// What the source is, such as `quorum queue` or `topic with 4 partitions`.
+    pub description: Option<String>,
+    /// What an operator should know, although the source can be used.
+    pub warnings: Vec<Warning>,
+}
+
+/// The settings that the broker reported for a destination.
+#[derive(Debug, Clone, Default)]
+pub struct SinkInfo {
+    /// The size of the largest message, if it's known.
+    pub max_message_bytes: Option<usize>,
+    /// What an operator should know, although the destination can be used.
+    pub warnings: Vec<Warning>,
+}
+
+/// Something that can drop, hide, reorder or refuse messages, but doesn't stop a subscription. The
+/// log, `status` and `check --connect` show it.
+///
+/// The text is one line that names the resource, the consequence and the remedy. The host logs each
+/// new text, so it should change only when a setting does.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum Warning {
+    /// The broker has such a setting.
+    #[error("{0}")]
+    Setting(String),
+    /// The broker may have one, but doesn't show it to the host.
+    #[error("{0}")]
+    Unverified(String),
 }
 
 /// Why a connection, a source or a destination couldn't be opened.

@@ -96,7 +96,9 @@ pub use config::{
     BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource, Section,
     SinkConfig, SourceConfig,
 };
-pub use connection::{ConnectContext, Connection, OpenError, OpenSource, SourceInfo};
+pub use connection::{
+    ConnectContext, Connection, OpenError, OpenSource, SinkInfo, SourceInfo, Warning,
+};
 pub use error::{CallError, Difference, ErrorKind, ProvisionError, none_if_missing, with_timeout};
 pub use settings::Settings;
 

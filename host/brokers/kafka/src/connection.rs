@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, ProvisionError, SourceConfig, SourceInfo,
+    Connection, Endpoint, OpenError, OpenSource, ProvisionError, SinkInfo, SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
@@ -79,15 +79,17 @@ impl Connection for Kafka {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        self.validate_sink(&source.endpoint)
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = self.validate_sink(&source.endpoint);
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async { provision::validate(&self.client, sink.settings()?).await })
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(async { provision::validate(&self.client, sink.settings()?).await });
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 
     fn other_reader<'a>(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo, Timeouts,
 };
 use pumphouse_contract::ports::{BoxFuture, ReadUrl, Sink, Source};
@@ -130,14 +130,16 @@ impl Connection for Pgmq {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(self.validate(&source.endpoint, Access::Receive))
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = Box::pin(self.validate(&source.endpoint, Access::Receive));
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(self.validate(sink, Access::Send))
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(self.validate(sink, Access::Send));
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Sink, Source};
@@ -163,19 +163,21 @@ impl Connection for Pubsub {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = Box::pin(async {
             let spec = source.endpoint.settings::<SourceSpec>()?.clone();
             let spec = SourceSpec { provision: Provision::Validate, ..spec };
             provision::source(&self.with_project(&spec.subscription)?, &spec).await.map(drop)
-        })
+        });
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async { self.validate_topic(sink.settings()?).await })
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(async { self.validate_topic(sink.settings()?).await });
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 
     fn other_reader<'a>(

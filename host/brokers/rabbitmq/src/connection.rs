@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
@@ -67,18 +67,19 @@ impl Connection for Rabbitmq {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = Box::pin(async {
             let spec = source.endpoint.settings()?;
             provision::source(&self.0, spec, Provision::Validate).await.map(drop)
-        })
+        });
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(async {
             let spec = sink.settings()?;
             let queue = provision::sink_queue(&self.0, spec, Provision::Validate).await?;
             // This only shows in `status`. The subscription can still write its dead letters.
@@ -88,7 +89,8 @@ impl Connection for Rabbitmq {
                 return Err(ProvisionError::invalid(&format!("queue {name}"), problem.to_string()));
             }
             Ok(())
-        })
+        });
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 
     /// Relies on the configuration, because a sender can forge the header that names the old queue.

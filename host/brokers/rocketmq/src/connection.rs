@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
@@ -86,18 +86,20 @@ impl Connection for Rocketmq {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async { self.validate(source.endpoint.settings()?).await.map(drop) })
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = Box::pin(async { self.validate(source.endpoint.settings()?).await.map(drop) });
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(async {
             let spec = sink.settings::<SinkSpec>()?.clone();
             self.sink(SinkSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        })
+        });
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 
     fn other_reader<'a>(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SourceConfig,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
@@ -85,6 +85,7 @@ impl Connection for Sqs {
                 native_queue: native_queue
                     .map(|queue| config::to_endpoint(connection, queue, Provision::Assume)),
                 max_message_bytes: properties.max_message_bytes,
+                ..SourceInfo::default()
             };
             Ok(OpenSource { source, info })
         })
@@ -100,21 +101,23 @@ impl Connection for Sqs {
     fn validate_source<'a>(
         &'a self,
         source: &'a SourceConfig,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        let check = Box::pin(async {
             let spec = source.endpoint.settings::<SourceSpec>()?.clone();
             self.source(SourceSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        })
+        });
+        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
-    ) -> BoxFuture<'a, Result<(), ProvisionError>> {
-        Box::pin(async {
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        let check = Box::pin(async {
             // Also updates the size limit of the sinks that are open.
             self.sink(SinkSpec::new(&sink.name, Provision::Validate)).await.map(drop)
-        })
+        });
+        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
     }
 
     fn moves_messages<'a>(

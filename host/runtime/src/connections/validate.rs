@@ -30,7 +30,7 @@ impl Connections {
         }
 
         let Ok(connection) = self.connect(&source.endpoint).await else { return Validity::Unknown };
-        let result = connection.validate_source(source).await;
+        let result = connection.validate_source(source).await.map(drop);
         Validity::new(result, provision, &source.endpoint.connection)
     }
 
@@ -48,7 +48,7 @@ impl Connections {
         }
 
         let Ok(connection) = self.connect(sink).await else { return Validity::Unknown };
-        let result = connection.validate_sink(sink).await;
+        let result = connection.validate_sink(sink).await.map(drop);
         let validity = Validity::new(result, sink.provision, &sink.connection);
         *last = Some((Instant::now(), validity.clone()));
         validity
