@@ -45,3 +45,15 @@ test("a failed worker needs attention for a while", () => {
   const found = findAttention({ handlers: [], subscriptions: [], workers });
   expect(found).toMatchObject([{ subject: "acme", detail: "it crashed" }]);
 });
+
+test("a message that stays unfinished needs attention, and is named with its key", () => {
+  const subscriptions = [20, 250].map((age_seconds) => ({
+    name: `after-${age_seconds}`,
+    handler: "acme/a",
+    healthy: true,
+    condition: "running",
+    oldest_unfinished: { age_seconds, id: "m", key: "customer-7" },
+  }));
+  const found = findAttention({ handlers: [], subscriptions });
+  expect(found).toMatchObject([{ subject: "after-250", detail: "m, with the key customer-7" }]);
+});

@@ -101,3 +101,17 @@ test("1,000 subscriptions stay a small page", async ({ page, startHost }) => {
   await expect(rows(page, "Subscriptions")).toHaveText([/queue-777/]);
   await expectAccessible(page, "many-subscriptions");
 });
+
+test("a warning about a queue is shown, and ends the all-clear", async ({ page, startHost }) => {
+  // Embedded queues have no settings to warn about.
+  await page.route("**/status", async (route) => {
+    const json = await (await route.fetch()).json();
+    json.subscriptions[0].warnings = ["its policies are unverified"];
+    await route.fulfill({ json });
+  });
+  await signIn(page, await startHost(SHIPPING));
+
+  await expect(region(page, "Warnings about queues")).toContainText("shipping: its policies are");
+  await expect(heading(page)).toHaveText("No known problems");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});

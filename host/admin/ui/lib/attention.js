@@ -18,6 +18,9 @@ const REJECTING_MINUTES = 3;
 /** Older rejections and failed workers don't count. */
 const RECENT_MINUTES = 15;
 
+/** A message that has been retried for this long needs attention. */
+const UNFINISHED_MINUTES = 3;
+
 /** The limit of `GET /v1/activity`. */
 const MAX_SERIES = 100;
 
@@ -44,6 +47,7 @@ export function findAttention(status, summary, activity) {
     ...each(status.subscriptions, (it) => subscriptionItems(it, handlers)),
     ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
     ...each(status.subscriptions, (it) => rejectionItems(it, seriesOf(activity, it.name), summary)),
+    ...each(status.subscriptions, unfinishedItems),
     ...each(status.unread_queues, queueItems),
   ];
   return items.sort((a, b) => (b.level === "error") - (a.level === "error"));
@@ -61,6 +65,15 @@ export function subscriptionsToWatch(subscriptions) {
 export function uncountedDestinations(summary) {
   const uncounted = summary?.destinations.filter((it) => it.is_configured && it.depth == null);
   return uncounted?.map((it) => it.name) ?? [];
+}
+
+/** One text for each warning about a queue. It starts with the names of its subscriptions. */
+export function queueWarnings(subscriptions) {
+  const names = new Map();
+  for (const { name, warnings = [] } of subscriptions) {
+    for (const text of warnings) names.set(text, [...(names.get(text) ?? []), name]);
+  }
+  return [...names].map(([text, names]) => `${names.join(", ")}: ${text}`);
 }
 
 /** A subscription may have a name such as `constructor`. */
@@ -207,6 +220,15 @@ function* subscriptionItems(subscription, handlers) {
     Object.assign(details, investigate(subscription));
   }
   yield item(healthy ? "warning" : "error", "subscription", name, state + backlog, details);
+}
+
+function* unfinishedItems(subscription) {
+  const { name, oldest_unfinished: oldest } = subscription;
+  if (!oldest || oldest.age_seconds < UNFINISHED_MINUTES * 60) return;
+
+  const text = `has a message that is unfinished after ${duration(oldest.age_seconds)}`;
+  const detail = oldest.key ? `${oldest.id}, with the key ${oldest.key}` : oldest.id;
+  yield item("warning", "unfinished", name, text, { detail, ...investigate(subscription) });
 }
 
 function* backlogItems(subscription, series) {

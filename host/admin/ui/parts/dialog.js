@@ -17,7 +17,18 @@ export function Dialog({ title, onClose, children }) {
     return () => queueMicrotask(() => (opener.isConnected ? opener.focus() : focusHeading()));
   }, []);
 
-  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClose}>
+  // The event `close` comes a frame after Escape, when the next dialog may already be open.
+  // `cancel` comes immediately, but browsers sometimes omit it.
+  const close = (event) => {
+    if (event.target === dialog.current) onClose();
+  };
+
+  return html`<dialog
+    ref=${dialog}
+    aria-labelledby="dialog-title"
+    onCancel=${close}
+    onClose=${close}
+  >
     <h2 id="dialog-title" tabindex="-1">${title}</h2>
     ${children}
   </dialog>`;

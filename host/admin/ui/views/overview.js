@@ -1,7 +1,12 @@
 // Answers "is everything all right, and if not, what do I do?"
 
 import { useMemo, useState } from "preact/hooks";
-import { findAttention, subscriptionsToWatch, uncountedDestinations } from "../lib/attention.js";
+import {
+  findAttention,
+  queueWarnings,
+  subscriptionsToWatch,
+  uncountedDestinations,
+} from "../lib/attention.js";
 import { capitalize, count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { isFresh, useClock } from "../lib/poll.js";
@@ -40,6 +45,7 @@ export function Overview({ status, summary }) {
   const { subscriptions, workers, hosts = [] } = status.data;
   const activity = useActivity(subscriptionsToWatch(subscriptions));
   const uncounted = uncountedDestinations(summary.data);
+  const warnings = queueWarnings(subscriptions);
   const items = useMemo(
     () => findAttention(status.data, summary.data, activity.data),
     [status.data, summary.data, activity.data],
@@ -54,7 +60,7 @@ export function Overview({ status, summary }) {
       total=${items.length}
       level=${items[0]?.level}
       sources=${[status, summary, activity]}
-      isCertain=${uncounted.length === 0}
+      isCertain=${uncounted.length === 0 && warnings.length === 0}
     />
     ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
     ${workers?.warnings.map((text) => html`<${IsolationWarning} text=${text} />`)}
@@ -69,6 +75,7 @@ export function Overview({ status, summary }) {
       <//>
     <//>
     <${Subscriptions} subscriptions=${subscriptions} />
+    ${warnings.length > 0 && html`<${QueueWarnings} warnings=${warnings} />`}
     ${hosts.length > 1 && html`<${Hosts} hosts=${hosts} />`}
   `;
 }
@@ -136,6 +143,23 @@ function Item({ item: { level, subject, text, detail, link, command, resume } })
     ${command && html`<${Command} text=${command} />`}
     ${resume && html`<${PauseButton} subscription=${resume} />`}
   </li>`;
+}
+
+/** They don't count as needing attention, because a queue's owner may intend its settings. */
+function QueueWarnings({ warnings }) {
+  const { rows, pager } = usePages(warnings, "warnings");
+  const row = (text) =>
+    html`<li key=${text}>
+      <${Icon} level="warning" />
+      <p class="grow"><${Text} value=${text} max=${1000} /></p>
+    </li>`;
+
+  return html`<${Card} title="Warnings about queues">
+    <ul class="rows">
+      ${rows.map(row)}
+    </ul>
+    ${pager}
+  <//>`;
 }
 
 function Hosts({ hosts }) {
