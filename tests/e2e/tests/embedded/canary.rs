@@ -9,6 +9,7 @@ pumphouse_e2e::tests! {
     a_bad_canary_is_rolled_back_with_its_error_and_makes_no_dead_letter,
     a_good_canary_survives_a_reload_and_is_promoted,
     a_canary_is_refused_or_ended_on_request,
+    a_canary_that_fixes_a_failing_version_advises_a_plain_deployment,
 }
 
 const ORDERS: &str = "acme/orders";
@@ -33,7 +34,11 @@ max_deliveries = 1
 
 /// A host whose handler has no version yet.
 fn start() -> (TestEnv, Host) {
-    let mut env = TestEnv::new(&config(""));
+    start_with(&config(""))
+}
+
+fn start_with(config: &str) -> (TestEnv, Host) {
+    let mut env = TestEnv::new(config);
     env.set_var("TOKEN", "a-long-secret");
 
     let host = env.spawn();
@@ -156,4 +161,29 @@ fn a_canary_is_refused_or_ended_on_request() {
     let _ = env.for_handler(ORDERS, &["rollback"]).ok();
     assert_eq!(handler(&host)["digest"], digest(&guest(ONE)));
     assert!(handler(&host)["canary"].is_null());
+}
+
+fn a_canary_that_fixes_a_failing_version_advises_a_plain_deployment() {
+    let retries = "retry = { backoff = \"100ms\", max_backoff = \"100ms\", window = \"1h\" }";
+    let (env, host) = start_with(&config("").replace("max_deliveries = 1", retries));
+    let _ = deploy(&env, "secrets", "").ok();
+    env.publish("orders", &json!("error"));
+    let count = |name: &str| host.status_of("subscriptions", "orders")[name].as_u64().unwrap();
+    host.wait_until(TIMEOUT, "a failure", || count("failed") > 0);
+    host.wait_until(TIMEOUT, "the unfinished message", || {
+        env.command("status", &[]).stdout.contains("OLDEST UNFINISHED MESSAGE")
+    });
+
+    // On a busy machine, the command may time out before it has seen enough failures.
+    host.wait_until(TIMEOUT, "the advice", || {
+        let output = deploy(&env, ONE, "--canary 50% --min-time 1s --timeout 2s --force");
+        let has_advice = output.stderr.contains("deploy it without --canary");
+        if !has_advice {
+            let _ = env.for_handler(ORDERS, &["rollback"]);
+        }
+        has_advice
+    });
+
+    let _ = deploy(&env, ONE, "").ok();
+    host.wait_until(TIMEOUT, "the fix", || count("handled") == 1);
 }

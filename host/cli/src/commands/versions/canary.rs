@@ -4,18 +4,23 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use pumphouse_admin::{Rollout, RolloutState};
+use pumphouse_admin::{Rollout, RolloutState, Status};
 use pumphouse_contract::canary::{CanaryCounts, CanaryPlan};
 use pumphouse_store::versions::{ChangeKind, History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
 use super::rollout::{POLL_INTERVAL, describe, get_patiently, spinner, wait_for_hosts};
 use crate::args::versions::Deploy;
-use crate::exit::{Exit, print};
+use crate::exit::{Exit, note, print};
 use crate::output::render::count;
 use crate::remote::client::Client;
 
 const UNKNOWN: &str = "the canary has started, but its result is unknown; see `pumphouse history`";
+
+const ACTIVE_VERSION_FAILS: &str = "the active version fails or defers every message, and a canary gets no retries; if the new version is the fix, deploy it without --canary";
+
+/// The active version counts as failing after this many deliveries in a row weren't handled.
+const MAX_UNHANDLED: u64 = 5;
 
 /// Succeeds if the canary is promoted, and every host then runs it.
 pub(super) fn wait_for_verdict(
@@ -64,6 +69,8 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
     ));
 
     let spinner = spinner("waiting for the hosts");
+    let mut active = ActiveVersion::default();
+    let mut warned_failing = false;
     loop {
         let Rollout { desired, canary, hosts, .. } = read_rollout()?;
         if desired.number != number {
@@ -75,6 +82,13 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
             bail!("a host can't load the canary\n{}\n{continues}", describe(&behind));
         }
 
+        let is_failing =
+            client.get("/status").is_ok_and(|status| active.is_failing(&status, handler));
+        if is_failing && !warned_failing {
+            warned_failing = true;
+            spinner.suspend(|| note(format!("warning: {ACTIVE_VERSION_FAILS}")));
+        }
+
         let progress = progress(&canary.unwrap_or_default(), started.elapsed(), plan, behind.len());
         if started.elapsed() > limit {
             bail!("timed out; {progress}\n{continues}");
@@ -82,6 +96,28 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
 
         spinner.set_message(progress);
         sleep(POLL_INTERVAL);
+    }
+}
+
+/// Watches a handler's counts. They include no failures of its canary.
+#[derive(Default)]
+struct ActiveVersion {
+    handled: Option<u64>,
+    /// The other deliveries at the time when `handled` last changed.
+    unhandled_before: u64,
+}
+
+impl ActiveVersion {
+    fn is_failing(&mut self, status: &Status, handler: &str) -> bool {
+        let bindings = status.subscriptions.iter().flat_map(|it| &it.bindings);
+        let own = bindings.filter(|binding| binding.handler == handler);
+        let handled: u64 = own.clone().map(|it| it.handled).sum();
+        let unhandled: u64 = own.map(|it| it.failed + it.deferred + it.rejected).sum();
+
+        if self.handled.replace(handled) != Some(handled) {
+            self.unhandled_before = unhandled;
+        }
+        unhandled.saturating_sub(self.unhandled_before) >= MAX_UNHANDLED
     }
 }
 
