@@ -252,7 +252,7 @@ fn discards(info: &SubscriptionInfo) -> Option<String> {
 
     (!lost.is_empty()).then(|| {
         format!(
-            "subscription `{}` has no dead_letter destination: messages rejected as {} are discarded",
+            "subscription `{}` has no dead_letter destination: rejected messages (reasons: {}) are discarded",
             info.name,
             lost.join(", ")
         )

@@ -76,7 +76,7 @@ fn each_rule_reports_its_own_finding() {
         (
             SubscriptionInfo { dead_letter: None, invalid_message: Some(queue("i")), ..valid("a") },
             F5,
-            "as delivery-error, none are",
+            "(reasons: delivery-error, none)",
         ),
         (SubscriptionInfo { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
         (SubscriptionInfo { backoff: Duration::ZERO, ..windowed() }, F6, "without backoff"),

@@ -13,12 +13,14 @@ use crate::limits::hold::Hold;
 use crate::limits::shared::SharedLimit;
 use crate::progress::Progress;
 use crate::record::activity::ActivityRecorder;
+use crate::record::oldest::OldestUnfinished;
 use crate::record::stall::StallDetector;
 
 #[derive(Default)]
 pub(crate) struct Carryover {
     pub(crate) hold: Hold,
     pub(crate) stalls: StallDetector,
+    pub(crate) oldest_unfinished: OldestUnfinished,
     /// By ordering key.
     pub(crate) lanes: Lanes,
     /// The progress of the pumps that reloads have replaced. A long call can outlast several.

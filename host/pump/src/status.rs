@@ -37,6 +37,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         problem,
         in_flight: context.progress.in_flight(),
         oldest_in_progress: context.progress.oldest(context.now()),
+        oldest_unfinished: context.carryover.oldest_unfinished.get(context.now()),
         handler,
         activity: Activity { counts: context.carryover.totals(), last_error },
         bindings,

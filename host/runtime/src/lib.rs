@@ -61,6 +61,8 @@ pub use builder::Builder;
 pub use config_watcher::ConfigWatcher;
 pub use connections::Connections;
 pub use connections::databases::url_reader;
+pub use connections::inspect::{Inspection, rehearse};
+pub use connections::notes::{Note, NoteKind};
 pub use error::{Error, Result};
 pub use handlers::components::{ComponentWatcher, Fallback};
 pub use handlers::{grants, to_spec};

@@ -10,7 +10,7 @@ use pumphouse_broker_common::{OpenError, SinkConfig};
 use pumphouse_config::Binding;
 use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink};
-use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
+use pumphouse_contract::{Backoff, Jitter, Rule, SubscriptionInfo};
 use pumphouse_dead_letters::IndexingSink;
 use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
@@ -18,7 +18,7 @@ use pumphouse_pump::{
 use pumphouse_telemetry::Subscription as Labels;
 use tokio::time::timeout;
 
-use crate::connections::open::{OpenAttempt, log_broker_findings, try_open, with_broker_info};
+use crate::connections::open::{OpenAttempt, broker_findings, try_open, with_broker_info};
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 use crate::services::Services;
 use crate::subscriptions::active::{ActiveConfig, RateOwner};
@@ -70,7 +70,8 @@ impl Starter {
 
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
-        log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
+        self.log_broker_findings(&endpoints);
+        validation::spawn(&self.state, &self.active, &endpoints.broker_info);
         depths::spawn_for_source(&self.state, &self.active);
         self.wait_for_pauses().await?;
         for (handler, database) in &databases {
@@ -83,7 +84,6 @@ impl Starter {
         let Self { state, active, .. } = &self;
         let Services { metrics, indexed_depths, .. } = &self.services;
         depths::spawn(state, &endpoints, active, metrics, indexed_depths);
-        validation::spawn(state, active);
 
         let mut parts = self.assemble(endpoints, &databases, routing)?;
         if let Some(customize) = &self.services.customize {
@@ -238,8 +238,21 @@ impl Starter {
     /// The subscription as the rules see it, with what its broker reported.
     fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
         let offline = self.active.facts_of(self.name())?;
-        let Endpoints { source, broker_info, .. } = endpoints;
-        Some(with_broker_info(offline, &self.state.config, broker_info, source.capabilities()))
+        Some(with_broker_info(offline, &self.state.config, &endpoints.broker_info))
+    }
+
+    /// Omits F-3, which is logged only once.
+    fn log_broker_findings(&self, endpoints: &Endpoints) {
+        let Some(offline) = self.active.facts_of(self.name()) else { return };
+        let findings = broker_findings(offline, &self.state.config, &endpoints.broker_info);
+        for finding in findings.iter().filter(|finding| finding.rule != Rule::F3) {
+            tracing::warn!(
+                subscription = finding.subscription,
+                rule = %finding.rule,
+                finding = finding.text,
+                "finding"
+            );
+        }
     }
 
     /// Logs finding F-3 with what the broker reported, once per subscription and process.

@@ -222,8 +222,10 @@ impl Host {
         inject(&self.queues, Fault::Confirmation, role, times, &faults.unconfirmed);
     }
 
-    pub(crate) fn fail_acks(&self, times: usize) {
-        inject(&self.queues, Fault::Ack, Role::Source, times, &self.source.faults.fail_acks);
+    /// Makes the next acknowledgement fail, and all its retries.
+    pub(crate) fn fail_next_ack(&self) {
+        self.source.faults.keeps_failing_acks.store(true, Ordering::SeqCst);
+        inject(&self.queues, Fault::Ack, Role::Source, 1, &self.source.faults.fail_acks);
     }
 
     pub(crate) fn fail_releases(&self, times: usize) {

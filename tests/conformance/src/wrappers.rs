@@ -44,6 +44,8 @@ pub(crate) struct SourceFaults {
     pub(crate) drop_settlements: AtomicUsize,
     /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
+    /// Whether a delivery's acknowledgement keeps failing once it has failed.
+    pub(crate) keeps_failing_acks: AtomicBool,
     /// Acknowledgements that release the message instead, so it comes back immediately.
     pub(crate) release_acks: AtomicUsize,
     /// Releases that fail without calling the source.
@@ -170,7 +172,7 @@ impl RecordingSource {
             return Some(Ok(()));
         }
         let fails = match settlement.action {
-            Action::Remove => decrement(&self.faults.fail_acks),
+            Action::Remove => decrement(&self.faults.fail_acks) || self.keeps_failing(settlement),
             Action::Release(_) => decrement(&self.faults.fail_releases),
         };
         fails.then(|| {
@@ -180,6 +182,12 @@ impl RecordingSource {
                 text: "simulated failure".to_owned(),
             })
         })
+    }
+
+    fn keeps_failing(&self, settlement: &Settlement) -> bool {
+        let has_failed = |it: &Settled| it.receipt == settlement.receipt && it.failed.is_some();
+        self.faults.keeps_failing_acks.load(Ordering::SeqCst)
+            && self.records.lock().settled.iter().any(has_failed)
     }
 
     fn record(&self, settlement: &Settlement, answer: &Result<(), SettleError>) {

@@ -7,7 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::names::{short_digest, tenant_of};
-use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Tenants};
+use pumphouse_contract::ports::{
+    Handlers, SubscriptionStatus, Subscriptions, Tenants, UnfinishedMessage,
+};
 use pumphouse_contract::routing::is_all_handlers;
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +74,8 @@ pub struct SubscriptionReport {
     pub(crate) in_flight: usize,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) oldest_unfinished: Option<UnfinishedMessage>,
     /// The messages in its source, if that is embedded. No other host can count them.
     #[serde(skip_serializing_if = "is_default")]
     pub embedded_depth: Option<u64>,
@@ -182,6 +186,7 @@ impl SubscriptionReport {
             rejected: status.activity.counts.rejected,
             in_flight: status.in_flight,
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
+            oldest_unfinished: status.oldest_unfinished,
             ..Self::default()
         }
     }

@@ -69,6 +69,7 @@ fn subscription(
         concurrency: concurrency.map(|it| it.max_calls),
         concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
         oldest_in_progress_seconds: ages.reduce(f64::max),
+        oldest_unfinished: reports.iter().filter_map(|it| it.oldest_unfinished.clone()).max(),
         handler: with_list.unwrap_or(shown).handler.clone(),
         bindings: bindings::total(reports.iter().flat_map(|it| it.bindings())),
         unmatched: sum(|it| it.unmatched),

@@ -1,6 +1,7 @@
 //! The responses of `/readyz` and `/status`.
 
 use pumphouse_contract::canary::CanaryCounts;
+use pumphouse_contract::ports::UnfinishedMessage;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -55,7 +56,7 @@ pub struct Subscription {
     pub healthy: bool,
     pub condition: String,
     pub problem: Option<String>,
-    /// What this host can't verify about its queues, each with the remedy. Missing if there is nothing.
+    /// Risky and unverified settings of its queues, each with the remedy. Missing if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Handled, deferred, failed and rejected together, as the average of the last 10 seconds.
@@ -73,6 +74,9 @@ pub struct Subscription {
     /// The key of the limit that is lower than the subscription's own `concurrency`.
     pub concurrency_limited_by: Option<String>,
     pub oldest_in_progress_seconds: Option<f64>,
+    /// The oldest message that is being retried. Missing if the hosts know none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oldest_unfinished: Option<UnfinishedMessage>,
     /// The handler's full name, if one handler gets all messages. Otherwise `TENANT/*`.
     pub handler: String,
     /// Each handler, in the order of the calls. The subscription's counts are the sum of these, of

@@ -33,6 +33,9 @@ pub struct BrokerInfo {
     pub ordering_advice: &'static str,
     /// Why a source may have no delivery count, and what to do about it (F-3).
     pub counting_advice: &'static str,
+    /// What lets the broker route a rejection that has no destination (C-12), such as `a
+    /// dead-letter exchange`.
+    pub rejection_route: Option<&'static str>,
     /// Whether a delivery says when its message was first delivered (S-3).
     pub reports_first_delivery: bool,
     /// Whether a queue's sink can count the messages that a reader would get.
@@ -59,6 +62,7 @@ impl BrokerInfo {
             reader_noun: "queue",
             ordering_advice: "use a source that keeps the order",
             counting_advice: "the source reports no delivery count; use `retry.window`",
+            rejection_route: None,
             reports_first_delivery: false,
             reports_depth: false,
             keeps_removed_messages: false,

@@ -52,6 +52,7 @@ impl Broker for RabbitmqBroker {
             }),
             ordering_advice: "use another broker",
             counting_advice: "a classic queue doesn't count deliveries; set `source.rabbitmq.republish = true`, or use a quorum queue",
+            rejection_route: Some("a dead-letter exchange"),
             reports_depth: true,
             ..BrokerInfo::new("rabbitmq")
         }

@@ -157,6 +157,7 @@ fn show(status: &Status) {
     // With several hosts, a separate table says which host has which problem.
     let with_problems = status.hosts.is_none();
     print(subscriptions(&status.subscriptions, with_problems));
+    show_unfinished(&status.subscriptions);
     show_handlers(&status.handlers, with_problems);
     show_canaries(&status.handlers);
     show_failures(status);
@@ -270,6 +271,20 @@ fn subscription_rows(subscription: &Subscription) -> Vec<Vec<String>> {
 fn concurrency_note(subscription: &Subscription) -> Option<String> {
     let (key, calls) = (subscription.concurrency_limited_by.as_ref()?, subscription.concurrency?);
     Some(escape(&format!("{key} limits the concurrency of {} to {calls}", subscription.name)))
+}
+
+fn show_unfinished(subscriptions: &[Subscription]) {
+    let columns =
+        [Left("SUBSCRIPTION"), Left("OLDEST UNFINISHED MESSAGE"), Right("AGE"), Left("KEY")];
+    show_table(&columns, subscriptions, |subscription| {
+        let oldest = subscription.oldest_unfinished.as_ref()?;
+        Some(vec![
+            escape(&subscription.name),
+            escape(&oldest.id),
+            format!("{} s", oldest.age_seconds),
+            escape(oldest.key.as_deref().unwrap_or_default()),
+        ])
+    });
 }
 
 fn show_handlers(handlers: &[Handler], with_problems: bool) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_broker_common::SinkConfig;
+use pumphouse_broker_common::{NativePolicy, SinkConfig, SourceInfo};
 use pumphouse_contract::ports::{Counter, Ordering};
 use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::{Jitter, LeaseBudget};
@@ -23,6 +23,8 @@ pub struct EffectiveSubscription<'a> {
     /// The subscription.
     pub subscription: &'a Subscription,
     all_handlers: &'a BTreeMap<String, HandlerConfig>,
+    /// What the broker has reported about the source, if it was asked.
+    reported: Option<&'a SourceInfo>,
 }
 
 impl Config {
@@ -31,7 +33,13 @@ impl Config {
     pub fn effective_subscriptions(&self) -> Vec<EffectiveSubscription<'_>> {
         let all_handlers = &self.handlers;
         let valid = self.subscriptions.iter().filter(|it| it.has_known_handlers(all_handlers));
-        valid.map(|subscription| EffectiveSubscription { subscription, all_handlers }).collect()
+        valid
+            .map(|subscription| EffectiveSubscription {
+                subscription,
+                all_handlers,
+                reported: None,
+            })
+            .collect()
     }
 }
 
@@ -56,6 +64,34 @@ impl<'a> EffectiveSubscription<'a> {
         self.subscription.budget().is_none_or(|budget| native_limit < budget)
     }
 
+    /// The same sentence as [`Display`](fmt::Display), corrected by what the broker has reported.
+    #[must_use]
+    pub fn describe_with(&self, info: &SourceInfo) -> String {
+        let mut subscription = self.subscription.clone();
+        let source = &mut subscription.source;
+        if let Some(counts) = info.counts_deliveries {
+            source.capabilities.count_advances = counts;
+        }
+        if let Some(limit) = info.native_limit {
+            source.native.get_or_insert(NativePolicy { limit, dead_letter: None }).limit = limit;
+        }
+        EffectiveSubscription { subscription: &subscription, reported: Some(info), ..*self }
+            .to_string()
+    }
+
+    /// Where the broker itself sends a message that has reached its limit.
+    fn describe_native_destination(&self) -> String {
+        let reported = self.reported.and_then(|info| info.native_queue.as_ref());
+        let configured = self.subscription.source.native_dead_letter().map(|sink| &sink.endpoint);
+        let name =
+            reported.or(configured).map(ToString::to_string).or_else(|| self.rejection_route());
+        name.unwrap_or_else(|| "the queue of its redrive policy".to_owned())
+    }
+
+    fn rejection_route(&self) -> Option<String> {
+        self.reported?.routes_rejections_to.clone()
+    }
+
     /// All settings by name, as `pumphouse check --verbose` shows them.
     #[must_use]
     pub fn rows(&self) -> Vec<(&'static str, String)> {
@@ -63,7 +99,9 @@ impl<'a> EffectiveSubscription<'a> {
         let none = || "none".to_owned();
         let describe = |sink: Option<&SinkConfig>| match sink {
             Some(sink) => sink.endpoint.to_string(),
-            None => "none: messages are discarded".to_owned(),
+            None => {
+                format!("none: messages are discarded{}", self.subscription.discard_exception())
+            }
         };
         let ordering =
             if source.capabilities.ordering == Ordering::Key { "by key" } else { "none" };
@@ -208,18 +246,17 @@ impl fmt::Display for EffectiveSubscription<'_> {
 
         let is_native_first = self.is_native_limit_first();
         if is_native_first {
-            match source.native_dead_letter() {
-                Some(native) => write!(f, ", then {}", native.endpoint)?,
-                None => f.write_str(", then the queue of its redrive policy")?,
-            }
+            write!(f, ", then {}", self.describe_native_destination())?;
         }
 
         let ends_in_rejection = self.subscription.delivery_limit().is_some() && !is_native_first;
-        match (dead_letter, ends_in_rejection) {
-            (Some(sink), true) => write!(f, ", then {}", sink.endpoint)?,
-            (Some(sink), false) => write!(f, "; rejected messages go to {}", sink.endpoint)?,
-            (None, true) => f.write_str(", then discarded")?,
-            (None, false) => f.write_str("; rejected messages are discarded")?,
+        let destination = dead_letter.as_ref().map(|sink| sink.endpoint.to_string());
+        let exception = self.subscription.discard_exception();
+        match (destination.or_else(|| self.rejection_route()), ends_in_rejection) {
+            (Some(destination), true) => write!(f, ", then {destination}")?,
+            (Some(destination), false) => write!(f, "; rejected messages go to {destination}")?,
+            (None, true) => write!(f, ", then discarded{exception}")?,
+            (None, false) => write!(f, "; rejected messages are discarded{exception}")?,
         }
 
         if let Some(result) = self.describe_unmatched() {

@@ -61,12 +61,18 @@ fn to_facts(
 /// Reports the findings. Omits a finding if one of its keys already has an error, which may be the
 /// cause.
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
-    for finding in review(&config.facts()) {
+    for mut finding in review(&config.facts()) {
         let table = join("subscriptions", &finding.subscription);
         let mut keys = related_keys(finding.rule).iter().map(|key| format!("{table}.{key}"));
         if keys.clone().any(|key| report.has_error(&key)) {
             continue;
         }
+        if (finding.severity, finding.rule) == (Severity::Warning, Rule::F5) {
+            let subscription =
+                config.subscriptions.iter().find(|it| it.name == finding.subscription);
+            finding.text.extend(subscription.map(Subscription::discard_exception));
+        }
+
         let problem = Problem::new(Code::Rule(finding.rule), finding.text);
         match (finding.severity, finding.rule) {
             // The only error is a loop.

@@ -215,6 +215,12 @@ impl Subscription {
             && (self.reads_dead_letters || !self.counts_deliveries())
     }
 
+    /// The end of a sentence that says that its rejected messages are discarded. Usually empty.
+    pub(crate) fn discard_exception(&self) -> String {
+        let route = self.source.endpoint.broker().rejection_route;
+        route.map(|route| format!(", unless the queue has {route}")).unwrap_or_default()
+    }
+
     /// The full path of one of its keys.
     pub(crate) fn key_path(&self, key: &str) -> String {
         format!("{}.{key}", join("subscriptions", &self.name))

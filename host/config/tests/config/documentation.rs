@@ -30,7 +30,8 @@ pub(crate) fn read_rows() -> Vec<Row> {
 }
 
 /// The row that describes a key. Named connections have the keys of their broker's section, all
-/// destinations share one table, and `connection` is the same for all brokers.
+/// destinations share one table, and `connection`, `provision` and `tls` are the same for all
+/// brokers.
 pub(crate) fn row_path(key: &str) -> String {
     match *key.split('.').collect::<Vec<_>>() {
         ["subscriptions", name, "source", _, "connection"] => {
@@ -43,6 +44,8 @@ pub(crate) fn row_path(key: &str) -> String {
             "kind" => key.to_owned(),
             _ => format!("Destinations.{broker}.{last}"),
         },
+        [_, "provision"] | [_, "connections", _, "provision"] => format!("{ANY_NAME}.provision"),
+        [_, "tls", last] | [_, "connections", _, "tls", last] => format!("{ANY_NAME}.tls.{last}"),
         _ => key.replace(&format!(".connections.{ANY_NAME}"), ""),
     }
 }
@@ -64,11 +67,16 @@ fn the_reference_has_one_row_for_each_key() {
 
 #[test]
 fn setting_a_key_to_its_documented_default_changes_nothing() {
-    for Row { path, default, .. } in read_rows() {
-        let value = default.trim_matches('`');
-        // Some defaults are described in words, and this program may lack the key's broker.
-        let is_known = KEYS.iter().any(|key| key.path == path);
-        if !is_known || toml_span::parse(&assignment("key", value)).is_err() {
+    let rows = read_rows();
+    for path in KEYS.iter().map(|key| key.path.clone()) {
+        let for_any_broker = format!("{ANY_NAME}.{}", path.split_once('.').unwrap_or_default().1);
+        let Some(row) = rows.iter().find(|row| row.path == path || row.path == for_any_broker)
+        else {
+            continue;
+        };
+        let value = row.default.trim_matches('`');
+        // Some defaults are described in words.
+        if toml_span::parse(&assignment("key", value)).is_err() {
             continue;
         }
         let (implicit, line) = match path.split_once("[0].") {

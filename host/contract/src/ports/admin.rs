@@ -4,11 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
 use super::sink::PublishError;
 use crate::activity::{Activity, UnreadQueue};
 use crate::future::BoxFuture;
 use crate::store::StoreResult;
 use crate::{Message, Outgoing};
+
+/// A message that is being retried.
+// The age comes first, so that an older message is greater.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct UnfinishedMessage {
+    /// The time since its first delivery. An estimate if the broker doesn't report that.
+    pub age_seconds: u64,
+    /// Its id. A long one is shortened.
+    pub id: String,
+    /// Its ordering key. A long one is shortened.
+    pub key: Option<String>,
+}
 
 /// The condition of a pump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +79,8 @@ pub struct SubscriptionStatus {
     pub in_flight: usize,
     /// How long the oldest of them has been in progress.
     pub oldest_in_progress: Option<Duration>,
+    /// The oldest message that has gone back to its source, and hasn't been removed since.
+    pub oldest_unfinished: Option<UnfinishedMessage>,
     /// The handler's full name, if one handler gets all messages. Otherwise
     /// [`all_handlers`](crate::routing::all_handlers).
     pub handler: String,
@@ -110,7 +127,7 @@ pub trait Subscriptions: Send + Sync {
     /// With a tenant, it asks only about that tenant's sources, because brokers may charge for it.
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>>;
 
-    /// What the host can't verify about each subscription's queues, with the remedies.
+    /// Risky and unverified settings of each subscription's queues, with the remedies.
     fn warnings(&self) -> BTreeMap<String, Vec<String>> {
         BTreeMap::new()
     }

@@ -101,15 +101,6 @@ impl ReceiveError {
     }
 }
 
-/// A message that a source has delivered, and holds until it's removed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unfinished {
-    /// The time since this host first got it.
-    pub age: Duration,
-    /// Its ordering key, if later messages with that key wait for it.
-    pub key: Option<String>,
-}
-
 /// Where a pump's messages come from.
 ///
 /// A source never retries; the pump does. Its methods may be called concurrently.
@@ -198,12 +189,6 @@ pub trait Source: Send + Sync {
     /// the source knows.
     fn lost(&self) -> u64 {
         0
-    }
-
-    /// The oldest message that is in progress or deferred. Only sources that keep deferred messages
-    /// in the host implement it. Must not block.
-    fn oldest_unfinished(&self) -> Option<Unfinished> {
-        None
     }
 
     /// What an operator should look at although receives succeed, such as a recent loss. The status

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use pumphouse_contract::ports::Action;
+use pumphouse_contract::ports::{Action, SettleFailure};
 use pumphouse_contract::routing::{BindingState, Unmatched};
 use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause, TraceContext};
 use tokio::time::sleep;
@@ -40,6 +40,9 @@ const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 /// because a broker's clock never agrees exactly with the store's. If it is at most this early, it
 /// waits in the host. Releasing it again would cost a delivery.
 const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
+
+/// The delay before a failed removal is sent again.
+const REMOVAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Starts a task for each message of a receive.
 pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
@@ -253,16 +256,50 @@ impl Processor<'_> {
 
         recorder.settled(message, action, started, error.as_ref().map(|error| error.failure));
         if let Some(error) = error {
-            let _span = self.incoming.log_span(trace).entered();
-            recorder.explain_unsettled(message, action, &error, self.leased.time_left());
-            has_left_unsettled.fetch_or(signals.drain.is_cancelled(), Ordering::SeqCst);
-            return false;
+            self.incoming.log_span(trace).in_scope(|| {
+                recorder.explain_unsettled(message, action, &error, self.leased.time_left());
+            });
+
+            let can_retry = action == Action::Remove && error.failure == SettleFailure::Retry;
+            if !(can_retry && Box::pin(self.retry_removal()).await) {
+                has_left_unsettled.fetch_or(signals.drain.is_cancelled(), Ordering::SeqCst);
+                return false;
+            }
         }
 
-        if action == Action::Remove {
-            self.incoming.forget_retry_window();
+        match action {
+            Action::Remove => self.incoming.forget_retry_window(),
+            Action::Release(delay) => recorder.left_unfinished(&self.incoming, delay),
         }
         action == Action::Remove
+    }
+
+    /// Repeats a failed removal until the current lease ends, so that a short outage doesn't repeat
+    /// the call. Returns whether the broker has removed the message.
+    async fn retry_removal(&self) -> bool {
+        let Context { recorder, signals, .. } = self.context;
+        let retries = async {
+            loop {
+                sleep(REMOVAL_RETRY_DELAY).await;
+                if self.leased.has_expired() {
+                    return false;
+                }
+
+                let started = self.context.now();
+                let error = self.leased.settle(Action::Remove, || ()).await.err();
+                let failure = error.map(|error| error.failure);
+                recorder.settled(self.leased.message(), Action::Remove, started, failure);
+                if failure != Some(SettleFailure::Retry) {
+                    return failure.is_none();
+                }
+            }
+        };
+
+        tokio::select! {
+            is_removed = retries => is_removed,
+            () = sleep(self.leased.time_left()) => false,
+            () = signals.abort.cancelled() => false,
+        }
     }
 
     /// Releases the message without calling a handler. The broker still counts the delivery (C-18).

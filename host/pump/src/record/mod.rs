@@ -14,6 +14,7 @@
 pub(crate) mod activity;
 pub(crate) mod attempt;
 pub(crate) mod log;
+pub(crate) mod oldest;
 mod spans;
 pub(crate) mod stall;
 pub(crate) mod subscription;

@@ -13,7 +13,7 @@ use pumphouse_contract::Mono;
 const STALLED_AFTER: Duration = Duration::from_mins(1);
 /// Forget a setback if the message hasn't come back this long after it was due; another host
 /// probably took it.
-const FORGET_AFTER: Duration = Duration::from_mins(1);
+pub(super) const FORGET_AFTER: Duration = Duration::from_mins(1);
 /// After this many failed removals in a row, the pump slows down. Otherwise it would keep
 /// handling messages that will be delivered again.
 const MAX_FAILED_REMOVALS: u32 = 5;

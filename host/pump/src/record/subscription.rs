@@ -89,10 +89,19 @@ impl SubscriptionRecorder {
         self.subscription.observer.record(event);
 
         match (action, failure) {
-            (Action::Remove, None) => self.carryover.stalls.record_removal(&message.id, now),
+            (Action::Remove, None) => {
+                self.carryover.stalls.record_removal(&message.id, now);
+                self.carryover.oldest_unfinished.record_removal(&message.id);
+            }
             (Action::Remove, Some(SettleFailure::Gone)) | (Action::Release(_), _) => {}
             (Action::Remove, Some(_)) => self.carryover.stalls.record_failed_removal(now),
         }
+    }
+
+    /// Records that the broker will deliver a message again after this delay.
+    pub(crate) fn left_unfinished(&self, incoming: &Incoming<'_>, delay: Duration) {
+        let (age, now) = (incoming.info().age.unwrap_or_default(), self.subscription.clock.mono());
+        self.carryover.oldest_unfinished.record_release(incoming.message, age, delay, now);
     }
 
     /// Explains a failed settlement in the log and the status.

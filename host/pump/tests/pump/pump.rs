@@ -156,17 +156,53 @@ async fn c_19_only_failed_settlements_of_a_batch_are_retried() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn c_19_after_three_failed_settlements_a_message_stays_at_its_source() {
+async fn c_19_an_outage_that_is_shorter_than_the_lease_does_not_repeat_a_call() {
     let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
-    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    setup.source.fail("m", &[SettleFailure::Retry; 20]);
     setup.source.publish("m", None);
     let pump = setup.start();
-    eventually("the last attempt", || {
-        setup.events.count("Settled { action: \"ack\", failure: Some(Retry)") == 1
-    })
-    .await;
-    assert_eq!(setup.source.settled.lock().unwrap().len(), 3);
+    eventually("the removal", || pump.status().activity.counts.handled == 1).await;
+    assert_eq!((setup.handler.calls().len(), setup.source.left()), (1, 0));
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_19_if_removals_fail_until_the_lease_ends_a_message_stays_at_its_source() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    setup.source.fail("m", &[SettleFailure::Retry; 999]);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the call", || pump.status().in_flight == 1).await;
+    pump.pause();
+    eventually("the last attempt", || pump.status().in_flight == 0).await;
     assert_eq!(setup.source.left(), 1);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_shows_a_message_that_is_always_deferred_while_others_are_handled() {
+    let started = Instant::now();
+    let handler = FakeHandler::new(move |id, _| {
+        let defers = id == "stuck" && started.elapsed() < Duration::from_secs(300);
+        async move {
+            Ok(if defers { Outcome::Defer(Some(Duration::from_secs(20))) } else { Outcome::Ack })
+        }
+    });
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+    setup.subscription.settings.policy.budget = Budget::Unlimited;
+    setup.source.publish("stuck", Some("customer-7"));
+    let pump = setup.start();
+    for number in 0..25 {
+        setup.source.publish(&format!("m{number}"), None);
+        sleep(Duration::from_secs(10)).await;
+    }
+
+    let oldest = pump.status().oldest_unfinished.unwrap();
+    assert_eq!((&*oldest.id, oldest.key.as_deref()), ("stuck", Some("customer-7")));
+    assert_eq!(oldest.age_seconds, 250);
+
+    eventually("the removal", || setup.source.left() == 0).await;
+    assert_eq!(pump.status().oldest_unfinished, None);
     stop(&pump).await;
 }
 
@@ -321,7 +357,7 @@ async fn a_fault_counts_as_a_deferral() {
 async fn a_shutdown_with_failed_settlements_is_not_clean() {
     let setup = setup(CAPABILITIES, CONCURRENT, slow(3));
     setup.source.publish("m", None);
-    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    setup.source.fail("m", &[SettleFailure::Retry; 999]);
     let pump = setup.start();
     eventually("started", || pump.status().in_flight == 1).await;
     assert!(!pump.stop(GRACE).await.clean);

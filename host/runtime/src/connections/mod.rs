@@ -1,13 +1,13 @@
 //! The connections to brokers. They open the sources and destinations of subscriptions.
 
 pub(crate) mod databases;
+pub(crate) mod inspect;
 mod lazy;
+pub(crate) mod notes;
 pub(crate) mod open;
 mod shared;
 #[cfg(test)]
 mod tests;
-mod validate;
-mod validity;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,10 +24,9 @@ use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
 use tokio::sync::OnceCell;
 
+use inspect::SinkAnswers;
 use lazy::LazyConnection;
 pub(crate) use shared::SharedSinks;
-use validity::SinkResults;
-pub(crate) use validity::Validity;
 
 use crate::error::name_handler_if_several;
 
@@ -51,7 +50,7 @@ pub(crate) struct Endpoints {
 pub struct Connections {
     configured: Arc<[Arc<LazyConnection>]>,
     context: ConnectContext,
-    sink_results: Arc<SinkResults>,
+    sink_answers: Arc<SinkAnswers>,
 }
 
 impl Connections {
@@ -64,7 +63,7 @@ impl Connections {
 
     fn with_clock(config: &Config, clock: Arc<dyn Clock>) -> Self {
         let context = ConnectContext { clock, state_directory: config.host.state.clone() };
-        Self { configured: reuse_or_create(config, &[]), context, sink_results: Arc::default() }
+        Self { configured: reuse_or_create(config, &[]), context, sink_answers: Arc::default() }
     }
 
     /// Prepares the connections of a host, and opens the embedded broker if it's needed.
@@ -79,7 +78,7 @@ impl Connections {
         let connections = Self {
             configured: reuse_or_create(config, &self.configured),
             context: self.context.clone(),
-            sink_results: Arc::default(),
+            sink_answers: Arc::default(),
         };
         connections.open_embedded(config).await?;
         Ok(connections)
@@ -212,13 +211,13 @@ impl Connections {
         shared: &SharedSinks,
     ) -> Result<Endpoints, OpenError> {
         let Subscription { source, dead_letter, invalid_message, .. } = subscription;
-        let OpenSource { source, info } = self.open_source(source).await?;
+        let OpenSource { source, mut info } = self.open_source(source).await?;
+        info.counts_deliveries = Some(source.capabilities().count_advances);
 
         let sinks = Sinks {
             dead_letter: self.share_sink(endpoint(dead_letter), shared).await?,
             invalid_message: self.share_sink(endpoint(invalid_message), shared).await?,
         };
-        warn_about_smaller_destinations(subscription, &info, &sinks);
 
         let mut publishes_to = Vec::new();
         for binding in &subscription.bindings {
@@ -312,22 +311,4 @@ fn native_queue<'a>(subscription: &Subscription, info: &'a SourceInfo) -> Option
         sink.endpoint.connection == queue.connection && sink.endpoint.short_name == queue.short_name
     });
     (!is_destination).then_some(queue)
-}
-
-/// A message that its destination refuses stays at the source, and keeps coming back (C-14).
-fn warn_about_smaller_destinations(subscription: &Subscription, info: &SourceInfo, sinks: &Sinks) {
-    let Some(source_max_bytes) = info.max_message_bytes else { return };
-    for sink in [&sinks.dead_letter, &sinks.invalid_message].into_iter().flatten() {
-        if let Some(max_bytes) = sink.max_message_bytes()
-            && max_bytes < source_max_bytes
-        {
-            tracing::warn!(
-                subscription = subscription.name,
-                destination = sink.name(),
-                max_bytes,
-                source_max_bytes,
-                "destination takes smaller messages than the source: larger ones can't be rejected, and keep coming back"
-            );
-        }
-    }
 }

@@ -8,14 +8,13 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
 use pumphouse_broker_common::{OpenError, SourceInfo};
 use pumphouse_config::{Config, Subscription};
-use pumphouse_contract::ports::Capabilities;
-use pumphouse_contract::{Rule, SubscriptionInfo, review};
+use pumphouse_contract::{Finding, SubscriptionInfo, review};
 use tokio::time::timeout;
 
 use super::{Connections, Endpoints, SharedSinks};
 
 /// Maximum duration of one attempt to open a subscription.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a start or a reload waits for brokers. A silent one must not delay the subscriptions of
 /// the others.
@@ -81,20 +80,16 @@ pub(crate) async fn open_all(
     attempts
 }
 
-/// Logs the findings that depend on what the broker reported. F-3 is logged separately, and only
-/// once.
-pub(crate) fn log_broker_findings(offline: &SubscriptionInfo, online: &SubscriptionInfo) {
+/// The findings that only the broker's report reveals.
+pub(crate) fn broker_findings(
+    offline: &SubscriptionInfo,
+    subscription: &Subscription,
+    info: &SourceInfo,
+) -> Vec<Finding> {
     let known = review(slice::from_ref(offline));
-    for finding in review(slice::from_ref(online)) {
-        if finding.rule != Rule::F3 && !known.contains(&finding) {
-            tracing::warn!(
-                subscription = finding.subscription,
-                rule = %finding.rule,
-                finding = finding.text,
-                "finding"
-            );
-        }
-    }
+    let mut findings = review(&[with_broker_info(offline, subscription, info)]);
+    findings.retain(|finding| !known.contains(finding));
+    findings
 }
 
 /// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether
@@ -104,10 +99,9 @@ pub(crate) fn with_broker_info(
     facts: &SubscriptionInfo,
     subscription: &Subscription,
     info: &SourceInfo,
-    capabilities: &Capabilities,
 ) -> SubscriptionInfo {
     let SourceInfo { native_limit, advisory_limit, retention, .. } = info;
-    let counts = capabilities.count_advances;
+    let counts = info.counts_deliveries.unwrap_or(facts.uncounted_because.is_none());
     let counting_advice = subscription.source.endpoint.broker().counting_advice;
 
     SubscriptionInfo {

@@ -162,12 +162,12 @@ async fn f_3_the_source_says_whether_deliveries_are_counted() {
     let connections = Connections::new(&config);
     let endpoints =
         connections.open_endpoints(subscription, &SharedSinks::default()).await.unwrap();
-    let mut capabilities = *endpoints.source.capabilities();
+    let mut info = endpoints.broker_info;
     let facts = pumphouse_contract::SubscriptionInfo { native_limit: Some(9), ..facts };
-    let counted = with_broker_info(&facts, subscription, &endpoints.broker_info, &capabilities);
+    let counted = with_broker_info(&facts, subscription, &info);
     assert_eq!((counted.native_limit, rules(counted.clone())), (Some(9), vec![]));
 
-    capabilities.count_advances = false;
-    let uncounted = with_broker_info(&counted, subscription, &endpoints.broker_info, &capabilities);
+    info.counts_deliveries = Some(false);
+    let uncounted = with_broker_info(&counted, subscription, &info);
     assert_eq!((uncounted.native_limit, rules(uncounted)), (None, vec![Rule::F3]));
 }

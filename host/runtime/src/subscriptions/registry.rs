@@ -1,7 +1,7 @@
 //! The subscriptions of a running host. Reloads change them, and the admin API shows them.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -276,17 +276,7 @@ impl Subscriptions for Registry {
     }
 
     fn warnings(&self) -> BTreeMap<String, Vec<String>> {
-        let mut all = BTreeMap::new();
-        for subscription in &self.active().config.subscriptions {
-            let readers = subscription.sinks().map(|(_, sink)| &sink.reader);
-            let queues = readers.chain([&subscription.source]);
-            let warnings = BTreeSet::from_iter(queues.filter_map(|queue| queue.warning));
-            all.insert(
-                subscription.name.clone(),
-                warnings.into_iter().map(str::to_owned).collect(),
-            );
-        }
-        all
+        self.all().iter().map(|state| (state.name().to_owned(), state.warnings())).collect()
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

@@ -29,6 +29,8 @@ pub(crate) struct SubscriptionState {
     predecessor: Mutex<Option<Handover>>,
     /// How its source or destinations have come to differ from the configuration since it started.
     broker_problem: Mutex<Option<String>>,
+    /// The risky and the unverified settings of its source and destinations.
+    warnings: Mutex<Vec<String>>,
     /// The last measured depth of a source that isn't embedded.
     source_depth: Mutex<Option<u64>>,
     /// Only changed while `phase` is locked.
@@ -56,6 +58,7 @@ impl SubscriptionState {
             phase: Mutex::new(Phase::Waiting(None)),
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
+            warnings: Mutex::default(),
             source_depth: Mutex::default(),
             is_paused: AtomicBool::new(false),
             held_until: Mutex::default(),
@@ -94,6 +97,14 @@ impl SubscriptionState {
     /// changed.
     pub(crate) fn set_broker_problem(&self, problem: Option<String>) -> bool {
         std::mem::replace(&mut *self.broker_problem.lock(), problem.clone()) != problem
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.warnings.lock().clone()
+    }
+
+    pub(crate) fn set_warnings(&self, warnings: Vec<String>) {
+        *self.warnings.lock() = warnings;
     }
 
     /// Starts the pump, unless the subscription was stopped in the meantime.
@@ -221,6 +232,7 @@ impl SubscriptionState {
             problem,
             in_flight: 0,
             oldest_in_progress: None,
+            oldest_unfinished: None,
             handler: self.config.handler_name(),
             bindings: self.config.bindings.iter().map(binding_status).collect(),
             unmatched: earlier.as_ref().map_or(0, |status| status.unmatched),

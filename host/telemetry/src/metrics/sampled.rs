@@ -303,6 +303,12 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
     );
 
     scrape.gauge(
+        "pumphouse_oldest_unfinished_age_seconds",
+        "Time since the first delivery of the oldest message that is being retried, 0 if there is none",
+        statuses.map(|status| status.oldest_unfinished.as_ref().map_or(0, |it| it.age_seconds) as f64),
+    );
+
+    scrape.gauge(
         "pumphouse_subscription_healthy",
         "1 if the subscription makes progress, has nothing to do or is paused, else 0",
         statuses.map(|status| f64::from(status.is_healthy())),

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use pumphouse_contract::isolation::{WorkerFailure, WorkerStatus};
 use pumphouse_contract::ports::{
-    Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus, UnreadQueue,
+    Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus, UnfinishedMessage,
+    UnreadQueue,
 };
 use pumphouse_contract::{
     CallReport, CallUsage, Count, Decision, Destination, Fault, FaultKind, HandlerUsage, Reason,
@@ -83,6 +84,7 @@ pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
         problem: None,
         in_flight: 3,
         oldest_in_progress: Some(Duration::from_millis(2500)),
+        oldest_unfinished: Some(UnfinishedMessage { age_seconds: 250, id: "m".into(), key: None }),
         handler: "acme/orders".into(),
         bindings: Vec::new(),
         unmatched: 0,

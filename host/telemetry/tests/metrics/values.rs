@@ -292,6 +292,7 @@ fn each_scrape_shows_the_current_status() {
     for (name, labels, value) in [
         ("pumphouse_inflight", r#"subscription="orders""#, Some(3.0)),
         ("pumphouse_oldest_in_progress_age_seconds", r#"subscription="orders""#, Some(2.5)),
+        ("pumphouse_oldest_unfinished_age_seconds", r#"subscription="orders""#, Some(250.0)),
         ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
         ("pumphouse_lost_messages_total", r#"subscription="orders""#, Some(4.0)),
         ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),

@@ -121,7 +121,7 @@ async fn failed_removal(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_short_lease_queues().await?;
     let host =
         queues.start_host(HostOptions { short_lease: true, ..HostOptions::budget(1) }).await?;
-    host.fail_acks(2);
+    host.fail_next_ack();
     queues.send("m", defer()).await?;
     wait_until("the failed removal is logged", || {
         !host.lines(Level::ERROR, SETTLEMENT_FAILED).is_empty()

@@ -20,6 +20,7 @@ macro_rules! tests_on {
             the_host_waits_for_an_unavailable_broker,
             a_shutdown_releases_unfinished_messages,
             validate_waits_until_the_queues_exist,
+            a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
             publish_works_without_a_host,
             a_tenants_test_message_reaches_its_handler,
             message_bodies_are_never_logged
@@ -164,7 +165,13 @@ pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
 pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
+    // The host below shows that the rehearsal has created nothing.
+    let rehearsal = env.command("check", &["--connect"]).ok();
+    assert!(rehearsal.stdout.contains("  will-create: "), "{rehearsal:#?}");
+
     env.configure(&broker.config("10s", "").replace("provision = \"create\"", ""));
+    let rehearsal = env.command("check", &["--connect"]);
+    assert!(rehearsal.code == 78 && rehearsal.stdout.contains("  error: "), "{rehearsal:#?}");
     let mut host = env.spawn();
     for source in B::SOURCES {
         host.wait_until(RECOVERY_TIMEOUT, "the missing queue's name", || {
@@ -178,6 +185,27 @@ pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     host.wait_ready();
     broker.assert_receiving(&host);
     broker.stop_and_assert_empty(host);
+}
+
+pub(crate) fn a_rehearsal_accepts_our_own_queues_and_reports_an_outage<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    assert_eq!(env.start().stop(), 0);
+    let ids = broker.send_to_all("a", &done());
+
+    let rehearsal = env.command("check", &["--connect"]).ok();
+    assert_eq!(rehearsal.stdout.matches("  found: ").count(), B::SOURCES.len(), "{rehearsal:#?}");
+    for unexpected in ["  warning: ", "  will-create: "] {
+        assert!(!rehearsal.stdout.contains(unexpected), "{rehearsal:#?}");
+    }
+
+    let host = env.start();
+    host.wait_until_done(RECOVERY_TIMEOUT, &ids);
+    let _ = host.kill();
+
+    block_on(broker.network().take_down());
+    let rehearsal = env.command("check", &["--connect"]);
+    assert!(rehearsal.code == 1 && rehearsal.stdout.contains("  unreachable: "), "{rehearsal:#?}");
 }
 
 /// The handler gets the header and the key from the command line, and the id that `publish`

@@ -42,6 +42,7 @@ fn main() -> std::process::ExitCode {
                 dead_letters_are_found_and_redriven_without_an_index,
                 the_host_waits_for_an_unavailable_broker,
                 validate_waits_until_the_queues_exist,
+                a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged
@@ -54,6 +55,7 @@ fn main() -> std::process::ExitCode {
                 the_host_waits_for_an_unavailable_broker,
                 a_shutdown_releases_unfinished_messages,
                 validate_waits_until_the_queues_exist,
+                a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged
@@ -65,6 +67,7 @@ fn main() -> std::process::ExitCode {
                 the_host_waits_for_an_unavailable_broker,
                 a_shutdown_releases_unfinished_messages,
                 validate_waits_until_the_queues_exist,
+                a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged

@@ -509,8 +509,17 @@ fn s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported() {
     send(&native, "", &done());
 
     let env = sqs.env();
+    let rehearsal = env.command("check", &["--connect"]).ok().stdout;
+    for text in ["up to 5 deliveries", &format!("then SQS {native}"), "takes smaller messages"] {
+        assert!(rehearsal.contains(text), "{text}: {rehearsal}");
+    }
+    assert_eq!(sqs.proxy.count("ReceiveMessage") + sqs.proxy.count("CreateQueue"), 0);
+
     let host = env.start();
     host.wait_for_metric("pumphouse_dead_letter_depth", &[("destination", "native")], 1);
+    host.wait_until(TIMEOUT, "the status", || {
+        env.command("status", &[]).stdout.contains("takes smaller messages")
+    });
     host.wait_until(TIMEOUT, "the warning", || host.log.text().contains("takes smaller messages"));
     let _ = host.kill();
 }

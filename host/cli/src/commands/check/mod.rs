@@ -1,11 +1,14 @@
 //! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
+mod rehearsal;
+
 use anyhow::Result;
 use pumphouse_config::{Config, EffectiveSubscription, HandlerConfig};
 use pumphouse_contract::TextError;
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant};
 use serde_json::{Value, json};
 
+use self::rehearsal::Rehearsal;
 use crate::args::Check;
 use crate::exit::{Exit, print};
 use crate::output::render::count;
@@ -29,11 +32,16 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         Ok(loaded) => (loaded.warnings, Some(loaded.config)),
         Err(findings) => (findings, None),
     };
-    let exit = if config.is_some() { Exit::Done } else { Exit::Configuration };
+    let rehearsal = match &config {
+        Some(config) if arguments.connect => Rehearsal::run(config)?,
+        _ => Rehearsal::default(),
+    };
+    let exit = if config.is_some() { rehearsal.exit() } else { Exit::Configuration };
     let settings = config.as_ref().map(EffectiveSettings::new);
     let settings = settings.unwrap_or_default();
     if arguments.json {
-        print(settings.to_json(findings.iter().map(|it| Value::from_iter(it.fields())).collect()));
+        let findings = findings.iter().map(|it| Value::from_iter(it.fields())).collect();
+        print(settings.to_json(findings, &rehearsal));
         return Ok(exit);
     }
 
@@ -47,7 +55,7 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     }
 
     for subscription in &settings.subscriptions {
-        print(subscription);
+        print(rehearsal.describe(subscription).unwrap_or_else(|| subscription.to_string()));
         if arguments.verbose {
             for (name, value) in subscription.rows() {
                 print(format!("  {name:<22}{value}"));
@@ -59,8 +67,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         print(format!("\n{LIMITS_NOTE}\n"));
     }
 
-    let errors = findings.errors() as u64;
-    let warnings = findings.warnings() as u64;
+    let errors = (findings.errors() + rehearsal.errors()) as u64;
+    let warnings = (findings.warnings() + rehearsal.warnings()) as u64;
     print(format!("{}, {}", count(errors, "error"), count(warnings, "warning")));
     Ok(exit)
 }
@@ -84,12 +92,13 @@ impl<'a> EffectiveSettings<'a> {
         }
     }
 
-    fn to_json(&self, findings: Vec<Value>) -> Value {
+    fn to_json(&self, findings: Vec<Value>, rehearsal: &Rehearsal) -> Value {
+        let subscriptions = self.subscriptions.iter().map(|it| subscription_to_json(it, rehearsal));
         json!({
             "findings": findings,
             "tenants": self.tenants.iter().map(tenant_to_json).collect::<Vec<_>>(),
             "handlers": self.handlers.iter().map(handler_to_json).collect::<Vec<_>>(),
-            "subscriptions": self.subscriptions.iter().map(subscription_to_json).collect::<Vec<_>>(),
+            "subscriptions": subscriptions.collect::<Vec<_>>(),
         })
     }
 }
@@ -109,7 +118,8 @@ fn handler_to_json(handler: &EffectiveHandler) -> Value {
     })
 }
 
-fn subscription_to_json(effective: &EffectiveSubscription<'_>) -> Value {
+fn subscription_to_json(effective: &EffectiveSubscription<'_>, rehearsal: &Rehearsal) -> Value {
     let name = ("subscription", effective.subscription.name.clone());
-    effective.rows().into_iter().chain([name]).collect()
+    let rows = effective.rows().into_iter().chain([name]).map(|(key, text)| (key, json!(text)));
+    rows.chain(rehearsal.to_json(effective).map(|json| ("broker", json))).collect()
 }

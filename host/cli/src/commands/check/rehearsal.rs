@@ -1,0 +1,92 @@
+//! `pumphouse check --connect`: shows what the brokers report about each subscription.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use pumphouse_config::{Config, EffectiveSubscription};
+use pumphouse_reader::units::format_duration;
+use pumphouse_runtime::{Inspection, NoteKind, rehearse};
+use serde_json::{Value, json};
+
+use crate::exit::Exit;
+use crate::output::render::{escape, size};
+
+/// The results by subscription. Empty without `--connect`.
+#[derive(Default)]
+pub(super) struct Rehearsal(BTreeMap<String, Inspection>);
+
+impl Rehearsal {
+    pub(super) fn run(config: &Config) -> Result<Self> {
+        pumphouse_sandbox::raise_open_files();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let inspections = runtime.block_on(rehearse(config));
+        // A client may still be waiting for a silent broker.
+        runtime.shutdown_background();
+
+        let names = config.subscriptions.iter().map(|subscription| subscription.name.clone());
+        Ok(Self(names.zip(inspections).collect()))
+    }
+
+    /// Tells a mistake from an outage, so that a pipeline knows whether to try again.
+    pub(super) fn exit(&self) -> Exit {
+        if self.count(NoteKind::Error) > 0 {
+            Exit::Configuration
+        } else if self.count(NoteKind::Unreachable) > 0 {
+            Exit::Failed
+        } else {
+            Exit::Done
+        }
+    }
+
+    pub(super) fn errors(&self) -> usize {
+        self.count(NoteKind::Error) + self.count(NoteKind::Unreachable)
+    }
+
+    pub(super) fn warnings(&self) -> usize {
+        self.count(NoteKind::Warning) + self.count(NoteKind::Unverified)
+    }
+
+    fn count(&self, kind: NoteKind) -> usize {
+        self.0.values().flat_map(|it| &it.notes).filter(|note| note.kind == kind).count()
+    }
+
+    pub(super) fn describe(&self, effective: &EffectiveSubscription<'_>) -> Option<String> {
+        let inspection = self.0.get(&effective.subscription.name)?;
+        let mut lines = vec![summarize(effective, inspection)];
+        lines.extend(describe_source(inspection).map(|found| format!("  found: {found}")));
+        lines.extend(
+            inspection.notes.iter().map(|it| format!("  {}: {}", it.kind.label(), it.text)),
+        );
+        Some(lines.iter().map(|line| escape(line) + "\n").collect())
+    }
+
+    pub(super) fn to_json(&self, effective: &EffectiveSubscription<'_>) -> Option<Value> {
+        let inspection = self.0.get(&effective.subscription.name)?;
+        let notes =
+            inspection.notes.iter().map(|it| json!({ "kind": it.kind.label(), "text": it.text }));
+        Some(json!({
+            "summary": summarize(effective, inspection),
+            "found": describe_source(inspection),
+            "notes": notes.collect::<Vec<_>>(),
+        }))
+    }
+}
+
+/// The sentence that says what happens to a failing message.
+fn summarize(effective: &EffectiveSubscription<'_>, inspection: &Inspection) -> String {
+    match &inspection.source {
+        Some(info) => effective.describe_with(info),
+        None => effective.to_string(),
+    }
+}
+
+fn describe_source(inspection: &Inspection) -> Option<String> {
+    let info = inspection.source.as_ref()?;
+    let facts = [
+        info.description.clone(),
+        info.native_limit.map(|limit| format!("moves a message after {limit} deliveries")),
+        info.retention.map(|time| format!("keeps a message for {}", format_duration(time))),
+        info.max_message_bytes.map(|bytes| format!("takes messages up to {}", size(bytes as u64))),
+    ];
+    facts.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+}
