@@ -15,7 +15,7 @@ pub mod names {
     /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is
     /// unknown.
     pub const ORIGINAL_TOPIC: &str = "originalTopic";
-    /// The original's `type` header, or an empty text.
+    /// The original's `type` header, or else [`AMQP_TYPE`], or an empty text.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a dead letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
@@ -62,6 +62,11 @@ pub mod names {
 
     /// The identity of a message that a handler has published. A repeat has the same one.
     pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
+
+    /// AMQP's property `type`.
+    pub const AMQP_TYPE: &str = "amqp-type";
+    /// What a copy needs to have the types of an original from RabbitMQ. Handlers don't see it.
+    pub const AMQP_ORIGINAL: &str = "pumphouse-amqp";
 
     /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them
     /// is a counter.
@@ -240,6 +245,7 @@ pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: boo
         && message.headers.text(names::ORIGINAL_TOPIC) == Some(origin);
     let is_hidden = |name: &str| {
         names::COUNTERS.contains(&name)
+            || name == names::AMQP_ORIGINAL
             || (was_moved_back && names::RESERVED.contains(&name))
             || (!reads_dead_letters
                 && names::HISTORY.contains(&name)
@@ -298,6 +304,8 @@ pub fn to_dead_letter(
     let mut headers = message.headers.clone();
     headers.retain(|name| !names::RESERVED.contains(&name) && !names::COUNTERS.contains(&name));
 
+    let message_type =
+        [TYPE_HEADER, names::AMQP_TYPE].iter().find_map(|it| message.headers.text(it));
     let text = |text: &str| shorten(&clean(text), MAX_TEXT);
     Outgoing {
         headers,
@@ -308,7 +316,7 @@ pub fn to_dead_letter(
         delay: None,
         rejection: Some(RejectionMetadata {
             original_topic: text(origin.source),
-            original_message_type: text(message.headers.text(TYPE_HEADER).unwrap_or_default()),
+            original_message_type: text(message_type.unwrap_or_default()),
             reason,
             message: clean(&cause.to_string()),
             timestamp: origin.now,

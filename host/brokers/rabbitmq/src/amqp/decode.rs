@@ -16,8 +16,8 @@ pub(crate) struct Value<'a> {
     pub(crate) descriptor: Option<u64>,
     /// All its bytes. In an array, they lack the type.
     pub(crate) encoded: &'a [u8],
-    code: u8,
-    data: &'a [u8],
+    pub(super) code: u8,
+    pub(super) data: &'a [u8],
 }
 
 /// The contents of a [`Value`].
@@ -82,6 +82,16 @@ impl<'a> Value<'a> {
 
     pub(crate) fn is_null(self) -> bool {
         self.code == NULL
+    }
+
+    /// Whether it's a string, a binary value, a long or a double, like the host's headers.
+    pub(crate) fn is_plain(self) -> bool {
+        matches!(self.code, 0xa1 | 0xb1 | 0xa0 | 0xb0 | 0x55 | 0x81 | 0x82)
+    }
+
+    /// Whether an id may have its type: a string, a binary value, an unsigned long or a UUID.
+    pub(crate) fn is_id(self) -> bool {
+        matches!(self.code, 0xa1 | 0xb1 | 0xa0 | 0xb0 | 0x44 | 0x53 | 0x80 | 0x98)
     }
 
     pub(crate) fn is_true(self) -> bool {

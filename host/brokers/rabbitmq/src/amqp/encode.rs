@@ -1,6 +1,6 @@
 //! Writes AMQP's types. Always uses a type's widest form, which fits every value.
 
-use super::decode::DESCRIBED;
+use super::decode::{DESCRIBED, Data, Value};
 
 /// A value to write.
 #[derive(Debug, Clone, Copy)]
@@ -20,6 +20,8 @@ pub(crate) enum Field<'a> {
     Map(&'a [(Self, Self)]),
     /// A value with its descriptor.
     Described(u64, &'a Self),
+    /// The code of a type with a fixed width, and its data.
+    Fixed(u8, &'a [u8]),
     /// A value that is already encoded.
     Encoded(&'a [u8]),
 }
@@ -46,6 +48,7 @@ impl Field<'_> {
                 output.extend([DESCRIBED, 0x53, descriptor as u8]);
                 value.write(output);
             }
+            Self::Fixed(code, data) => write_fixed(output, code, data),
             Self::Encoded(bytes) => output.extend_from_slice(bytes),
         }
     }
@@ -53,6 +56,21 @@ impl Field<'_> {
     /// Writes the value with a descriptor.
     pub(crate) fn write_as(self, descriptor: u64, output: &mut Vec<u8>) {
         Field::Described(descriptor, &self).write(output);
+    }
+}
+
+impl<'a> Value<'a> {
+    /// The same value without its descriptor. `None` for lists, maps and floats that aren't finite.
+    pub(crate) fn to_simple_field(self) -> Option<Field<'a>> {
+        Some(match self.data() {
+            Data::List | Data::Map => return None,
+            Data::Float(number) if !number.is_finite() => return None,
+            Data::Bool(is_true) => Field::Bool(is_true),
+            Data::Text(text) if matches!(self.code, 0xa3 | 0xb3) => Field::Symbol(text),
+            Data::Text(text) => Field::Text(text),
+            Data::Binary(bytes) => Field::Binary(bytes),
+            _ => Field::Fixed(self.code, self.data),
+        })
     }
 }
 

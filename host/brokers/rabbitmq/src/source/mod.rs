@@ -143,6 +143,10 @@ impl Source for QueueSource {
         &self.capabilities
     }
 
+    fn topic(&self) -> Option<&str> {
+        self.shared.spec.bindings.first().map(|route| route.exchange.as_str())
+    }
+
     fn receive(
         &self,
         request: ReceiveRequest,

@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
-use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use serde_json::Value as Json;
 
 use super::{
     APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
     DUE_ANNOTATION, ENCODED_BODY_TYPE, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, ORIGINAL_USER_ID,
-    OWN_PREFIX, PRIORITY, REPLY_TO, RETURNS_ANNOTATION, SUBJECT, Sections, TYPE, TYPE_ANNOTATION,
-    USER_ID,
+    OWN_PREFIX, PRIORITY, QUEUE_PREFIX, REPLY_TO, RETURNS_ANNOTATION, SUBJECT, Sections, TYPE,
+    TYPE_ANNOTATION, USER_ID, original,
 };
 use crate::amqp::{Data, Value, section};
 use crate::settings::Purpose;
@@ -18,8 +18,8 @@ use crate::settings::Purpose;
 /// A header of three bytes takes about a hundred in the host.
 const MAX_HEADERS: usize = 10_000;
 /// A larger or deeper table stays in AMQP's encoding. JSON would need too much memory or stack.
-const MAX_JSON_BYTES: usize = 64 << 10;
-const MAX_JSON_DEPTH: usize = 16;
+pub(super) const MAX_JSON_BYTES: usize = 64 << 10;
+pub(super) const MAX_JSON_DEPTH: usize = 16;
 /// RabbitMQ doesn't check whether a longer header of AMQP 0-9-1 is text, and delivers it as bytes.
 const MAX_CHECKED_TEXT: usize = 4_096;
 
@@ -73,6 +73,10 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
         message.headers = own_headers(&sections).collect();
         add_properties(&mut message, &sections, purpose);
         add_body(&mut message, &sections, payload);
+        match original::describe(&sections) {
+            Some(original) => message.headers.set(names::AMQP_ORIGINAL, original),
+            None => message.headers.remove(names::AMQP_ORIGINAL),
+        }
     }
     let counters = counters(&sections);
     let has_due = !sections.annotations.get(DUE_ANNOTATION).is_null();
@@ -176,14 +180,14 @@ fn add_body(message: &mut Message, sections: &Sections<'_>, payload: &Bytes) {
 
 /// RabbitMQ turns the `reply_to` of AMQP 0-9-1 into an address.
 fn to_queue_name(address: String) -> String {
-    match address.strip_prefix("/queues/") {
+    match address.strip_prefix(QUEUE_PREFIX) {
         Some(name) => percent_decode_str(name).decode_utf8_lossy().into_owned(),
         None => address,
     }
 }
 
 /// Different binary ids must not become the same text.
-fn to_id(id: Value<'_>) -> Option<String> {
+pub(super) fn to_id(id: Value<'_>) -> Option<String> {
     match id.data() {
         Data::Binary(bytes) => Some(hex::encode(bytes)),
         _ => to_text(id),
@@ -198,7 +202,7 @@ fn to_text(value: Value<'_>) -> Option<String> {
     })
 }
 
-fn to_header(value: Value<'_>) -> HeaderValue {
+pub(super) fn to_header(value: Value<'_>) -> HeaderValue {
     let binary = |bytes| HeaderValue::Binary(Bytes::copy_from_slice(bytes));
     match value.data() {
         Data::Null => "".into(),

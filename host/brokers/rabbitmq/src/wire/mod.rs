@@ -5,17 +5,24 @@
 //! such as the correlation id become headers that start with `amqp-`.
 
 mod incoming;
+mod original;
 mod outgoing;
 #[cfg(test)]
 mod tests;
 
 use std::iter::from_fn;
 
+use pumphouse_contract::copy::names;
 use sha2::{Digest, Sha256};
 
 pub(crate) use self::incoming::{Decoded, decode};
 pub(crate) use self::outgoing::{encode, encode_again};
 use crate::amqp::{Value, section};
+
+/// AMQP 0-9-1 has no room for a longer property or name.
+const MAX_PROPERTY_BYTES: usize = 255;
+/// Starts the address of a queue.
+const QUEUE_PREFIX: &str = "/queues/";
 
 /// Starts the names of our own annotations. Handlers don't see them.
 const OWN_PREFIX: &str = "x-pumphouse-";
@@ -43,7 +50,7 @@ pub(crate) const REPLY_TO: &str = "amqp-reply-to";
 pub(crate) const CORRELATION_ID: &str = "amqp-correlation-id";
 const CONTENT_ENCODING: &str = "amqp-content-encoding";
 const APP_ID: &str = "amqp-app-id";
-pub(crate) const TYPE: &str = "amqp-type";
+pub(crate) const TYPE: &str = names::AMQP_TYPE;
 const PRIORITY: &str = "amqp-priority";
 
 /// The type of a message whose body is in the encoding of AMQP 1.0.

@@ -2,26 +2,33 @@
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::CONTENT_TYPE;
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::{HeaderValue, Outgoing, RejectionMetadata, Timestamp};
 
+use super::original::Original;
 use super::{
     APP_ID, CONTENT_ENCODING, CORRELATION_ID, COUNT_ANNOTATION, DELIVERY_ANNOTATIONS,
-    DUE_ANNOTATION, ID_ANNOTATION, KEY_ANNOTATION, ORIGIN, PRIORITY, REPLY_TO, SUBJECT, Sections,
-    TYPE, TYPE_ANNOTATION,
+    DUE_ANNOTATION, ID_ANNOTATION, KEY_ANNOTATION, MAX_PROPERTY_BYTES, ORIGIN, PRIORITY, REPLY_TO,
+    SUBJECT, Sections, TYPE, TYPE_ANNOTATION,
 };
 use crate::amqp::Field::{self, Binary, Bool, Encoded, List, Map, Null, Symbol, Text, Ubyte, Uint};
 use crate::amqp::{queue_address, section};
 
 /// Keeps a dead letter's headers small enough for clients of AMQP 0-9-1.
 const MAX_METADATA_BYTES: usize = 4_096;
-/// AMQP 0-9-1 has no room for a longer property.
-const MAX_PROPERTY_BYTES: usize = 255;
 
-/// No header becomes an annotation. RabbitMQ obeys some of those: `x-cc` would let a handler publish
-/// to any queue.
+/// A header becomes an annotation only on a copy, if it was one. RabbitMQ obeys some annotations:
+/// `x-cc` would let a handler publish to any queue.
 pub(crate) fn encode(message: &Outgoing, id: &str, now: Timestamp) -> Bytes {
-    let mut headers = Vec::from_iter(message.headers.iter().map(|(name, it)| (name, to_field(it))));
+    let original = Original::read(&message.headers);
+    let (mut headers, mut annotations) = (Vec::new(), Vec::new());
+    for (name, value) in message.headers.iter().filter(|(name, _)| *name != names::AMQP_ORIGINAL) {
+        match original.header(name, value) {
+            Some(it) if it.is_annotation => annotations.push((Symbol(name), Encoded(&it.encoded))),
+            Some(it) => headers.push((name, Encoded(&it.encoded))),
+            None => headers.push((name, to_field(value))),
+        }
+    }
     let metadata = Vec::from_iter(message.rejection.iter().flat_map(RejectionMetadata::pairs));
     let metadata = metadata.into_iter().map(|(name, it)| (name, shorten(&it, MAX_METADATA_BYTES)));
     let metadata = Vec::from_iter(metadata);
@@ -35,25 +42,27 @@ pub(crate) fn encode(message: &Outgoing, id: &str, now: Timestamp) -> Bytes {
     };
     let priority = take(PRIORITY, |text| to_priority(text).is_some()).and_then(to_priority);
     let message_type = take(TYPE, fits_property);
-    let reply_to = take(REPLY_TO, |text| fits_property(&queue_address(text))).map(queue_address);
-    let [subject, correlation_id, encoding, app_id] =
-        [SUBJECT, CORRELATION_ID, CONTENT_ENCODING, APP_ID].map(|name| take(name, fits_property));
+    let reply_to = match original.replies_to_address {
+        true => take(REPLY_TO, fits_property).map(str::to_owned),
+        false => take(REPLY_TO, |text| fits_property(&queue_address(text))).map(queue_address),
+    };
+    let encoding = take(CONTENT_ENCODING, fits_symbol);
+    let [subject, correlation_id, app_id] =
+        [SUBJECT, CORRELATION_ID, APP_ID].map(|name| take(name, fits_property));
 
     let content_type = message.content_type.as_deref();
-    headers.extend(content_type.filter(|it| !fits_property(it)).map(|it| (CONTENT_TYPE, Text(it))));
+    headers.extend(content_type.filter(|it| !fits_symbol(it)).map(|it| (CONTENT_TYPE, Text(it))));
 
-    let annotations =
-        [(TYPE_ANNOTATION, message_type), (KEY_ANNOTATION, message.ordering_key.as_deref())];
-    let annotations =
-        annotations.into_iter().filter_map(|(name, it)| Some((Symbol(name), Text(it?))));
+    let own = [(TYPE_ANNOTATION, message_type), (KEY_ANNOTATION, message.ordering_key.as_deref())];
+    annotations.extend(own.into_iter().filter_map(|(name, it)| Some((Symbol(name), Text(it?)))));
     let properties = [
         Text(id),
         Null,
         Null,
         subject.map_or(Null, Text),
         reply_to.as_deref().map_or(Null, Text),
-        correlation_id.map_or(Null, Text),
-        content_type.filter(|it| fits_property(it)).map_or(Null, Symbol),
+        correlation_id.map_or(Null, |id| original.correlation_id(id).map_or(Text(id), Encoded)),
+        content_type.filter(|it| fits_symbol(it)).map_or(Null, Symbol),
         encoding.map_or(Null, Symbol),
         Null,
         Field::Timestamp(now.0),
@@ -64,15 +73,25 @@ pub(crate) fn encode(message: &Outgoing, id: &str, now: Timestamp) -> Bytes {
     let mut output = Vec::with_capacity(message.body.len() + 256);
     let is_durable = Bool(true);
     List(&[is_durable, priority.map_or(Null, Ubyte)]).write_as(section::HEADER, &mut output);
-    Map(&Vec::from_iter(annotations)).write_as(section::ANNOTATIONS, &mut output);
+    Map(&annotations).write_as(section::ANNOTATIONS, &mut output);
     List(&properties).write_as(section::PROPERTIES, &mut output);
     Map(&headers).write_as(section::APPLICATION_PROPERTIES, &mut output);
-    Binary(&message.body).write_as(section::DATA, &mut output);
+    if original.has_text_body
+        && let Ok(text) = str::from_utf8(&message.body)
+    {
+        Text(text).write_as(section::VALUE, &mut output);
+    } else {
+        Binary(&message.body).write_as(section::DATA, &mut output);
+    }
     output.into()
 }
 
 fn fits_property(text: &str) -> bool {
-    (1..=MAX_PROPERTY_BYTES).contains(&text.len()) && text.is_ascii()
+    (1..=MAX_PROPERTY_BYTES).contains(&text.len()) && !text.contains('\0')
+}
+
+fn fits_symbol(text: &str) -> bool {
+    fits_property(text) && text.is_ascii()
 }
 
 fn to_priority(text: &str) -> Option<u8> {

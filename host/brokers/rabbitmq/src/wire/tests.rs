@@ -1,12 +1,14 @@
 //! What only a client of AMQP 1.0 can send. The suite has the messages of AMQP 0-9-1.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use proptest::prelude::*;
+use pumphouse_contract::copy::names::AMQP_ORIGINAL;
 use pumphouse_contract::{HeaderValue, Message, Outgoing, Timestamp};
 
-use super::{Decoded, encode, encode_again};
-use crate::amqp::Field::{self, Binary, Encoded, List, Long, Map, Null, Text};
-use crate::amqp::section::{APPLICATION_PROPERTIES, DATA, FOOTER, PROPERTIES, VALUE};
+use super::{Decoded, Sections, encode, encode_again};
+use crate::amqp::Field::{self, Binary, Encoded, List, Long, Map, Null, Symbol, Text};
+use crate::amqp::section::{ANNOTATIONS, APPLICATION_PROPERTIES, DATA, FOOTER, PROPERTIES, VALUE};
 use crate::settings::Purpose;
 
 fn decode(payload: &Bytes) -> Decoded {
@@ -100,6 +102,45 @@ fn an_invalid_message_keeps_its_id_and_all_its_bytes() {
     let decoded = decode(&bytes);
     assert!(decoded.error.is_some());
     assert_eq!((&*decoded.message.id, decoded.message.body), ("m-1", bytes));
+}
+
+#[test]
+fn c_11_a_copy_has_the_types_of_its_original() {
+    let (short, ulong) = (Encoded(&[0x61, 0, 7]), Encoded(&[0x53, 7]));
+    let sent = payload(&[
+        (ANNOTATIONS, Map(&[(Symbol("x-list"), List(&[short, Binary(b"\xff")]))])),
+        (PROPERTIES, List(&[Null, Null, Null, Null, Text("/exchanges/a/b"), ulong])),
+        (APPLICATION_PROPERTIES, Map(&[(Text("a"), short), (Text("b"), Symbol("c"))])),
+        (VALUE, Text("é")),
+    ]);
+    let copy = encode(&decode(&sent).message.into(), "m", Timestamp(5));
+
+    let [sent, copy] = [&sent, &copy].map(|payload| {
+        let it = Sections::split(payload);
+        let [_, _, _, _, reply_to, id] = it.properties.fields();
+        ([it.annotations, it.application_properties, reply_to, id].map(|it| it.encoded), it.rest)
+    });
+    assert_eq!(copy, sent);
+}
+
+#[test]
+fn forged_types_add_no_route_and_change_no_value() {
+    let annotations = [
+        (Symbol("x-cc"), List(&[Text("other")])),
+        (Symbol("x-pumphouse-count"), Long(9)),
+        (Symbol("x-changed"), Text("old")),
+        (Symbol("x-removed"), Null),
+    ];
+    let mut forged = Vec::new();
+    List(&[Map(&[(Text("CC"), List(&[Text("other")]))]), Map(&annotations)]).write(&mut forged);
+
+    let other = r#"["other"]"#;
+    let headers =
+        [("x-cc", other), ("CC", other), ("x-pumphouse-count", "9"), ("x-changed", "new")];
+    let mut message = Outgoing { headers: headers.into_iter().collect(), ..Outgoing::default() };
+    let expected = encode(&message, "m", Timestamp(5));
+    message.headers.set(AMQP_ORIGINAL, BASE64_STANDARD.encode(forged));
+    assert_eq!(encode(&message, "m", Timestamp(5)), expected);
 }
 
 const ANY_NAME: &str =

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::copy::for_handler;
 use pumphouse_contract::{HeaderValue, Headers, Outgoing, Timestamp};
 use pumphouse_test_brokers::RabbitMq;
 use pumphouse_test_support::{outgoing, reject, release, sorted_headers};
@@ -24,7 +25,7 @@ headers = {
 }
 properties = pika.BasicProperties(
     message_id='m-1', correlation_id='c-1', reply_to='answers/é', content_type='text/plain',
-    content_encoding='gzip', type='order', app_id='shop', user_id='guest', priority=3,
+    content_encoding='gzip', type='ordér', app_id='shop', user_id='guest', priority=3,
     expiration='600000', timestamp=1700000000, delivery_mode=2, headers=headers)
 channel.basic_publish('QUEUE-shop', 'order.placed', b'\x00\xff', properties)"#;
     server.pika(&code.replace("QUEUE", &setup.queue)).await.unwrap();
@@ -49,7 +50,7 @@ fn assert_includes(actual: &Value, expected: &Value) {
 /// What pika must find in each copy of its message.
 fn properties() -> Value {
     json!({
-        "body": r"b'\x00\xff'", "correlation_id": "c-1", "reply_to": "answers/é", "type": "order",
+        "body": r"b'\x00\xff'", "correlation_id": "c-1", "reply_to": "answers/é", "type": "ordér",
         "content_type": "text/plain", "content_encoding": "gzip", "app_id": "shop", "priority": 3,
         "delivery_mode": 2,
     })
@@ -73,7 +74,7 @@ async fn a_message_arrives_whole_except_for_tables_and_arrays() {
         ("amqp-correlation-id", "c-1"),
         ("amqp-reply-to", "answers/é"),
         ("amqp-content-encoding", "gzip"),
-        ("amqp-type", "order"),
+        ("amqp-type", "ordér"),
         ("amqp-app-id", "shop"),
         ("amqp-user-id", "guest"),
         ("amqp-priority", "3"),
@@ -86,7 +87,7 @@ async fn a_message_arrives_whole_except_for_tables_and_arrays() {
     expected.set("bytes", HeaderValue::Binary(Bytes::from_static(b"\xff\x00")));
 
     let delivery = next(&*source).await;
-    let message = &delivery.message;
+    let message = for_handler(&delivery.message, "", false);
     assert_eq!(sorted_headers(&message.headers), sorted_headers(&expected));
     assert_eq!((&*message.id, &*message.body), ("m-1", &b"\x00\xff"[..]));
     assert_eq!(message.content_type.as_deref(), Some("text/plain"));
@@ -113,6 +114,31 @@ async fn c_11_pika_reads_a_dead_letter_that_does_not_expire() {
     assert_includes(&copy["headers"], &headers);
     let age = Duration::from_secs(copy["timestamp"].as_u64().unwrap());
     assert!(std::time::UNIX_EPOCH + age <= std::time::SystemTime::now());
+}
+
+#[tokio::test]
+async fn c_11_headers_keep_their_types_through_a_dead_letter_and_a_redrive() {
+    let server = server().await;
+    let setup = Setup::new(&server, BOUND);
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.dead_letter_sink().await.unwrap());
+    assert_eq!(source.topic().unwrap(), format!("{}-shop", setup.queue));
+    publish(&server, &setup).await;
+    let sent = read(&server, &setup.queue).await;
+
+    publish(&server, &setup).await;
+    sink.publish(reject(&next(&*source).await, "")).await.unwrap();
+    let letter = next(&*host.dead_letter_reader().await.unwrap().source).await.message;
+    assert_eq!(letter.headers.text("originalMessageType"), Some("ordér"));
+    host.sink().await.publish((*letter).clone().into()).await.unwrap();
+
+    let copy = read(&server, &setup.queue).await;
+    assert_includes(&copy, &properties());
+    for name in ["text", "long", "number", "flag", "nothing", "bytes", "time", "x-table"] {
+        assert_eq!(copy["headers"].get(name), Some(&sent["headers"][name]), "{name}");
+    }
+    assert_eq!(copy["headers"].get("pumphouse-amqp"), None);
+    assert_eq!(server.depth(&format!("{}-dead", setup.queue)).await.unwrap(), 1);
 }
 
 #[tokio::test]
