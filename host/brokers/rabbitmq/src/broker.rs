@@ -1,6 +1,6 @@
 //! Reads `[rabbitmq]` and the keys of sources and destinations, and connects.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use pumphouse_broker_common::keys::{
@@ -24,14 +24,13 @@ use crate::source::capabilities;
 
 const MAX_NAME_BYTES: usize = 255;
 const MAX_LIMIT: i64 = 1_000_000;
-const UNVERIFIED_LIMIT: &str = "RabbitMQ's delivery limit is unverified, so a policy may drop a message after some retries, or a dead letter after some scans; set `management_port` in `[rabbitmq]`";
 
 /// RabbitMQ as a [`Broker`], with the settings that the configuration has no keys for.
 #[derive(Debug, Clone)]
 pub struct RabbitmqBroker {
     /// The host replaces a connection on which the server has been silent for this long.
     pub max_silence: Duration,
-    /// How often a source looks for a changed policy, and for dropped messages.
+    /// How often a source looks for a changed policy.
     pub check_interval: Duration,
 }
 
@@ -103,7 +102,10 @@ impl Broker for RabbitmqBroker {
         let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
         let bindings = routing_keys.into_iter().map(route).collect();
         let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
-        Some(to_source(connection, spec))
+        // Also without `provision = "create"`, because an earlier start may have created it.
+        let dropped = SinkSpec::to_queue(&spec.dropped_queue()).into_endpoint(connection);
+        let failed_messages = if kind == Kind::Quorum { vec![dropped] } else { Vec::new() };
+        Some(SourceConfig { failed_messages, ..to_source(connection, spec) })
     }
 
     fn read_sink(
@@ -128,7 +130,7 @@ impl Broker for RabbitmqBroker {
         }
 
         let spec = match queue {
-            Some(name) => SinkSpec::Queue { name, route, reader: None },
+            Some(name) => SinkSpec::Queue { name, route, reader: None, as_source: OnceLock::new() },
             None => SinkSpec::Exchange(route?),
         };
         Some(spec.into_endpoint(connection))
@@ -157,9 +159,7 @@ impl Broker for RabbitmqBroker {
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
-        for subscription in subscriptions {
-            rules::review(subscription, report);
-        }
+        rules::review(subscriptions, report);
     }
 
     fn connect<'a>(
@@ -171,7 +171,7 @@ impl Broker for RabbitmqBroker {
             let settings = config.settings::<ClientSettings>()?.clone();
             let client = Client::new(settings, context.clock.clone());
             client.read_credentials().await.map_err(OpenError::fatal)?;
-            Ok(Arc::new(Rabbitmq(Arc::new(client))) as Arc<dyn Connection>)
+            Ok(Arc::new(Rabbitmq::new(client)) as Arc<dyn Connection>)
         })
     }
 }
@@ -210,16 +210,18 @@ fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConf
     // A redrive goes straight to the queue, so that no other queue of its exchange gets a copy.
     let queue = SinkSpec::to_queue(&spec.queue).into_endpoint(connection);
     let mut source = SourceConfig::new(queue, capabilities(&spec, None));
-    if spec.kind == Kind::Quorum && !rules::reads_policies(connection) {
-        source.warning = Some(UNVERIFIED_LIMIT);
-    }
     source.endpoint.settings = Settings::new(spec);
     source
 }
 
 fn to_sink(connection: &Arc<ConnectionConfig>, queue: String, route: Option<Route>) -> SinkConfig {
     let reader = SourceSpec { queue: queue.clone(), ..SourceSpec::default() };
-    let spec = SinkSpec::Queue { name: queue, route, reader: Some(Box::new(reader.clone())) };
+    let spec = SinkSpec::Queue {
+        name: queue,
+        route,
+        reader: Some(Box::new(reader.clone())),
+        as_source: OnceLock::new(),
+    };
     SinkConfig {
         endpoint: spec.into_endpoint(connection),
         reader: to_source(connection, reader),

@@ -1,21 +1,121 @@
 //! Opens and checks the sources and destinations of one connection.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo,
+    Connection, Endpoint, ErrorKind, OpenError, OpenSource, Provision, ProvisionError, SinkInfo,
+    SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
+use crate::amqp::{Links, queue_address};
 use crate::client::Client;
-use crate::limit::{self, Limit};
-use crate::provision;
-use crate::settings::{SinkSpec, SourceSpec};
+use crate::management::{self, Lifetime, Queue};
+use crate::publisher::Publisher;
+use crate::settings::{Purpose, SinkSpec, SourceSpec};
 use crate::sink::RabbitmqSink;
 use crate::source::QueueSource;
+use crate::{inspect, limit, provision};
 
-pub(crate) struct Rabbitmq(pub(crate) Arc<Client>);
+pub(crate) struct Rabbitmq {
+    client: Arc<Client>,
+    /// The queues whose permissions need no further test, because one has passed, or because a
+    /// subscription's receives report them.
+    tested_queues: Mutex<HashSet<String>>,
+}
+
+impl Rabbitmq {
+    pub(crate) fn new(client: Client) -> Self {
+        Self { client: Arc::new(client), tested_queues: Mutex::default() }
+    }
+
+    /// An alarm may last until a subscription has emptied its queue, so it must not stop the start.
+    async fn has_alarm(&self, queue: Option<&str>) -> Result<bool, ProvisionError> {
+        let Some(queue) = queue else { return Ok(false) };
+        management::has_alarm(&self.client).await.map_err(|error| {
+            error.into_provision_error(&format!("queue {queue}"), "reading its settings")
+        })
+    }
+
+    /// The queue is `None` if it's only assumed to exist, or if an alarm hides it.
+    async fn check_source(
+        &self,
+        source: &SourceConfig,
+        provision: Provision,
+    ) -> Result<(Option<Queue>, SourceInfo), ProvisionError> {
+        let spec: &SourceSpec = source.endpoint.settings()?;
+        if spec.purpose != Purpose::DeadLetters && self.has_alarm(Some(&spec.queue)).await? {
+            let info = SourceInfo {
+                native_queue: source.native_dead_letter().map(|sink| sink.endpoint.clone()),
+                warnings: vec![inspect::alarm(&spec.queue)],
+                ..SourceInfo::default()
+            };
+            return Ok((None, info));
+        }
+
+        let Some(queue) = provision::source(&self.client, spec, provision).await? else {
+            return Ok((None, SourceInfo::default()));
+        };
+        let info = Box::pin(inspect::source(&self.client, source, spec, &queue)).await;
+        Ok((Some(queue), info))
+    }
+
+    /// Returns a permission that receiving needs, and the user lacks. Only a link shows that. It
+    /// gets no credit, and so no message.
+    async fn find_denial(&self, queue: &Queue, spec: &SourceSpec) -> Option<String> {
+        // Closing a receiver would delete such a queue.
+        if queue.lifetime == Lifetime::AutoDelete || self.tested_queues.lock().contains(&spec.queue)
+        {
+            return None;
+        }
+
+        let address = queue_address(&spec.queue);
+        let mut links = vec![Links::Receiver(&address)];
+        if limit::republishes(queue, spec) {
+            links.push(Links::Sender(&address));
+        }
+        for link in links {
+            match self.client.connect(link).await {
+                Ok(_) => {}
+                Err(error) if error.kind == ErrorKind::Denied => {
+                    return Some(format!("{}; grant that permission", error.text));
+                }
+                Err(_) => return None,
+            }
+        }
+        self.tested_queues.lock().insert(spec.queue.clone());
+        None
+    }
+
+    async fn check_sink(&self, spec: &SinkSpec) -> Result<SinkInfo, ProvisionError> {
+        let mut info = SinkInfo::default();
+        if self.has_alarm(spec.queue()).await? {
+            info.warnings.push(inspect::alarm(&spec.name()));
+            return Ok(info);
+        }
+
+        let publisher = Publisher::new(self.client.clone(), spec.address());
+        let queue = provision::sink(&publisher, spec, Provision::Validate).await?;
+        info.max_message_bytes = publisher.max_message_bytes();
+        let (Some(queue), SinkSpec::Queue { name, reader, .. }) = (queue, spec) else {
+            return Ok(info);
+        };
+
+        info.warnings = inspect::any_queue(&self.client, name, &queue, reader.is_some());
+        let Some(reader) = reader else { return Ok(info) };
+        let problem = match limit::check_queue(&queue, reader) {
+            Ok(()) => self.find_denial(&queue, reader).await,
+            Err(problem) => Some(problem.to_string()),
+        };
+        if let Some(problem) = problem {
+            let text = format!("dead letters can't be listed or redriven: {problem}");
+            info.warnings.push(inspect::setting(name, &text));
+        }
+        Ok(info)
+    }
+}
 
 impl Connection for Rabbitmq {
     fn open_source<'a>(
@@ -23,25 +123,13 @@ impl Connection for Rabbitmq {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let queue = provision::source(&self.0, spec, source.endpoint.provision).await?;
-
-            let mut info = SourceInfo::default();
-            if let Some(Limit::Moves(deliveries)) =
-                queue.as_ref().map(|queue| Limit::of(queue, spec))
-            {
-                info.native_limit = Some(deliveries);
+            let (spec, provision) =
+                (source.endpoint.settings::<SourceSpec>()?, source.endpoint.provision);
+            let (queue, info) = self.check_source(source, provision).await?;
+            if spec.purpose != Purpose::DeadLetters {
+                self.tested_queues.lock().insert(spec.queue.clone());
             }
-            let moves_to = queue.as_ref().and_then(|queue| limit::moves_to(queue, spec));
-            info.native_queue = match source.native_dead_letter() {
-                Some(sink) => moves_to.map(|_| sink.endpoint.clone()),
-                None => moves_to.map(|name| Endpoint {
-                    provision: Provision::Assume,
-                    ..SinkSpec::to_queue(name).into_endpoint(&source.endpoint.connection)
-                }),
-            };
-
-            let source = QueueSource::new(self.0.clone(), spec.clone(), queue);
+            let source = QueueSource::new(self.client.clone(), spec.clone(), provision, queue);
             Ok(OpenSource { source: Arc::new(source), info })
         })
     }
@@ -52,13 +140,9 @@ impl Connection for Rabbitmq {
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
         Box::pin(async {
             let (spec, provision) = (endpoint.settings::<SinkSpec>()?, endpoint.provision);
-            let sink = RabbitmqSink::new(self.0.clone(), spec);
-            if provision != Provision::Assume {
-                let queue = provision::sink_queue(&self.0, spec, provision).await?;
-                provision::connect_publisher(&self.0, &sink.publisher, spec, provision).await?;
-                if let (Some(queue), SinkSpec::Queue { reader: Some(reader), .. }) = (queue, spec) {
-                    provision::warn_about_dead_letters(&self.0, &queue, reader).await;
-                }
+            let sink = RabbitmqSink::new(self.client.clone(), spec.clone(), provision);
+            if provision != Provision::Assume && !self.has_alarm(spec.queue()).await? {
+                sink.provision().await?;
             }
             Ok(Arc::new(sink) as Arc<dyn Sink>)
         })
@@ -68,29 +152,24 @@ impl Connection for Rabbitmq {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = Box::pin(async {
-            let spec = source.endpoint.settings()?;
-            provision::source(&self.0, spec, Provision::Validate).await.map(drop)
-        });
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+        Box::pin(async {
+            let spec: &SourceSpec = source.endpoint.settings()?;
+            let (queue, mut info) = self.check_source(source, Provision::Validate).await?;
+            if let Some(queue) = queue
+                && let Some(denial) = self.find_denial(&queue, spec).await
+            {
+                let text = format!("the host can't receive from it: {denial}");
+                info.warnings.push(inspect::setting(&spec.queue, &text));
+            }
+            Ok(info)
+        })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(async {
-            let spec = sink.settings()?;
-            let queue = provision::sink_queue(&self.0, spec, Provision::Validate).await?;
-            // This only shows in `status`. The subscription can still write its dead letters.
-            if let (Some(queue), SinkSpec::Queue { name, reader: Some(reader), .. }) = (queue, spec)
-                && let Err(problem) = limit::check_queue(&queue, reader)
-            {
-                return Err(ProvisionError::invalid(&format!("queue {name}"), problem.to_string()));
-            }
-            Ok(())
-        });
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+        Box::pin(async { self.check_sink(sink.settings()?).await })
     }
 
     /// Relies on the configuration, because a sender can forge the header that names the old queue.
@@ -106,6 +185,6 @@ impl Connection for Rabbitmq {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.0.tasks.close())
+        Box::pin(self.client.tasks.close())
     }
 }

@@ -19,8 +19,10 @@
 //!
 //! 1. `broker` and `rules` read the configuration, and `connection` opens sources and sinks.
 //! 2. `source`, `sink` and `provision` do the work. `limit` knows when RabbitMQ drops a message.
-//!    `repair` replaces a message that RabbitMQ can't deliver.
-//! 3. `client` connects, `management` and `policy` ask about queues, and `wire` converts messages.
+//!    `repair` replaces a message that RabbitMQ can't deliver. `inspect` describes a queue, and
+//!    `routing` follows its dead-letter exchange.
+//! 3. `client` connects, `publisher` sends, `management` and `policy` ask about queues, and `wire`
+//!    converts messages.
 //! 4. `amqp` is the protocol, and `settings` has the plain data.
 
 mod amqp;
@@ -29,11 +31,14 @@ mod client;
 mod connection;
 #[doc(hidden)]
 pub mod fuzzing;
+mod inspect;
 mod limit;
 mod management;
 mod policy;
 mod provision;
+mod publisher;
 mod repair;
+mod routing;
 mod rules;
 mod settings;
 mod sink;

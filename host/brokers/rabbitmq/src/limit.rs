@@ -7,7 +7,7 @@
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
 
-use crate::management::{Queue, dropped_queue};
+use crate::management::{Lifetime, Queue};
 use crate::settings::{Kind, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
@@ -80,8 +80,7 @@ pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a
 
 /// The queue for dropped messages is only a last resort, unless `native` names it.
 fn is_move_wanted(queue: &Queue, spec: &SourceSpec) -> bool {
-    moves_to(queue, spec)
-        .is_some_and(|to| spec.native.is_some() || to != dropped_queue(&spec.queue))
+    moves_to(queue, spec).is_some_and(|to| spec.native.is_some() || to != spec.dropped_queue())
 }
 
 /// Whether the source may have to republish a message.
@@ -92,6 +91,18 @@ pub(crate) fn republishes(queue: &Queue, spec: &SourceSpec) -> bool {
 
 /// Fails if the source could lose messages on this queue, or retry them forever.
 pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextError> {
+    match (queue.lifetime, spec.purpose) {
+        (Lifetime::Exclusive, _) => {
+            return Err(text_error!("it is exclusive to another connection; use a durable queue"));
+        }
+        (Lifetime::AutoDelete, Purpose::DeadLetters) => {
+            return Err(text_error!(
+                "it is auto-delete, so reading would delete it; use a durable queue"
+            ));
+        }
+        _ => {}
+    }
+
     let is_uncounted = queue.kind == Kind::Classic && !spec.republish;
     if is_uncounted && spec.kind == Kind::Quorum && spec.purpose != Purpose::DeadLetters {
         return Err(text_error!(
@@ -110,6 +121,9 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
         (Some(_), Limit::Drops(_)) if spec.purpose != Purpose::DeadLetters && moves_to(queue, spec).is_none() => text_error!(
             "name the queue behind its dead-letter exchange in `native`, or the host assumes that {problem}"
         ),
+        _ if queue.delivery_limit.is_some() && queue.delivery_limit == queue.policy.integer("delivery-limit") => {
+            text_error!("its policy sets `delivery-limit`: {problem}")
+        }
         _ => problem,
     })?;
 

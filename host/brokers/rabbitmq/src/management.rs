@@ -6,13 +6,12 @@ use std::time::Duration;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 
 use crate::amqp::Field::{self, List, Long, Map, Null, Text};
-use crate::amqp::{ALARM, Error, Links, Value, escape, queue_address, section};
+use crate::amqp::{ALARM, Error, Links, Session, Value, escape, queue_address, section};
 use crate::client::Client;
 use crate::policy::{self, Policy};
-use crate::settings::{Kind, Route};
+use crate::settings::{Kind, NO_LIMIT, NewQueue, Route};
 use crate::wire::Sections;
 
-pub(crate) const NO_LIMIT: i64 = -1;
 const CONFLICT: u16 = 409;
 /// The host asks for this many depths concurrently.
 const MAX_IDLE_SESSIONS: usize = 16;
@@ -28,28 +27,32 @@ pub(crate) struct Queue {
     pub(crate) consumer_timeout: Option<Duration>,
     /// Whether it has a length limit, and makes room by removing its oldest message.
     pub(crate) drops_oldest: bool,
-    /// Whether the queue or its messages disappear after some time, or after its last consumer.
-    pub(crate) expires: bool,
+    /// Whether its messages expire.
+    pub(crate) has_ttl: bool,
+    pub(crate) lifetime: Lifetime,
+    /// Whether it keeps a dead letter until the next queue has confirmed it.
+    pub(crate) confirms_moves: bool,
+    pub(crate) has_single_consumer: bool,
+    /// Whether it delays returned messages itself. RabbitMQ 4.3 has added that.
+    pub(crate) delays_returns: bool,
     /// The other fields already include it.
     pub(crate) policy: Policy,
 }
 
-/// A durable queue to create.
-#[derive(Clone, Copy)]
-pub(crate) enum NewQueue<'a> {
-    Classic,
-    /// A quorum queue without a delivery limit or a dead-letter exchange.
-    Unlimited,
-    /// A quorum queue that moves a message if it is rejected, or has returned more than `limit` times.
-    DeadLettering {
-        limit: i64,
-        to: &'a str,
-    },
-}
-
-/// The name of the queue that keeps what RabbitMQ would drop from a queue that we have created.
-pub(crate) fn dropped_queue(queue: &str) -> String {
-    format!("{queue}.dropped")
+/// When RabbitMQ deletes a queue with its messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Lifetime {
+    /// Never.
+    #[default]
+    Durable,
+    /// When its node restarts.
+    Transient,
+    /// After some time without a consumer.
+    Expiring,
+    /// When its last consumer leaves.
+    AutoDelete,
+    /// With the connection that has declared it.
+    Exclusive,
 }
 
 /// The messages that wait, without those that are delivered and unsettled.
@@ -99,6 +102,18 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
         Kind::Quorum => policy.text("overflow").or(text("overflow")) == Some("reject-publish"),
     };
 
+    let lifetime = if queue.get("exclusive").is_true() {
+        Lifetime::Exclusive
+    } else if queue.get("auto_delete").is_true() {
+        Lifetime::AutoDelete
+    } else if has("expires") {
+        Lifetime::Expiring
+    } else if queue.get("durable").is_true() {
+        Lifetime::Durable
+    } else {
+        Lifetime::Transient
+    };
+
     Ok(Queue {
         kind,
         delivery_limit: limit("delivery-limit"),
@@ -110,7 +125,13 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
             .and_then(|millis| millis.try_into().ok())
             .map(Duration::from_millis),
         drops_oldest: (has("max-length") || has("max-length-bytes")) && !rejects_when_full,
-        expires: has("message-ttl") || has("expires") || queue.get("auto_delete").is_true(),
+        has_ttl: has("message-ttl"),
+        lifetime,
+        confirms_moves: kind == Kind::Quorum
+            && rejects_when_full
+            && text("dead-letter-strategy") == Some("at-least-once"),
+        has_single_consumer: argument("single-active-consumer").is_true(),
+        delays_returns: text("delayed-retry-type").is_some_and(|it| it != "disabled"),
         policy: policy.clone(),
     })
 }
@@ -119,7 +140,7 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
 pub(crate) async fn create_queue(
     client: &Client,
     name: &str,
-    queue: NewQueue<'_>,
+    queue: &NewQueue,
 ) -> Result<(), Error> {
     let arguments = match queue {
         NewQueue::Classic => vec![("x-queue-type", Text("classic"))],
@@ -128,7 +149,7 @@ pub(crate) async fn create_queue(
         }
         NewQueue::DeadLettering { limit, to } => vec![
             ("x-queue-type", Text("quorum")),
-            ("x-delivery-limit", Long(limit)),
+            ("x-delivery-limit", Long(*limit)),
             ("x-dead-letter-exchange", Text("")),
             ("x-dead-letter-routing-key", Text(to)),
             // By default, a move can lose the message. The safe way needs both of these.
@@ -169,6 +190,30 @@ pub(crate) async fn bind(client: &Client, queue: &str, route: &Route) -> Result<
     request(client, "POST", "/bindings", Map(&binding), |_| ()).await
 }
 
+/// Whether a memory or disk alarm blocks all of these requests.
+pub(crate) async fn has_alarm(client: &Client) -> Result<bool, Error> {
+    let session = take_session(client).await?;
+    let has_alarm = session.is_blocked() && !session.ended().is_cancelled();
+    keep_session(client, session);
+    Ok(has_alarm)
+}
+
+/// Each request has a session to itself. So a queue that doesn't answer delays no other tenant, and
+/// the response to a dropped call can't reach another call.
+async fn take_session(client: &Client) -> Result<Session, Error> {
+    let idle = client.management.lock().pop();
+    match idle.filter(|session| !session.ended().is_cancelled()) {
+        Some(session) => Ok(session),
+        None => client.connect(Links::Pair("/management")).await,
+    }
+}
+
+fn keep_session(client: &Client, session: Session) {
+    let mut idle = client.management.lock();
+    idle.push(session);
+    idle.truncate(MAX_IDLE_SESSIONS);
+}
+
 /// Passes the body of a successful response to `read`.
 async fn request<T>(
     client: &Client,
@@ -183,21 +228,12 @@ async fn request<T>(
     List(&properties).write_as(section::PROPERTIES, &mut payload);
     body.write_as(section::VALUE, &mut payload);
 
-    // Each request has a session to itself. So a queue that doesn't answer delays no other tenant,
-    // and the response to a dropped call can't reach another call.
-    let idle = client.management.lock().pop();
-    let session = match idle.filter(|session| !session.ended().is_cancelled()) {
-        Some(session) => session,
-        None => client.connect(Links::Pair("/management")).await?,
-    };
+    let session = take_session(client).await?;
     let response = match session.is_blocked() {
         true => Err(Error::new(ErrorKind::Throttled, ALARM)),
         false => Ok(with_timeout(client.timeouts.admin, session.request(payload.into())).await?),
     };
-    let mut idle = client.management.lock();
-    idle.push(session);
-    idle.truncate(MAX_IDLE_SESSIONS);
-    drop(idle);
+    keep_session(client, session);
 
     let response = response?;
     let sections = Sections::split(&response.payload);

@@ -32,39 +32,49 @@ impl Policy {
 
 /// Reads the policy of a queue that exists. It is empty without `management_port`.
 pub(crate) async fn read(client: &Client, queue: &str) -> Result<Policy, Error> {
-    let Some(port) = client.settings.management_port else { return Ok(Policy::default()) };
+    if client.settings.management_port.is_none() {
+        return Ok(Policy::default());
+    }
+    let failed = |error: Error| {
+        let text = format!("can't read the policy through `management_port`: {}", error.text);
+        // Another node may not know a new queue yet.
+        let is_missing = error.kind == ErrorKind::Missing;
+        Error::new(if is_missing { ErrorKind::Unavailable } else { error.kind }, text)
+    };
+    let path = format!("/api/queues/{}/{}", escape(client.virtual_host()), escape(queue));
+
+    // The statistics have the policy too, but they lag by seconds. So they are the second choice.
+    for query in ["disable_stats=true", "columns=effective_policy_definition"] {
+        let mut queue = request(client, &format!("{path}?{query}")).await.map_err(failed)?;
+        if let Some(policy) = queue.get_mut("effective_policy_definition") {
+            return Ok(Policy(policy.take()));
+        }
+    }
+    Err(failed(Error::unavailable("the response has no policy")))
+}
+
+/// Asks each node in turn, until one answers.
+pub(crate) async fn request(client: &Client, path: &str) -> Result<Json, Error> {
+    let Some(port) = client.settings.management_port else {
+        return Err(Error::new(ErrorKind::Refused, "`management_port` isn't set"));
+    };
 
     let (mut problems, mut kind) = (Vec::new(), ErrorKind::Unavailable);
     for address in Vec::from_iter(client.addresses()) {
         let (host, _) = address.rsplit_once(':').unwrap_or_default();
         let address = format!("{host}:{port}");
-        match with_timeout(client.timeouts.admin, read_from(client, &address, queue)).await {
-            Ok(policy) => return Ok(policy),
+        match with_timeout(client.timeouts.admin, get(client, &address, path)).await {
+            Ok(json) => return Ok(json),
             Err(error) => {
                 problems.push(format!("{address}: {}", error.text));
                 kind = error.kind;
             }
         }
-        if !kind.is_retryable() {
+        if kind == ErrorKind::Denied {
             break;
         }
     }
-
-    let text = format!("can't read the policy through `management_port`: {}", problems.join("; "));
-    Err(Error::new(kind, text))
-}
-
-async fn read_from(client: &Client, address: &str, queue: &str) -> Result<Policy, Error> {
-    let path = format!("/api/queues/{}/{}", escape(client.virtual_host()), escape(queue));
-
-    // The statistics have the policy too, but they lag by seconds. So they are the second choice.
-    for query in ["disable_stats=true", "columns=effective_policy_definition"] {
-        let mut queue = get(client, address, &format!("{path}?{query}")).await?;
-        if let Some(policy) = queue.get_mut("effective_policy_definition") {
-            return Ok(Policy(policy.take()));
-        }
-    }
-    Err(Error::unavailable("the response has no policy"))
+    Err(Error::new(kind, problems.join("; ")))
 }
 
 async fn get(client: &Client, address: &str, path: &str) -> Result<Json, Error> {
@@ -97,6 +107,7 @@ fn check_status(status: StatusCode) -> Result<(), Error> {
             ErrorKind::Denied,
             "access denied; give the user the tag `management` with `rabbitmqctl set_user_tags`",
         )),
+        StatusCode::NOT_FOUND => Err(Error::new(ErrorKind::Missing, status.to_string())),
         _ => Err(unavailable(status)),
     }
 }

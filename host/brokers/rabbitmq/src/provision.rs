@@ -2,12 +2,12 @@
 
 use pumphouse_broker_common::{Difference, ErrorKind, Provision, ProvisionError, none_if_missing};
 
-use crate::amqp::{Error, Links, queue_address};
+use crate::amqp::Error;
 use crate::client::Client;
 use crate::limit::{self, Limit};
-use crate::management::{self, NO_LIMIT, NewQueue, Queue, dropped_queue};
-use crate::settings::{Kind, Native, Purpose, Route, SinkSpec, SourceSpec};
-use crate::sink::Publisher;
+use crate::management::{self, Queue};
+use crate::publisher::Publisher;
+use crate::settings::{Native, NewQueue, Route, SinkSpec, SourceSpec};
 
 /// Returns the queue. Even `assume` reads it, because its limit could destroy messages. `None` if
 /// it's only assumed to exist.
@@ -16,25 +16,19 @@ pub(crate) async fn source(
     spec: &SourceSpec,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
-    let SourceSpec { queue: name, kind, native, .. } = spec;
+    let (name, resource) = (&spec.queue, format!("queue {}", spec.queue));
+    // Also if the source already exists.
+    if let (Some(Native { dead_letter: Some(to), .. }), Provision::Create) =
+        (&spec.native, provision)
+    {
+        ensure_queue(client, to, &NewQueue::Unlimited, provision).await?;
+    }
+    let queue = ensure_queue(client, name, &spec.new_queue(), provision).await?;
+    if let Some(Err(problem)) = queue.as_ref().map(|queue| limit::check_queue(queue, spec)) {
+        return Err(ProvisionError::invalid(&resource, problem.to_string()));
+    }
+
     let mut differences = Vec::new();
-
-    let dropped = dropped_queue(name);
-    let new_queue = match (kind, native) {
-        (Kind::Classic, _) => NewQueue::Classic,
-        (Kind::Quorum, Some(Native { limit, dead_letter: Some(to) })) => {
-            // Also if the source already exists.
-            if provision == Provision::Create {
-                ensure_queue(client, to, NewQueue::Unlimited, provision).await?;
-            }
-            NewQueue::DeadLettering { limit: *limit, to }
-        }
-        (Kind::Quorum, _) if spec.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
-        // A policy can set a limit at any time.
-        (Kind::Quorum, _) => NewQueue::DeadLettering { limit: NO_LIMIT, to: &dropped },
-    };
-    let queue = ensure_queue(client, name, new_queue, provision).await?;
-
     if provision != Provision::Assume {
         match &queue {
             Some(queue) => differences.extend(check_move(client, queue, spec).await?),
@@ -45,10 +39,7 @@ pub(crate) async fn source(
         }
     }
 
-    if let Some(Err(problem)) = queue.as_ref().map(|queue| limit::check_queue(queue, spec)) {
-        differences.push(Difference::Other(problem.to_string()));
-    }
-    ProvisionError::check_differences(&format!("queue {name}"), differences)?;
+    ProvisionError::check_differences(&resource, differences)?;
     Ok(queue)
 }
 
@@ -63,33 +54,43 @@ async fn check_move(
     };
 
     let exists = find_queue(client, to).await?.is_some();
+    let is_native = spec.native.as_ref().is_some_and(|it| it.dead_letter.as_deref() == Some(to));
     let is_reached = match &queue.dead_letter_route {
-        Some(route) if exists && !route.exchange.is_empty() => {
-            ensure_binding(client, to, route, Provision::Validate).await?.is_none()
+        Some(route) if !route.exchange.is_empty() => {
+            exists && ensure_binding(client, to, route, Provision::Validate).await?.is_none()
         }
+        _ if is_native && !exists => return Ok(Some(Difference::missing("queue", to))),
         _ => exists,
     };
-    Ok((!is_reached).then(|| {
-        Difference::Other(format!(
-            "its delivery limit would drop messages; queue {to} must exist, and be bound to the dead-letter exchange with exactly its routing key"
-        ))
-    }))
+    if is_reached {
+        return Ok(None);
+    }
+    let problem = format!(
+        "its delivery limit would drop messages; queue {to} must exist, and be bound to the dead-letter exchange with exactly its routing key"
+    );
+    Err(ProvisionError::invalid(&format!("queue {}", spec.queue), problem))
+}
+
+/// Returns the destination's queue, unless it's an exchange.
+pub(crate) async fn sink(
+    publisher: &Publisher,
+    spec: &SinkSpec,
+    provision: Provision,
+) -> Result<Option<Queue>, ProvisionError> {
+    let queue = sink_queue(&publisher.client, spec, provision).await?;
+    connect_publisher(&publisher.client, publisher, spec, provision).await?;
+    Ok(queue)
 }
 
 /// A route needs exactly its binding. RabbitMQ confirms a message that reaches any queue, so a
 /// publish doesn't show that it has reached this one.
-pub(crate) async fn sink_queue(
+async fn sink_queue(
     client: &Client,
     spec: &SinkSpec,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
-    let SinkSpec::Queue { name, route, reader } = spec else { return Ok(None) };
-    let dropped = dropped_queue(name);
-    let new_queue = match reader {
-        Some(_) => NewQueue::Unlimited,
-        // It may be the source of a subscription that starts later.
-        None => NewQueue::DeadLettering { limit: NO_LIMIT, to: &dropped },
-    };
+    let SinkSpec::Queue { name, route, as_source, .. } = spec else { return Ok(None) };
+    let new_queue = as_source.get().unwrap_or(&NewQueue::Unlimited);
     let Some(queue) = ensure_queue(client, name, new_queue, provision).await? else {
         return Err(ProvisionError::missing("queue", name));
     };
@@ -100,29 +101,8 @@ pub(crate) async fn sink_queue(
     Ok(Some(queue))
 }
 
-/// Warns at the start, so that nobody finds out during an incident.
-pub(crate) async fn warn_about_dead_letters(client: &Client, queue: &Queue, reader: &SourceSpec) {
-    let name = &reader.queue;
-    let mut problem = limit::check_queue(queue, reader).err().map(|problem| problem.to_string());
-    if queue.expires || queue.drops_oldest {
-        tracing::warn!(
-            queue = name,
-            "dead letters can disappear; remove the queue's length limit, time to live or auto-delete"
-        );
-    }
-
-    // Attaching a receiver tests the permission. Closing it would delete an auto-delete queue.
-    if problem.is_none() && !queue.expires {
-        let error = client.connect(Links::Receiver(&queue_address(name))).await.err();
-        problem = error.filter(|error| error.kind == ErrorKind::Denied).map(|error| error.text);
-    }
-    if let Some(problem) = problem {
-        tracing::warn!(queue = name, problem, "dead letters can't be listed or redriven");
-    }
-}
-
 /// Connects a publisher. That shows whether its exchange exists, and whether we may write to it.
-pub(crate) async fn connect_publisher(
+async fn connect_publisher(
     client: &Client,
     publisher: &Publisher,
     spec: &SinkSpec,
@@ -147,7 +127,7 @@ pub(crate) async fn connect_publisher(
 async fn ensure_queue(
     client: &Client,
     name: &str,
-    new_queue: NewQueue<'_>,
+    new_queue: &NewQueue,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
     let found = find_queue(client, name).await?;
@@ -158,7 +138,7 @@ async fn ensure_queue(
     if let NewQueue::DeadLettering { to, .. } = new_queue
         && find_queue(client, to).await?.is_none()
     {
-        create_queue(client, to, NewQueue::Unlimited).await?;
+        create_queue(client, to, &NewQueue::Unlimited).await?;
     }
     create_queue(client, name, new_queue).await?;
     find_queue(client, name).await
@@ -170,11 +150,7 @@ async fn find_queue(client: &Client, name: &str) -> Result<Option<Queue>, Provis
     })
 }
 
-async fn create_queue(
-    client: &Client,
-    name: &str,
-    queue: NewQueue<'_>,
-) -> Result<(), ProvisionError> {
+async fn create_queue(client: &Client, name: &str, queue: &NewQueue) -> Result<(), ProvisionError> {
     let created = management::create_queue(client, name, queue).await;
     created.map_err(|error| error.into_provision_error(&format!("queue {name}"), "creating it"))?;
 

@@ -6,10 +6,34 @@ use pumphouse_reader::{Code, Problem, Report};
 
 use crate::limit::Limit;
 use crate::management::Queue;
+use crate::routing::matches;
 use crate::settings::{ClientSettings, Purpose, SinkSpec, SourceSpec};
 
+pub(crate) fn review(subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
+    for subscription in &mut *subscriptions {
+        review_one(subscription, report);
+    }
+    for subscription in &*subscriptions {
+        let source = &subscription.source;
+        let Some(spec) = source.endpoint.settings.get::<SourceSpec>() else { continue };
+        for (_, to) in subscriptions.iter().flat_map(|it| &it.publishes_to) {
+            if let Some(SinkSpec::Queue { as_source, .. }) = to.settings.get()
+                && is_same(to, &source.endpoint)
+            {
+                as_source.get_or_init(|| spec.new_queue());
+            }
+        }
+        for dropped in &source.failed_messages {
+            check_dropped_is_not_shared(subscription, dropped, subscriptions, report);
+            if !spec.has_dead_letter {
+                check_loop_through(dropped, subscription, subscriptions, report);
+            }
+        }
+    }
+}
+
 /// Tells a source what its subscription needs, and checks that.
-pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
+fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let Some(spec) = subscription.source.endpoint.settings.get::<SourceSpec>() else { return };
     let purpose = Purpose::Subscription {
         budget: subscription.delivery_limit,
@@ -19,7 +43,9 @@ pub(crate) fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_
             || !subscription.publishes_to.is_empty(),
     };
     let has_dead_letter = subscription.sinks.iter().any(|(key, _)| *key == "dead_letter");
-    let spec = SourceSpec { purpose, has_dead_letter, ..spec.clone() };
+    let is_dropped = |to| subscription.source.failed_messages.iter().any(|it| is_same(it, to));
+    let uses_dropped_queue = destinations(subscription).any(|(_, to)| is_dropped(to));
+    let spec = SourceSpec { purpose, has_dead_letter, uses_dropped_queue, ..spec.clone() };
 
     check_limit(subscription, &spec, report);
     check_loops(subscription, &spec, report);
@@ -46,7 +72,7 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
     }
 }
 
-pub(crate) fn reads_policies(connection: &ConnectionConfig) -> bool {
+fn reads_policies(connection: &ConnectionConfig) -> bool {
     connection.settings::<ClientSettings>().is_ok_and(|it| it.management_port.is_some())
 }
 
@@ -74,44 +100,60 @@ fn check_loops(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
     }
 }
 
-/// Whether a topic exchange routes this key to a binding. `*` is one word, and `#` is any number.
-fn matches(pattern: &str, key: &str) -> bool {
-    let words: Vec<&str> = key.split_terminator('.').collect();
-
-    // The numbers of words that the pattern so far can stand for, in ascending order.
-    let mut lengths = vec![0];
-    for part in pattern.split('.') {
-        lengths = match (part, lengths.first()) {
-            ("#", Some(&shortest)) => (shortest..=words.len()).collect(),
-            _ => {
-                let fits =
-                    |at: &usize| words.get(*at).is_some_and(|word| part == "*" || part == *word);
-                lengths.into_iter().filter(fits).map(|at| at + 1).collect()
-            }
-        };
+/// The tenant that owns a destination can read all of its messages.
+fn check_dropped_is_not_shared(
+    owner: &SubscriptionView<'_>,
+    dropped: &Endpoint,
+    all: &[SubscriptionView<'_>],
+    report: &Report<'_>,
+) {
+    let others =
+        all.iter().filter(|other| !is_same(&other.source.endpoint, &owner.source.endpoint));
+    for (key, _) in others.flat_map(destinations).filter(|(_, to)| is_same(to, dropped)) {
+        let message = format!(
+            "{dropped} is for the messages that RabbitMQ drops from `{}`; use another queue",
+            owner.path
+        );
+        report.error(&key, Problem::new(Code::Shared, message));
     }
-    lengths.contains(&words.len())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_star_is_one_word_and_a_hash_is_any_number() {
-        for (pattern, key, is_match) in [
-            ("order.placed", "order.placed", true),
-            ("order.placed", "order.paid", false),
-            ("order.*", "order.paid", true),
-            ("order.*", "order", false),
-            ("order.*", "order.paid.late", false),
-            ("order.#", "order", true),
-            ("#.late", "order.paid.late", true),
-            ("#.paid", "order.paid.late", false),
-            ("#", "", true),
-            ("*", "", false),
-        ] {
-            assert_eq!(matches(pattern, key), is_match, "{pattern} {key}");
+/// F-5 for a subscription whose rejections go to its queue for dropped messages.
+fn check_loop_through(
+    dropped: &Endpoint,
+    owner: &SubscriptionView<'_>,
+    all: &[SubscriptionView<'_>],
+    report: &Report<'_>,
+) {
+    let (mut queues, mut unvisited) = (vec![dropped], Vec::from_iter(all));
+    while let Some(queue) = queues.pop() {
+        if is_same(queue, &owner.source.endpoint) {
+            let message = format!(
+                "rejected messages would go in a loop: RabbitMQ moves them to {dropped}, whose reader leads back to {queue}; set `dead_letter`"
+            );
+            report.error(&owner.path, Problem::new(Code::Rule(Rule::F5), message));
+            return;
+        }
+        let reads_queue = |it: &mut &SubscriptionView<'_>| {
+            is_same(it.source.publisher.as_ref().unwrap_or(&it.source.endpoint), queue)
+        };
+        for reader in unvisited.extract_if(.., reads_queue) {
+            queues.extend(destinations(reader).map(|(_, to)| to));
+            queues.extend(reader.publishes_to.iter().map(|(_, to)| *to));
+            queues.extend(&reader.source.failed_messages);
         }
     }
+}
+
+/// Where the file sends a subscription's failed messages, each with its key.
+fn destinations<'a>(
+    subscription: &'a SubscriptionView<'a>,
+) -> impl Iterator<Item = (String, &'a Endpoint)> {
+    let native = subscription.source.native_dead_letter().map(|sink| ("native.dead_letter", sink));
+    let sinks = subscription.sinks.iter().copied().chain(native);
+    sinks.map(|(key, sink)| (format!("{}.{key}", subscription.path), &sink.endpoint))
+}
+
+fn is_same(a: &Endpoint, b: &Endpoint) -> bool {
+    a.resource == b.resource && a.connection.has_same_broker(&b.connection)
 }

@@ -1,13 +1,18 @@
 //! What the configuration says, as plain data.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use pumphouse_broker_common::keys::Tls;
 use pumphouse_broker_common::{ConnectionConfig, Endpoint, Resource, Settings};
+use pumphouse_contract::names::hash;
 use pumphouse_reader::{Secret, Setting};
 
 use crate::amqp::{escape, queue_address};
+
+pub(crate) const NO_LIMIT: i64 = -1;
+/// A quorum queue's name shares 255 bytes with that of its virtual host.
+const MAX_BYTES_BEFORE_SUFFIX: usize = 200;
 
 /// `[rabbitmq]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,8 +47,50 @@ pub(crate) struct SourceSpec {
     pub(crate) republish: bool,
     /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
     pub(crate) has_dead_letter: bool,
+    /// Whether it names the queue for dropped messages as one of its destinations.
+    pub(crate) uses_dropped_queue: bool,
     pub(crate) native: Option<Native>,
     pub(crate) purpose: Purpose,
+}
+
+impl SourceSpec {
+    pub(crate) fn new_queue(&self) -> NewQueue {
+        match (self.kind, &self.native) {
+            (Kind::Classic, _) => NewQueue::Classic,
+            (Kind::Quorum, Some(Native { limit, dead_letter: Some(to) })) => {
+                NewQueue::DeadLettering { limit: *limit, to: to.clone() }
+            }
+            (Kind::Quorum, _) if self.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
+            // A policy can set a limit at any time.
+            (Kind::Quorum, _) => {
+                NewQueue::DeadLettering { limit: NO_LIMIT, to: self.dropped_queue() }
+            }
+        }
+    }
+
+    /// The name of the queue that keeps what RabbitMQ would drop, if we have created the source.
+    pub(crate) fn dropped_queue(&self) -> String {
+        let name = &self.queue;
+        if name.len() <= MAX_BYTES_BEFORE_SUFFIX {
+            return format!("{name}.dropped");
+        }
+        let suffix = format!("-{}.dropped", hash(&[name.as_bytes()], 16));
+        let end = name.floor_char_boundary(MAX_BYTES_BEFORE_SUFFIX - suffix.len());
+        format!("{}{suffix}", name.get(..end).unwrap_or_default())
+    }
+}
+
+/// A durable queue to create.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum NewQueue {
+    Classic,
+    /// A quorum queue without a delivery limit or a dead-letter exchange.
+    Unlimited,
+    /// A quorum queue that moves a message if it is rejected, or has returned more than `limit` times.
+    DeadLettering {
+        limit: i64,
+        to: String,
+    },
 }
 
 /// `native`: the queue moves a message that has been returned more than `limit` times.
@@ -84,6 +131,9 @@ pub(crate) enum SinkSpec {
         route: Option<Route>,
         /// How the host reads the queue, if it's for dead letters.
         reader: Option<Box<SourceSpec>>,
+        /// How to create the queue if it's also a source, whose subscription may start later. It
+        /// is set when the whole configuration has been read.
+        as_source: OnceLock<NewQueue>,
     },
     Exchange(Route),
 }
@@ -91,7 +141,7 @@ pub(crate) enum SinkSpec {
 impl SinkSpec {
     /// Publishes straight to a queue.
     pub(crate) fn to_queue(name: &str) -> Self {
-        Self::Queue { name: name.to_owned(), route: None, reader: None }
+        Self::Queue { name: name.to_owned(), route: None, reader: None, as_source: OnceLock::new() }
     }
 
     pub(crate) fn into_endpoint(self, connection: &Arc<ConnectionConfig>) -> Endpoint {

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pumphouse_broker_common::{ErrorKind, with_timeout};
+use pumphouse_broker_common::{Provision, ProvisionError};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError, text_error};
+use tokio::sync::OnceCell;
 
-use crate::amqp::{ALARM, Error, Links, Session};
-use crate::client::{Client, Reconnecting};
+use crate::client::Client;
+use crate::publisher::Publisher;
 use crate::settings::SinkSpec;
-use crate::{management, wire};
+use crate::{management, provision, wire};
 
 /// OpenTelemetry's `messaging.system`.
 pub(crate) const SYSTEM: &str = "rabbitmq";
@@ -20,53 +21,35 @@ const DEFAULT_MAX_MESSAGE_BYTES: usize = 16 << 20;
 /// Clients of AMQP 0-9-1 fail on a message whose headers don't fit into a frame of 128 KiB.
 const MAX_HEADER_BYTES: usize = 100 << 10;
 
-/// Sends encoded messages to one address.
-pub(crate) struct Publisher {
-    client: Arc<Client>,
-    address: String,
-    session: Reconnecting<Session>,
-}
-
-impl Publisher {
-    pub(crate) fn new(client: Arc<Client>, address: String) -> Self {
-        Self { client, address, session: Reconnecting::default() }
-    }
-
-    pub(crate) async fn connect(&self) -> Result<Arc<Session>, Error> {
-        let connect =
-            || async { self.client.connect(Links::Sender(&self.address)).await.map(Arc::new) };
-        self.session.get_or_connect(connect).await
-    }
-
-    pub(crate) async fn publish(&self, payload: Bytes) -> Result<(), Error> {
-        let publish = async { self.connect().await?.publish(payload).await };
-        let result = with_timeout(self.client.timeouts.publish, publish).await;
-
-        result.map_err(|mut error| {
-            let is_blocked = self.session.current().is_some_and(|session| session.is_blocked());
-            if is_blocked && error.kind == ErrorKind::Unavailable {
-                error.text = format!("{}; {ALARM}", error.text);
-            }
-            error
-        })
-    }
-
-    /// `None` unless it's connected.
-    pub(crate) fn max_message_bytes(&self) -> Option<usize> {
-        self.session.current()?.max_message_bytes()
-    }
-}
-
 pub(crate) struct RabbitmqSink {
     name: String,
-    queue: Option<String>,
-    pub(crate) publisher: Publisher,
+    spec: SinkSpec,
+    provision: Provision,
+    provisioned: OnceCell<()>,
+    publisher: Publisher,
 }
 
 impl RabbitmqSink {
-    pub(crate) fn new(client: Arc<Client>, spec: &SinkSpec) -> Self {
-        let queue = spec.queue().map(str::to_owned);
-        Self { name: spec.name(), queue, publisher: Publisher::new(client, spec.address()) }
+    pub(crate) fn new(client: Arc<Client>, spec: SinkSpec, provision: Provision) -> Self {
+        let publisher = Publisher::new(client, spec.address());
+        Self { name: spec.name(), spec, provision, provisioned: OnceCell::new(), publisher }
+    }
+
+    /// Checks or creates the destination, unless that has succeeded before.
+    pub(crate) async fn provision(&self) -> Result<(), ProvisionError> {
+        if self.provision == Provision::Assume {
+            return Ok(());
+        }
+        let provision = || async {
+            Box::pin(provision::sink(&self.publisher, &self.spec, self.provision)).await.map(drop)
+        };
+        self.provisioned.get_or_try_init(provision).await.copied()
+    }
+
+    /// For a sink that was opened during an alarm.
+    async fn provision_late(&self) -> Result<(), PublishError> {
+        let result = self.provision().await;
+        result.map_err(|error| PublishError::Unavailable(self.name.clone(), error.to_string()))
     }
 }
 
@@ -85,6 +68,7 @@ impl Sink for RabbitmqSink {
                 return Err(PublishError::Refused(self.name.clone(), NO_DELAY.to_owned()));
             }
 
+            self.provision_late().await?;
             let id = wire::new_id();
             let payload = wire::encode(&message, &id, self.publisher.client.clock.wall());
             match self.publisher.publish(payload).await {
@@ -120,7 +104,8 @@ impl Sink for RabbitmqSink {
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
-            let Some(name) = &self.queue else { return Ok(Depth::default()) };
+            let Some(name) = self.spec.queue() else { return Ok(Depth::default()) };
+            self.provision_late().await?;
             match management::get_depth(&self.publisher.client, name).await {
                 Ok(messages) => Ok(Depth { messages, oldest_age: None }),
                 Err(error) => Err(error.into_publish_error(name, false)),

@@ -19,7 +19,7 @@ use crate::client::Client;
 use crate::limit::Limit;
 
 /// The most messages that a pass reads. A crashed session has requeued fewer.
-const MAX_READS: usize = 2 * MAX_MESSAGES;
+const MAX_READS: usize = 3 * MAX_MESSAGES;
 /// Each pass counts as a delivery. More failed passes could reach the delivery limit.
 const MAX_FAILED_PASSES: usize = 2;
 const ADVICE: &str = "remove the message with a client of AMQP 0-9-1";

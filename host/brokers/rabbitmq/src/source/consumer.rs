@@ -15,23 +15,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use pumphouse_broker_common::delay_queue::DelayQueue;
-use pumphouse_broker_common::{ErrorKind, with_timeout};
+use pumphouse_broker_common::delay_queue::{DelayQueue, MAX_BYTES};
+use pumphouse_broker_common::with_timeout;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt, Timestamp};
 use tokio::sync::{OwnedMutexGuard, watch};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::task_tracker::{TaskTracker, TaskTrackerToken};
 
-use super::monitor::Monitor;
+use super::arrivals::Arrivals;
+use super::held::{Held, ReleaseMethod};
+use super::monitor::{Constraints, MAX_DELAY, Monitor};
 use crate::amqp::{DeliveryState, Error, Links, Session, Transfer, queue_address};
 use crate::client::Client;
-use crate::limit::{self, Limit, REMOVE_LIMIT_ADVICE};
+use crate::limit::{Limit, REMOVE_LIMIT_ADVICE};
+use crate::publisher::Publisher;
 use crate::repair::{self, Repair};
 use crate::settings::{Kind, Purpose, SourceSpec};
-use crate::sink::Publisher;
 use crate::wire::{self, Decoded};
 
 /// If less than this is left of a delay, the message counts as due.
@@ -43,7 +46,7 @@ const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
-    pub(super) max_delay: Duration,
+    pub(super) arrivals: Arrivals,
     pub(super) monitor: Monitor,
     /// A consumer locks it until its session ends, so that the next one knows of a crash.
     pub(super) repair: Arc<tokio::sync::Mutex<Repair>>,
@@ -59,10 +62,14 @@ pub(super) struct Consumer {
     /// The prefix of our receipts. Each connection numbers deliveries from 0, so without it an old
     /// receipt could settle another message.
     prefix: String,
-    kind: Kind,
     /// The deliveries that the host is working on, by their id in the session.
     unsettled: Mutex<HashMap<u32, Unsettled>>,
-    deferred: DelayQueue<Deferred>,
+    deferred: DelayQueue<Held>,
+    /// The messages that arrived before their due time. A sender can forge that, so they never stop
+    /// receiving: if there are too many, further ones are handled early.
+    early: DelayQueue<Held>,
+    /// Has a token for each receive, unsettled delivery and settlement in progress.
+    activity: TaskTracker,
     /// The ids from `make_id` that are in use. Requeuing a dead letter frees its id.
     derived_ids: Mutex<HashSet<String>>,
     has_delivered: AtomicBool,
@@ -71,40 +78,9 @@ pub(super) struct Consumer {
 
 /// How to settle a delivery that the host is working on.
 struct Unsettled {
-    on_release: ReleaseMethod,
+    held: Held,
     on_removal: DeliveryState,
-}
-
-/// A delivery that waits for its return to the queue.
-struct Deferred {
-    id: u32,
-    method: ReleaseMethod,
-    /// When a handler may get the message again, if it has a delay.
-    due: Option<Timestamp>,
-}
-
-/// How a message goes back to its queue.
-enum ReleaseMethod {
-    /// Requeues a message that no handler has seen, with its count and annotations unchanged.
-    Uncounted,
-    /// Reports a failed delivery. A quorum queue stores `new_id` with a message that had no id.
-    Requeue {
-        new_id: Option<String>,
-        /// Whether it has a due time, which may be forged, and must be replaced.
-        has_due: bool,
-    },
-    Republish {
-        payload: Bytes,
-        id: String,
-        count: u32,
-    },
-}
-
-impl ReleaseMethod {
-    /// The memory that it occupies.
-    fn bytes(&self) -> usize {
-        if let Self::Republish { payload, .. } = self { payload.len() } else { 0 }
-    }
+    _activity: TaskTrackerToken,
 }
 
 impl AsRef<Session> for Consumer {
@@ -117,12 +93,12 @@ impl Consumer {
     pub(super) async fn start(shared: Arc<Shared>) -> Result<Arc<Self>, Error> {
         let Shared { client, spec, monitor, publisher, .. } = &*shared;
 
-        let queue = monitor.refresh(client, spec).await?;
-        let refused = |problem| Error::new(ErrorKind::Refused, format!("{problem}"));
-        limit::check_queue(&queue, spec).map_err(refused)?;
+        monitor.refresh(client, spec).await?;
+        let constraints = monitor.constraints();
+        constraints.check()?;
 
         // Report a missing permission now, and not when a message needs it.
-        if limit::republishes(&queue, spec) {
+        if constraints.republishes {
             let explain = |error: Error| Error {
                 text: format!("connecting to republish messages: {}", error.text),
                 ..error
@@ -130,7 +106,7 @@ impl Consumer {
             publisher.connect().await.map_err(explain)?;
         }
 
-        let (repair, limit) = (shared.repair.clone().lock_owned().await, Limit::of(&queue, spec));
+        let (repair, limit) = (shared.repair.clone().lock_owned().await, constraints.limit);
         let repair = repair::run_if_due(repair, client.clone(), spec.queue.clone(), limit).await?;
 
         let consumer = Arc::new(Self {
@@ -138,19 +114,29 @@ impl Consumer {
             stopping: shared.closing.child_token(),
             shared,
             prefix: format!("{:016x}/", rand::random::<u64>()),
-            kind: queue.kind,
             unsettled: Mutex::default(),
             deferred: DelayQueue::default(),
+            early: DelayQueue::default(),
+            activity: TaskTracker::new(),
             derived_ids: Mutex::default(),
             has_delivered: false.into(),
         });
+        // Only a closed tracker reports that it is empty.
+        consumer.activity.close();
         tokio::spawn(consumer.clone().run(repair));
-        tokio::spawn(consumer.clone().stop_if_unsafe());
+        tokio::spawn(consumer.clone().monitor());
         Ok(consumer)
     }
 
     pub(super) fn is_full(&self) -> bool {
         self.deferred.is_full()
+    }
+
+    /// When the host got the oldest message that it holds.
+    pub(super) fn first_arrival(&self) -> Option<Instant> {
+        let in_progress = self.unsettled.lock().values().map(|it| it.held.arrival.at).min();
+        let waiting = [&self.deferred, &self.early].map(|queue| queue.min_of(|it| it.arrival.at));
+        waiting.into_iter().flatten().chain(in_progress).min()
     }
 
     /// `None` if the receipt is from another connection.
@@ -163,40 +149,71 @@ impl Consumer {
         request: ReceiveRequest,
         deadline: impl Future<Output = ()>,
     ) -> Result<Vec<Delivery>, Error> {
+        let _activity = self.activity.token();
+        // A pause has ended while this consumer was leaving.
+        if self.stopping.is_cancelled() && !self.shared.closing.is_cancelled() {
+            self.session.ended().cancelled().await;
+            return Ok(Vec::new());
+        }
+
         let transfers = self.session.receive(request.max, deadline).await?;
         let lease = Lease::from(self.shared.client.clock.mono(), request.lease);
-        Ok(transfers.into_iter().filter_map(|transfer| self.admit(transfer, lease)).collect())
+        let constraints = self.shared.monitor.constraints();
+        Ok(transfers
+            .into_iter()
+            .filter_map(|transfer| self.admit(transfer, lease, &constraints))
+            .collect())
     }
 
     /// Returns `None` if the message must go back to its queue before a handler may get it.
-    fn admit(&self, transfer: Transfer, lease: Lease) -> Option<Delivery> {
+    fn admit(
+        &self,
+        transfer: Transfer,
+        lease: Lease,
+        constraints: &Constraints,
+    ) -> Option<Delivery> {
+        let Constraints { are_known, kind, limit, .. } = *constraints;
         let Transfer { id, payload, is_local } = transfer;
         let Decoded { mut message, error, counters, due, has_due } =
             wire::decode(&payload, self.shared.spec.purpose);
-        let new_id = message.id.is_empty().then(|| self.make_id(&payload));
+        let new_id = message.id.is_empty().then(|| self.make_id(&payload, kind));
         if let Some(new_id) = &new_id {
             self.warn_about_missing_id();
             message.id.clone_from(new_id);
         }
 
         let count = counters.before_republish.saturating_add(counters.failed_deliveries);
-        let republish = |count| ReleaseMethod::Republish { payload, id: message.id.clone(), count };
-        let limit = self.shared.monitor.limit(&self.shared.spec);
-        let is_near_limit = limit.is_near(counters.all_returns.saturating_add(1));
-        if is_near_limit && !is_local {
-            self.defer(Deferred { id, method: republish(count), due }, Duration::ZERO);
+        let deliveries = counters.all_returns.saturating_add(1);
+        let arrival =
+            self.shared.arrivals.on_delivery(&message.id, count > 0 || counters.is_redelivered);
+        let republish = |count| ReleaseMethod::Republish {
+            payload: payload.clone(),
+            id: message.id.clone(),
+            count,
+        };
+        let needs_fallback =
+            !are_known || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
+        let hold = |method, count, due| {
+            let fallback = needs_fallback.then(|| republish(count));
+            Held { id, method, fallback, deliveries, due, arrival }
+        };
+
+        if limit.is_near(deliveries) && !is_local {
+            insert(&self.deferred, hold(republish(count), count, due), Duration::ZERO);
             return None;
         }
 
-        if let Some(delay) = self.remaining_delay(due) {
+        if let Some(delay) = self.remaining_delay(due)
+            && !self.early.is_full()
+        {
             // In a classic queue, a requeue would look like a crash, and count.
-            let needs_copy = is_local || (self.kind == Kind::Classic && self.shared.spec.republish);
+            let needs_copy = is_local || (kind == Kind::Classic && self.shared.spec.republish);
             let method = if needs_copy { republish(count) } else { ReleaseMethod::Uncounted };
-            self.release(Deferred { id, method, due }, delay);
+            insert(&self.early, hold(method, count, due), delay.min(constraints.max_delay));
             return None;
         }
 
-        let (method, skips_handler) = match self.kind {
+        let (method, skips_handler) = match kind {
             _ if is_local => (republish(count.saturating_add(1)), false),
             // The crash guard needs a stable id (C-17), but a message that kills its host is never
             // released. So a redelivered message without an id is requeued with one first.
@@ -211,15 +228,21 @@ impl Consumer {
             }
             Kind::Classic => (ReleaseMethod::Requeue { new_id, has_due }, false),
         };
-        if skips_handler {
-            self.defer(Deferred { id, method, due: None }, Duration::ZERO);
+        let held = hold(method, count.saturating_add(1), None);
+        // After a start during an alarm, it would wait until the alarm ends.
+        if skips_handler && are_known {
+            insert(&self.deferred, held, Duration::ZERO);
             return None;
         }
-        let unsettled = Unsettled { on_release: method, on_removal: DeliveryState::Accepted };
+        let unsettled = Unsettled {
+            held,
+            on_removal: DeliveryState::Accepted,
+            _activity: self.activity.token(),
+        };
         self.unsettled.lock().insert(id, unsettled);
         self.has_delivered.store(true, Ordering::Relaxed);
 
-        let is_counted = self.kind == Kind::Quorum || self.shared.spec.republish;
+        let is_counted = kind == Kind::Quorum || self.shared.spec.republish;
         let count = BrokerCount::Approximate(Count(count));
         let receipt = format!("{}{id}", self.prefix);
         Some(Delivery {
@@ -238,16 +261,16 @@ impl Consumer {
     /// How long to wait until a message is due. Ignores a time that no host can have chosen, so
     /// that a forged one doesn't hold the message forever.
     fn remaining_delay(&self, due: Option<Timestamp>) -> Option<Duration> {
-        let Shared { client, spec, max_delay, .. } = &*self.shared;
+        let Shared { client, spec, .. } = &*self.shared;
         let delay = due?.since(client.clock.wall());
-        let is_plausible = (MIN_REMAINING_DELAY..*max_delay + MAX_CLOCK_SKEW).contains(&delay);
-        (is_plausible && spec.purpose != Purpose::DeadLetters).then_some(delay.min(*max_delay))
+        let is_plausible = (MIN_REMAINING_DELAY..MAX_DELAY + MAX_CLOCK_SKEW).contains(&delay);
+        (is_plausible && spec.purpose != Purpose::DeadLetters).then_some(delay)
     }
 
     /// Returns a random id, except for a dead letter in a classic queue. That queue can't store an
     /// id, but a redrive must find the message again. So it gets a hash and a serial number.
-    fn make_id(&self, payload: &[u8]) -> String {
-        if self.kind == Kind::Quorum || self.shared.spec.purpose != Purpose::DeadLetters {
+    fn make_id(&self, payload: &[u8], kind: Kind) -> String {
+        if kind == Kind::Quorum || self.shared.spec.purpose != Purpose::DeadLetters {
             return wire::new_id();
         }
         let (hash, mut taken) = (wire::hash(payload), self.derived_ids.lock());
@@ -281,38 +304,48 @@ impl Consumer {
         &self,
         batch: &[Settlement],
     ) -> (Vec<bool>, impl Future<Output = Result<(), Error>> + use<'_>) {
+        let activity = self.activity.token();
         let (mut are_known, mut removals) = (Vec::new(), Vec::new());
         for Settlement { receipt, action } in batch {
             let id = self.delivery_id(receipt);
             let delivery = id.and_then(|id| self.unsettled.lock().remove_entry(&id));
             are_known.push(delivery.is_some());
 
-            let Some((id, Unsettled { on_release, on_removal })) = delivery else { continue };
+            let Some((id, Unsettled { held, on_removal, .. })) = delivery else { continue };
             match *action {
                 Action::Remove => removals.push((id, on_removal)),
                 Action::Release(delay) => {
                     let now = self.shared.client.clock.wall();
                     let due = Some(Timestamp(now.0.saturating_add(delay.as_millis() as u64)));
-                    self.release(Deferred { id, method: on_release, due }, delay);
+                    self.release(Held { due, ..held }, delay);
                 }
             }
         }
-        (are_known, self.session.settle(removals))
+        let remove = async move {
+            let _activity = activity;
+            self.session.settle(removals).await
+        };
+        (are_known, remove)
     }
 
     /// Defers a message. If the delay queue has no room for its payload, drops the payload if
     /// possible, because a full delay queue stops receiving.
-    fn release(&self, message: Deferred, delay: Duration) {
-        let Shared { spec, publisher, .. } = &*self.shared;
-        let bytes = message.method.bytes();
+    fn release(&self, mut message: Held, delay: Duration) {
+        let Shared { spec, publisher, monitor, .. } = &*self.shared;
+        let Constraints { kind, limit, max_delay, .. } = monitor.constraints();
+        message.adapt_to(limit);
+        // After a new consumer timeout, the message returns early with its due time.
+        let defer = |message| insert(&self.deferred, message, delay.min(max_delay));
+        let (bytes, needs_payload) =
+            (message.bytes(), matches!(message.method, ReleaseMethod::Republish { .. }));
         let is_too_large = || publisher.max_message_bytes().is_some_and(|max| bytes > max);
 
-        match self.kind {
-            _ if self.deferred.has_room_for(bytes) => self.defer(message, delay),
+        match kind {
+            _ if !needs_payload || self.deferred.has_room_for(bytes) => defer(message),
             // It comes back as a redelivery, and is republished then.
             Kind::Classic => {
                 let method = ReleaseMethod::Requeue { new_id: None, has_due: false };
-                self.defer(Deferred { method, ..message }, delay);
+                defer(Held { method, ..message });
             }
             // RabbitMQ would refuse a copy, and drop the original after a few more requeues.
             Kind::Quorum if is_too_large() => tracing::error!(
@@ -320,40 +353,16 @@ impl Consumer {
                 advice = REMOVE_LIMIT_ADVICE,
                 "message is too large to republish; it stays unsettled until the host reconnects"
             ),
-            Kind::Quorum => self.defer(message, delay),
+            Kind::Quorum => defer(message),
         }
-    }
-
-    fn defer(&self, message: Deferred, delay: Duration) {
-        let bytes = message.method.bytes();
-        self.deferred.insert(message, bytes, delay);
     }
 
     /// Returns messages to the queue, until the consumer stops or the connection ends.
     async fn run(self: Arc<Self>, mut repair: OwnedMutexGuard<Repair>) {
-        let Shared { is_paused, client, .. } = &*self.shared;
-        let mut is_paused = is_paused.subscribe();
-
         let work = async {
-            loop {
-                tokio::select! {
-                    due = self.deferred.take_due() => self.return_all(due).await?,
-                    Ok(()) = is_paused.changed() => {
-                        if *is_paused.borrow() {
-                            self.return_surplus().await?;
-                        }
-                    }
-                    () = self.stopping.cancelled() => break,
-                }
-            }
-
-            // Closing would also return the deferred messages, but lose their ids and counts. The
-            // credit is revoked first, so that RabbitMQ doesn't deliver them to us again.
-            let finish = async {
-                self.return_surplus().await?;
-                self.return_all(self.deferred.take_all()).await
-            };
-            with_timeout(client.timeouts.publish, finish).await
+            self.return_until_stopped().await?;
+            // Closing would also return the deferred messages, but lose their ids and counts.
+            with_timeout(self.shared.client.timeouts.publish, self.return_everything()).await
         };
 
         // An error ends the session, which returns all its messages. The next receive reports it.
@@ -363,36 +372,86 @@ impl Consumer {
         repair.on_session_end(error, self.has_delivered.load(Ordering::Relaxed));
     }
 
-    /// Stops this consumer if a new policy could drop messages. The next receive then reports why.
-    async fn stop_if_unsafe(self: Arc<Self>) {
-        let Shared { client, spec, monitor, .. } = &*self.shared;
-        let monitoring = monitor.wait_until_unsafe(client, spec);
-        self.session.ended().run_until_cancelled(monitoring).await;
+    async fn return_until_stopped(&self) -> Result<(), Error> {
+        let mut pauses = self.shared.is_paused.subscribe();
+        let mut changes = self.shared.monitor.subscribe();
+        loop {
+            // An unknown limit could drop a message that returns.
+            let Constraints { are_known, leaves_on_pause, .. } = *changes.borrow();
+            let must_leave = leaves_on_pause && *pauses.borrow();
+            tokio::select! {
+                due = self.deferred.take_due(), if are_known => self.return_all(due).await?,
+                due = self.early.take_due(), if are_known => self.return_all(due).await?,
+                // The held messages may be over a new limit or timeout.
+                Ok(()) = changes.changed() => self.return_everything().await?,
+                Ok(()) = pauses.changed() => {
+                    if *pauses.borrow() {
+                        self.return_surplus().await?;
+                    }
+                }
+                () = self.activity.wait(), if must_leave => break,
+                () = self.stopping.cancelled() => break,
+            }
+        }
         self.stopping.cancel();
+        Ok(())
+    }
+
+    async fn monitor(self: Arc<Self>) {
+        let Shared { client, spec, monitor, .. } = &*self.shared;
+        self.session.ended().run_until_cancelled(monitor.run(client, spec)).await;
+    }
+
+    /// Revokes the credit first, so that RabbitMQ doesn't deliver the messages to us again.
+    async fn return_everything(&self) -> Result<(), Error> {
+        self.return_surplus().await?;
+        let mut messages = self.deferred.take_all();
+        messages.extend(self.early.take_all());
+        self.return_all(messages).await
     }
 
     /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
     async fn return_surplus(&self) -> Result<(), Error> {
+        let Shared { spec, monitor, client, .. } = &*self.shared;
         let surplus = self.session.take_surplus().await?;
+        let (constraints, mut released) = (monitor.constraints(), Vec::new());
 
-        // A message that we retry from memory would lose its count.
-        let (local, surplus): (Vec<_>, Vec<_>) = surplus.into_iter().partition(|it| it.is_local);
-        local.into_iter().for_each(|it| self.session.redeliver(it.id, it.payload));
-        self.session
-            .settle(surplus.iter().map(|it| (it.id, DeliveryState::Released)).collect())
-            .await
+        for transfer in surplus {
+            let returns = wire::decode(&transfer.payload, spec.purpose).counters.all_returns;
+            if transfer.is_local {
+                // A message that we retry from memory would lose its count.
+                self.session.redeliver(transfer.id, transfer.payload);
+            } else if constraints.limit.is_near(returns.saturating_add(1)) {
+                // This republishes it.
+                self.admit(
+                    transfer,
+                    Lease::from(client.clock.mono(), Duration::ZERO),
+                    &constraints,
+                );
+            } else {
+                released.push((transfer.id, DeliveryState::Released));
+            }
+        }
+        self.session.settle(released).await
     }
 
-    async fn return_all(&self, messages: Vec<Deferred>) -> Result<(), Error> {
-        let states = messages.into_iter().map(|message| self.prepare_return(message));
+    async fn return_all(&self, messages: Vec<Held>) -> Result<(), Error> {
+        let limit = self.shared.monitor.constraints().limit;
+        let states = messages.into_iter().map(|message| self.prepare_return(message, limit));
         self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
     }
 
     /// Republishes the message if its method says so, and returns how to settle the original. `None`
     /// if republishing failed, and the host retries the message from memory.
-    async fn prepare_return(&self, message: Deferred) -> Option<(u32, DeliveryState)> {
-        let Deferred { id, method, due } = message;
-        let due = due.filter(|_| self.remaining_delay(due).is_some());
+    async fn prepare_return(
+        &self,
+        mut message: Held,
+        limit: Limit,
+    ) -> Option<(u32, DeliveryState)> {
+        message.adapt_to(limit);
+        let Held { id, method, due, arrival, .. } = message;
+        self.shared.arrivals.on_return(arrival);
+        let due = self.remaining_delay(due).and(due);
 
         let copy = match method {
             ReleaseMethod::Uncounted => return Some((id, DeliveryState::Released)),
@@ -422,4 +481,13 @@ impl Consumer {
         self.session.redeliver(id, copy);
         None
     }
+}
+
+/// Fallbacks may use only half of a delay queue's memory, so that they never fill it.
+fn insert(queue: &DelayQueue<Held>, mut message: Held, delay: Duration) {
+    if !queue.has_room_for(message.bytes() + MAX_BYTES / 2) {
+        message.fallback = None;
+    }
+    let bytes = message.bytes();
+    queue.insert(message, bytes, delay);
 }

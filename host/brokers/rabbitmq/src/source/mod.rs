@@ -3,40 +3,41 @@
 //! A delivery belongs to the [`Consumer`] that received it, and its lease lasts as long as that
 //! consumer's connection. The next receive replaces a consumer whose connection has ended.
 
+mod arrivals;
 mod consumer;
+mod held;
 mod monitor;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::delay_queue::{MAX_BYTES, MAX_MESSAGES};
-use pumphouse_broker_common::{ErrorKind, with_timeout};
+use pumphouse_broker_common::{ErrorKind, Provision, with_timeout};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    SettleFailure, Settlement, Source,
+    SettleFailure, Settlement, Source, Unfinished,
 };
 use pumphouse_contract::{Delivery, Receipt};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use self::arrivals::Arrivals;
 use self::consumer::{Consumer, Shared};
-use self::monitor::Monitor;
+use self::monitor::{Constraints, Monitor};
 use crate::amqp::{Error, INTERNAL_ERROR, queue_address};
 use crate::client::{Client, Reconnecting};
 use crate::management::Queue;
+use crate::publisher::Publisher;
 use crate::settings::{Kind, SourceSpec};
-use crate::sink::{Publisher, SYSTEM};
+use crate::sink::SYSTEM;
 
 const MAX_BATCH: usize = 256;
-/// Half of RabbitMQ's default consumer timeout, which includes the time of the call.
-const MAX_DELAY: Duration = Duration::from_mins(15);
 const LOST: &str = "the connection that delivered it has ended";
 
 /// `queue` is what the server has reported, which overrules the configuration.
 pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabilities {
-    let kind = queue.map_or(spec.kind, |queue| queue.kind);
-    let consumer_timeout = queue.and_then(|queue| queue.consumer_timeout);
+    let Constraints { kind, max_delay, .. } = Constraints::new(queue, spec);
     Capabilities {
         system: SYSTEM,
         receive_batch: MAX_BATCH,
@@ -44,7 +45,7 @@ pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabili
         settle_linger: Duration::ZERO,
         receive_linger: Duration::ZERO,
         max_wait: Duration::from_secs(20),
-        max_delay: consumer_timeout.map_or(MAX_DELAY, |timeout| MAX_DELAY.min(timeout / 2)),
+        max_delay,
         delay_counts_from_receive: false,
         max_lease: Duration::MAX,
         extends_lease: true,
@@ -64,7 +65,12 @@ pub(crate) struct QueueSource {
 }
 
 impl QueueSource {
-    pub(crate) fn new(client: Arc<Client>, spec: SourceSpec, queue: Option<Queue>) -> Self {
+    pub(crate) fn new(
+        client: Arc<Client>,
+        spec: SourceSpec,
+        provision: Provision,
+        queue: Option<Queue>,
+    ) -> Self {
         let closing = CancellationToken::new();
         let capabilities = capabilities(&spec, queue.as_ref());
         Self {
@@ -74,11 +80,11 @@ impl QueueSource {
             shared: Arc::new(Shared {
                 // Straight to the queue. Its exchange would send copies to other queues.
                 publisher: Publisher::new(client.clone(), queue_address(&spec.queue)),
+                monitor: Monitor::new(queue, &spec, provision),
                 client,
                 spec,
-                max_delay: capabilities.max_delay,
+                arrivals: Arrivals::default(),
                 repair: Arc::default(),
-                monitor: Monitor::new(queue),
                 is_paused: watch::Sender::new(false),
                 closing,
                 warned_missing_id: false.into(),
@@ -110,6 +116,8 @@ impl QueueSource {
         request: ReceiveRequest,
         deadline: Instant,
     ) -> Result<Vec<Delivery>, Error> {
+        let mut constraints = self.shared.monitor.subscribe();
+        constraints.borrow().check()?;
         if consumer.is_full() {
             let text = format!(
                 "receiving paused: too many deferred messages (limit {MAX_MESSAGES} or {} MiB)",
@@ -123,6 +131,7 @@ impl QueueSource {
             tokio::select! {
                 () = sleep_until(deadline) => {}
                 _ = is_paused.wait_for(|is_paused| *is_paused) => {}
+                _ = constraints.wait_for(|it| it.refusal.is_some()) => {}
             }
         };
         consumer.receive(request, deadline).await
@@ -215,6 +224,10 @@ impl Source for QueueSource {
 
     fn buffered(&self) -> usize {
         self.consumer.current().map_or(0, |consumer| consumer.session.buffered())
+    }
+
+    fn oldest_unfinished(&self) -> Option<Unfinished> {
+        Some(Unfinished { age: self.consumer.current()?.first_arrival()?.elapsed(), key: None })
     }
 
     fn problem(&self) -> Option<String> {

@@ -1,104 +1,152 @@
-//! Checks a queue while the host receives from it, because a policy can change at any time.
+//! Follows a queue's settings while the host receives from it, because a policy can change at any
+//! time.
+
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_broker_common::ErrorKind;
+use pumphouse_broker_common::{ErrorKind, Provision};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::amqp::Error;
 use crate::client::Client;
 use crate::limit::{self, Limit};
-use crate::management::{self, Queue, dropped_queue};
-use crate::policy;
-use crate::settings::SourceSpec;
+use crate::management::{self, Lifetime, Queue};
+use crate::policy::{self, Policy};
+use crate::provision;
+use crate::settings::{Kind, Purpose, SourceSpec};
+
+/// Half of RabbitMQ's default consumer timeout, which includes the time of the call.
+pub(super) const MAX_DELAY: Duration = Duration::from_mins(15);
+
+/// What a queue's settings mean for its consumer.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Constraints {
+    /// False until the host has read the queue. The other fields then assume RabbitMQ's defaults.
+    pub(super) are_known: bool,
+    pub(super) kind: Kind,
+    pub(super) limit: Limit,
+    /// How long the host may keep a deferred message.
+    pub(super) max_delay: Duration,
+    pub(super) republishes: bool,
+    /// Whether a paused consumer must disconnect, so that another one gets messages.
+    pub(super) leaves_on_pause: bool,
+    /// Why receiving could lose messages.
+    pub(super) refusal: Option<Error>,
+}
+
+impl Constraints {
+    pub(super) fn new(known: Option<&Queue>, spec: &SourceSpec) -> Self {
+        let assumed = Queue { kind: spec.kind, ..Queue::default() };
+        let queue = known.unwrap_or(&assumed);
+        let needs_consumer = matches!(queue.lifetime, Lifetime::AutoDelete | Lifetime::Expiring);
+        let problem = known.and_then(|queue| limit::check_queue(queue, spec).err());
+        Self {
+            are_known: known.is_some(),
+            kind: queue.kind,
+            limit: Limit::of(queue, spec),
+            max_delay: queue.consumer_timeout.map_or(MAX_DELAY, |it| MAX_DELAY.min(it / 2)),
+            republishes: known.is_some_and(|queue| limit::republishes(queue, spec)),
+            leaves_on_pause: queue.has_single_consumer && !needs_consumer,
+            refusal: problem.map(|problem| Error::new(ErrorKind::Refused, problem.to_string())),
+        }
+    }
+
+    pub(super) fn check(&self) -> Result<(), Error> {
+        self.refusal.clone().map_or(Ok(()), Err)
+    }
+
+    /// A queue's arguments never change.
+    pub(super) fn can_change(&self, client: &Client) -> bool {
+        !self.are_known || client.settings.management_port.is_some()
+    }
+}
 
 /// What a source knows about its queue.
 pub(super) struct Monitor {
-    /// What the server has last reported.
-    queue: Mutex<Option<Queue>>,
-    /// What the last check has found, for the status.
+    constraints: watch::Sender<Constraints>,
+    provision: Provision,
+    policy: Mutex<Policy>,
+    /// Why the policy may be out of date.
     problem: Mutex<Option<String>>,
 }
 
 impl Monitor {
-    pub(super) fn new(queue: Option<Queue>) -> Self {
-        Self { queue: Mutex::new(queue), problem: Mutex::default() }
+    pub(super) fn new(queue: Option<Queue>, spec: &SourceSpec, provision: Provision) -> Self {
+        Self {
+            constraints: watch::Sender::new(Constraints::new(queue.as_ref(), spec)),
+            provision,
+            policy: Mutex::new(queue.unwrap_or_default().policy),
+            problem: Mutex::default(),
+        }
     }
 
-    pub(super) fn limit(&self, spec: &SourceSpec) -> Limit {
-        self.queue.lock().as_ref().map_or(Limit::None, |queue| Limit::of(queue, spec))
+    pub(super) fn constraints(&self) -> Constraints {
+        self.constraints.borrow().clone()
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<Constraints> {
+        self.constraints.subscribe()
     }
 
     pub(super) fn problem(&self) -> Option<String> {
         self.problem.lock().clone()
     }
 
-    /// Reads the queue for a new consumer, because somebody may have replaced it.
+    /// Reads the queue, because somebody may have replaced it.
     ///
-    /// Uses the known policy if that lets the consumer start, so an outage of the management plugin
+    /// Uses the known policy if that lets a consumer start, so an outage of the management plugin
     /// doesn't delay it.
-    pub(super) async fn refresh(&self, client: &Client, spec: &SourceSpec) -> Result<Queue, Error> {
-        let known = self.queue.lock().clone();
-        let result = match known.as_ref().filter(|it| limit::check_queue(it, spec).is_ok()) {
-            Some(known) => management::get_queue_with(client, &spec.queue, &known.policy).await,
-            None => management::get_queue(client, &spec.queue).await,
-        };
-
+    pub(super) async fn refresh(&self, client: &Client, spec: &SourceSpec) -> Result<(), Error> {
+        let old = self.constraints();
         // An alarm blocks the request, and may last until we empty the queue.
-        let queue = result.or_else(|error| match error.kind {
-            ErrorKind::Throttled => known.ok_or(error),
-            _ => Err(error),
-        })?;
-        *self.queue.lock() = Some(queue.clone());
-        Ok(queue)
+        let may_skip = old.are_known || spec.purpose != Purpose::DeadLetters;
+        if may_skip && management::has_alarm(client).await? {
+            return Ok(());
+        }
+
+        // Completes a start during an alarm. The host's regular checks report other errors.
+        if !old.are_known
+            && self.provision == Provision::Create
+            && let Err(error) = Box::pin(provision::source(client, spec, self.provision)).await
+            && error.is_retryable()
+        {
+            return Err(Error::unavailable(error.to_string()));
+        }
+
+        let queue = if old.are_known && old.refusal.is_none() {
+            let policy = self.policy.lock().clone();
+            management::get_queue_with(client, &spec.queue, &policy).await
+        } else {
+            management::get_queue(client, &spec.queue).await
+        };
+        let new = match queue {
+            Ok(queue) => {
+                self.policy.lock().clone_from(&queue.policy);
+                Constraints::new(Some(&queue), spec)
+            }
+            Err(error) if error.kind == ErrorKind::Refused => {
+                Constraints { refusal: Some(error), ..old }
+            }
+            Err(error) => return Err(error),
+        };
+        self.constraints.send_if_modified(|current| std::mem::replace(current, new) != *current);
+        Ok(())
     }
 
-    /// Checks the queue regularly. Returns when receiving could lose messages.
-    pub(super) async fn wait_until_unsafe(&self, client: &Client, spec: &SourceSpec) {
-        loop {
+    /// Reads the queue regularly, as long as it can change.
+    pub(super) async fn run(&self, client: &Client, spec: &SourceSpec) {
+        while self.constraints().can_change(client) {
             sleep(client.settings.check_interval).await;
-            let policy = match policy::read(client, &spec.queue).await {
-                Ok(policy) => policy,
-                Err(error) => {
-                    *self.problem.lock() = Some(error.text);
-                    continue;
+            match policy::read(client, &spec.queue).await {
+                Ok(policy) => {
+                    *self.policy.lock() = policy;
+                    *self.problem.lock() = None;
+                    // The consumer reports an outage of the server.
+                    let _ = self.refresh(client, spec).await;
                 }
-            };
-
-            // The consumer reports an outage of the server.
-            let queue = management::get_queue_with(client, &spec.queue, &policy).await;
-            let Ok(queue) = queue else { continue };
-            *self.queue.lock() = Some(queue.clone());
-            if limit::check_queue(&queue, spec).is_err() {
-                return;
-            }
-            if let Ok(problem) = check_dropped_queue(client, spec, &queue).await {
-                *self.problem.lock() = problem;
+                Err(error) => *self.problem.lock() = Some(error.text),
             }
         }
-    }
-}
-
-/// Returns a problem if RabbitMQ has dropped messages from a queue that we have created.
-async fn check_dropped_queue(
-    client: &Client,
-    spec: &SourceSpec,
-    queue: &Queue,
-) -> Result<Option<String>, Error> {
-    let dropped = dropped_queue(&spec.queue);
-    if limit::moves_to(queue, spec) != Some(&dropped) {
-        return Ok(None);
-    }
-
-    // Without `dead_letter`, the rejected messages go there too.
-    let expects_messages = !spec.has_dead_letter || spec.native.is_some();
-    match management::get_depth(client, &dropped).await {
-        Ok(Some(messages @ 1..)) if !expects_messages => Ok(Some(format!(
-            "RabbitMQ has moved messages to queue {dropped} ({messages} waiting); check the policy's delivery limit and time to live, and then add a subscription for that queue"
-        ))),
-        Ok(_) => Ok(None),
-        Err(error) if error.kind == ErrorKind::Missing => Ok(Some(format!(
-            "the dead-letter exchange leads to queue {dropped}, which does not exist; create it"
-        ))),
-        Err(error) => Err(error),
     }
 }

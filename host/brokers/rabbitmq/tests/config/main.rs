@@ -125,3 +125,25 @@ fn a_password_in_an_address_is_not_shown() {
     let text = with_keys("").replace("mq:5672", "amqp://guest:hunter2@mq:5672");
     assert!(!common::diagnostics(&text).to_string().contains("hunter2"));
 }
+
+#[test]
+fn the_queue_for_dropped_messages_reaches_no_other_tenant_and_makes_no_loop() {
+    let with_second = |handler: &str, source: &str, dead: &str| {
+        with_keys(&format!(
+            "[tenants.rival.handlers.work]\ncomponent = 'work.wasm'\n\
+             [subscriptions.second]\nhandler = '{handler}'\n\
+             source.rabbitmq.queue = '{source}'\ndead_letter.rabbitmq.queue = '{dead}'"
+        ))
+    };
+    let at = |key: &str, code| [(format!("subscriptions.{key}"), code)];
+    assert_eq!(errors(&with_second("acme/work", "orders.dropped", "dead")), []);
+
+    let reads = with_second("rival/work", "orders.dropped", "other");
+    assert_eq!(errors(&reads), at("second.source", Code::Shared));
+    let owns = with_second("rival/work", "other", "orders.dropped");
+    assert_eq!(errors(&owns), at("second.dead_letter", Code::Shared));
+
+    let returns = with_second("acme/work", "orders.dropped", "orders");
+    let returns = returns.replace("dead_letter.rabbitmq.queue = 'dead'", "");
+    assert_eq!(errors(&returns), at("orders", Code::Rule(Rule::F5)));
+}

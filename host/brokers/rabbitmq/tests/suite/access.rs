@@ -78,6 +78,7 @@ async fn permissions_that_only_an_incident_needs_are_checked_at_the_start() {
     let host = setup.connect().await;
 
     permit(&server, &user, [".*", "", ".*"]).await;
+    assert_says(&host.source_warnings().await, "write access to exchange");
     assert_says(&poll(&*host.source().await, 1).await.unwrap_err(), "connecting to republish");
     permit(&server, &user, [".*", ".*", ""]).await;
     assert_says(&host.dead_letter_warnings().await, "read access to queue");

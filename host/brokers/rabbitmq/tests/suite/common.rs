@@ -14,7 +14,6 @@ use pumphouse_test_brokers::{RabbitMq, TcpProxy, unique};
 use pumphouse_test_support::{eventually_some, outgoing, request};
 use serde_json::{Value, json};
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tracing::instrument::WithSubscriber;
 
 pub(crate) const LEASE: Duration = Duration::from_secs(60);
 pub(crate) const CLASSIC: &str =
@@ -44,6 +43,9 @@ pub(crate) struct Setup {
     pub(crate) provision: &'static str,
     pub(crate) section: String,
     pub(crate) keys: String,
+    pub(crate) has_dead_letter: bool,
+    /// Where the handler may publish.
+    pub(crate) events: &'static str,
     pub(crate) broker: RabbitmqBroker,
 }
 
@@ -56,6 +58,8 @@ impl Setup {
             provision: "create",
             section: String::new(),
             keys: keys.to_owned(),
+            has_dead_letter: true,
+            events: "exchange = 'QUEUE-events', routing_key = 'a.b'",
             broker: RabbitmqBroker::default(),
         }
     }
@@ -78,13 +82,16 @@ impl Setup {
     }
 
     pub(crate) async fn connect(&self) -> Host {
-        let Self { queue, addresses, provision, section, keys, broker } = self;
+        let Self { queue, addresses, provision, section, keys, has_dead_letter, events, broker } =
+            self;
+        let dead_letter =
+            if *has_dead_letter { "dead_letter.rabbitmq.queue = 'QUEUE-dead'" } else { "" };
         let text = format!(
             "[rabbitmq]\naddresses = {addresses:?}\nprovision = '{provision}'\n{section}\n\
              [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n\
-             grants.publish.events.rabbitmq = {{ exchange = 'QUEUE-events', routing_key = 'a.b' }}\n\
+             grants.publish.events.rabbitmq = {{ {events} }}\n\
              [subscriptions.orders]\nhandler = 'acme/work'\n\
-             source.rabbitmq.queue = 'QUEUE'\ndead_letter.rabbitmq.queue = 'QUEUE-dead'\n{keys}"
+             source.rabbitmq.queue = 'QUEUE'\n{dead_letter}\n{keys}"
         );
         let brokers = Brokers::new().with(broker.clone());
         let loaded =
@@ -136,14 +143,15 @@ impl Host {
         self.connection.open_sink(&self.subscription.dead_letter.as_ref().unwrap().endpoint).await
     }
 
-    /// Opens the destination for dead letters, and returns the log.
+    pub(crate) async fn source_warnings(&self) -> String {
+        let info = self.connection.validate_source(&self.subscription.source).await;
+        format!("{:?}", info.unwrap().warnings)
+    }
+
     pub(crate) async fn dead_letter_warnings(&self) -> String {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let log = tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish();
-        // With only one subscriber, a thread without it could switch a log line off for all.
-        let _second = tracing::Dispatch::new(tracing_subscriber::registry());
-        self.dead_letter_sink().with_subscriber(log).await.unwrap();
-        std::fs::read_to_string(file).unwrap()
+        self.dead_letter_sink().await.unwrap();
+        let sink = &self.subscription.dead_letter.as_ref().unwrap().endpoint;
+        format!("{:?}", self.connection.validate_sink(sink).await.unwrap().warnings)
     }
 
     pub(crate) async fn dead_letter_reader(&self) -> Result<OpenSource, OpenError> {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use pumphouse_contract::Count;
 use pumphouse_contract::ports::{Action, ReceiveError, SettleFailure};
 use pumphouse_test_support::{
-    ack, body, count, eventually, eventually_some, outgoing, release, settle, within_a_minute,
+    ack, body, count, eventually, eventually_some, outgoing, release, request, settle,
+    within_a_minute,
 };
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -180,11 +181,46 @@ async fn a_source_connects_during_an_alarm() {
     let alarm = "{resource_limit, disk, node()}";
     server.eval(&format!("rabbit_alarm:set_alarm({{{alarm}, []}})")).await.unwrap();
     proxy.network().disconnect().await;
-    let error = setup.connect().await.try_source().await.err();
+    let error = setup.connect().await.dead_letter_reader().await.err();
     let received = poll(&*source, 1).await;
     server.eval(&format!("rabbit_alarm:clear_alarm({alarm})")).await.unwrap();
     assert_says(&error.unwrap(), "memory or disk alarm");
     assert_eq!(body(&received.unwrap()[0]), "a");
+}
+
+#[tokio::test]
+async fn a_host_that_starts_during_an_alarm_receives_and_provisions_afterwards() {
+    let server = server_alone().await;
+    let keys = "max_deliveries = 3\nsource.rabbitmq.exchange = 'QUEUE'\nsource.rabbitmq.routing_keys = ['k']";
+    let mut setup = Setup::with_default_limit(&server, keys).await;
+    setup.broker.check_interval = Duration::from_millis(200);
+    let earlier = setup.connect().await;
+    earlier.event_sink().await.unwrap();
+    earlier.send(&["handled", "deferred"]).await;
+
+    let alarm = "{resource_limit, memory, node()}";
+    server.eval(&format!("rabbit_alarm:set_alarm({{{alarm}, []}})")).await.unwrap();
+    let host = setup.connect().await;
+    // In a task, so that a failure doesn't leave the alarm on for other tests.
+    let started = tokio::spawn(async move {
+        let (source, sink) = (host.source().await, host.dead_letter_sink().await.unwrap());
+        host.event_sink().await.unwrap();
+        assert_says(&host.source_warnings().await, "memory or disk alarm");
+        let request = request(1, LEASE, LEASE);
+        for action in [Action::Remove, Action::Release(Duration::ZERO)] {
+            settle(&*source, &source.receive(request).await.unwrap()[0], action).await.unwrap();
+        }
+        assert!(poll(&*source, 1).await.unwrap().is_empty(), "the limit is still unknown");
+        (host, source, sink)
+    });
+    let started = started.await;
+    server.eval(&format!("rabbit_alarm:clear_alarm({alarm})")).await.unwrap();
+
+    let (host, source, sink) = started.unwrap();
+    let again = next(&*source).await;
+    assert_eq!((body(&again), count(&again)), ("deferred", Count(1)));
+    sink.publish(outgoing("dead")).await.unwrap();
+    assert!(!host.source_warnings().await.contains("alarm"));
 }
 
 #[tokio::test]

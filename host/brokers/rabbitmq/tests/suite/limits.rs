@@ -71,22 +71,6 @@ async fn a_dead_letter_exchange_must_lead_to_a_queue() {
 }
 
 #[tokio::test]
-async fn a_destination_that_loses_or_hides_dead_letters_is_a_warning() {
-    let server = server().await;
-    for (arguments, expected) in [
-        (json!({ "x-delivery-limit": -1 }), None),
-        (json!({}), Some("can't be listed or redriven")),
-        (json!({ "x-delivery-limit": -1, "x-message-ttl": 9 }), Some("can disappear")),
-        (json!({ "x-delivery-limit": -1, "x-max-length": 9 }), Some("can disappear")),
-    ] {
-        let setup = Setup::new(&server, "");
-        server.create_queue(&format!("{}-dead", setup.queue), &arguments).await.unwrap();
-        let log = setup.connect().await.dead_letter_warnings().await;
-        assert!(expected.map_or(log.is_empty(), |text| log.contains(text)), "{arguments}: {log}");
-    }
-}
-
-#[tokio::test]
 async fn a_queue_that_gets_a_limit_later_is_refused_then() {
     let server = server().await;
     let setup = Setup { provision: "assume", ..Setup::new(&server, "") };
@@ -104,8 +88,7 @@ async fn dead_letters_are_not_read_from_a_limited_queue() {
     let error = setup.connect().await.dead_letter_reader().await.err().unwrap();
     assert_says(&error, "RabbitMQ removes it after 21");
     let host = setup.connect().await;
-    let sink = &host.subscription.dead_letter.as_ref().unwrap().endpoint;
-    assert_says(&host.connection.validate_sink(sink).await.unwrap_err(), "removes it after 21");
+    assert_says(&host.dead_letter_warnings().await, "removes it after 21");
 }
 
 /// The host keeps releasing a message whose dead letter it can't publish.

@@ -17,3 +17,4 @@ mod policies;
 mod provisioning;
 mod receiving;
 mod repair;
+mod settings;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_test_brokers::{RabbitMq, TcpProxy};
-use pumphouse_test_support::{ack, body, eventually, eventually_some, release, within_a_minute};
+use pumphouse_test_support::{ack, body, count, eventually_some, release};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -13,7 +13,7 @@ use crate::common::{Setup, assert_says, next, poll, server, wait_for_depth};
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lets the host read policies, with the weakest tag for that. Returns the password's file.
-async fn read_policies(server: &RabbitMq, setup: &mut Setup) -> NamedTempFile {
+pub(crate) async fn read_policies(server: &RabbitMq, setup: &mut Setup) -> NamedTempFile {
     let (user, file) = sign_in(server, setup).await;
     let tag = format!("rabbit_auth_backend_internal:set_tags(<<{user:?}>>, [management], <<>>)");
     server.eval(&tag).await.unwrap();
@@ -63,28 +63,30 @@ async fn c_12_only_a_rejection_goes_to_the_dead_letter_exchange() {
 #[tokio::test]
 async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
     let server = server().await;
-    let mut setup = Setup::new(&server, "max_deliveries = 10");
-    setup.broker.check_interval = CHECK_INTERVAL;
+    let setup = Setup::new(&server, "max_deliveries = 10");
     server.set_policy(&setup.queue, &json!({ "delivery-limit": 5 })).await.unwrap();
     let host = setup.connect().await;
-    assert_says(&host.subscription.source.warning.unwrap(), "delivery limit is unverified");
 
     let (opened, dropped) = (host.try_source().await.unwrap(), format!("{}.dropped", setup.queue));
     assert_eq!(opened.info.native_queue.unwrap().name, dropped);
+    assert_eq!(opened.info.routes_rejections_to.unwrap(), format!("the queue {dropped}"));
+    for warnings in [host.source_warnings().await, host.dead_letter_warnings().await] {
+        assert_says(&warnings, "[Unverified(\"RabbitMQ's delivery limit is unverified");
+    }
     let source = opened.source;
     host.send(&["a"]).await;
     for _ in 0..6 {
         release(&*source, &next(&*source).await, Duration::ZERO).await;
     }
-    let problem = eventually_some("a problem", async || source.problem()).await;
-    assert_says(&problem, &format!("{dropped} (1 waiting)"));
+    wait_for_depth(&server, &dropped, 1).await;
+    assert_says(&host.source_warnings().await, &format!("wait in queue {dropped}"));
 
     // A subscription for that queue solves the problem.
     let reader = Setup { queue: dropped, ..setup }.connect().await.source().await;
     let delivery = next(&*reader).await;
     assert_eq!(body(&delivery), "a");
     ack(&*reader, &delivery).await;
-    eventually("no problem", || source.problem().is_none()).await;
+    assert!(!host.source_warnings().await.contains("wait in queue"));
 }
 
 #[tokio::test]
@@ -123,7 +125,6 @@ async fn a_policy_and_the_arguments_combine_as_in_rabbitmq() {
         server.set_policy(&setup.queue, &policy).await.unwrap();
 
         let host = setup.connect().await;
-        assert_eq!(host.subscription.source.warning, None);
         match (host.try_source().await.err(), refusal) {
             (Some(error), Some(text)) => assert_says(&error, text),
             (None, None) => {}
@@ -147,21 +148,78 @@ async fn a_policy_decides_whether_dead_letters_can_be_read() {
 }
 
 #[tokio::test]
-async fn a_new_policy_stops_the_source_until_it_is_safe() {
+async fn a_lower_limit_stops_the_source_and_drops_no_message_that_is_over_it() {
     let server = server().await;
     let mut setup = Setup::with_default_limit(&server, "max_deliveries = 10").await;
     let _password = read_policies(&server, &mut setup).await;
     let host = setup.connect().await;
     let source = host.source().await;
-    host.send(&["a"]).await;
-    let delivery = next(&*source).await;
+    let mut held = Vec::new();
+    for body in ["deferred", "running"] {
+        host.send(&[body]).await;
+        for _ in 0..7 {
+            release(&*source, &next(&*source).await, Duration::ZERO).await;
+        }
+        held.push(next(&*source).await);
+    }
+    release(&*source, &held[0], Duration::from_secs(600)).await;
 
     server.set_policy(&setup.queue, &json!({ "delivery-limit": 5 })).await.unwrap();
-    within_a_minute(source.wait_until_lost(&delivery.receipt)).await;
-    assert_says(&poll(&*source, 1).await.unwrap_err(), "drops a message after 6 deliveries");
+    let error = eventually_some("a refusal", async || poll(&*source, 1).await.err()).await;
+    assert_says(&error, "its policy sets `delivery-limit`: RabbitMQ drops a message after 6");
+    release(&*source, &held[1], Duration::ZERO).await;
+    let sink = host.sink().await;
+    let are_back = async || (sink.depth().await.unwrap().messages == Some(2)).then_some(());
+    eventually_some("both messages in the queue", are_back).await;
 
     server.set_policy(&setup.queue, &json!({ "delivery-limit": 50 })).await.unwrap();
-    assert_eq!(body(&next(&*source).await), "a");
+    let again = next(&*source).await;
+    assert_eq!((body(&again), count(&again).0), ("running", 8));
+}
+
+#[tokio::test]
+async fn a_new_consumer_timeout_returns_a_deferred_message_without_ending_its_delay() {
+    let server = server().await;
+    let mut setup =
+        Setup::new(&server, "source.rabbitmq.kind = 'classic'\nsource.rabbitmq.republish = true");
+    let _password = read_policies(&server, &mut setup).await;
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+    host.send(&["a"]).await;
+    release(&*source, &next(&*source).await, Duration::from_secs(600)).await;
+
+    server.set_policy(&setup.queue, &json!({ "consumer-timeout": 1_000 })).await.unwrap();
+    for _ in 0..2 {
+        let is_back = async || (sink.depth().await.unwrap().messages == Some(1)).then_some(());
+        eventually_some("the message in its queue", is_back).await;
+        assert!(poll(&*source, 1).await.unwrap().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn the_host_follows_a_dead_letter_exchange_or_says_that_it_cannot() {
+    let server = server().await;
+    let mut setup = Setup { has_dead_letter: false, ..Setup::new(&server, "max_deliveries = 3") };
+    let retry_loop = "
+for name, to, more in ('QUEUE', 'QUEUE-wait', {}), ('QUEUE-wait', 'QUEUE', {'x-message-ttl': 9}):
+    arguments = {'x-queue-type': 'quorum', 'x-dead-letter-exchange': to} | more
+    channel.exchange_declare(name, 'direct')
+    channel.queue_declare(name, durable=True, arguments=arguments)
+    channel.queue_bind(name, name, 'k')";
+    server.pika(&retry_loop.replace("QUEUE", &setup.queue)).await.unwrap();
+    let warnings = setup.connect().await.source_warnings().await;
+    assert_says(&warnings, "their number is unknown (`management_port` isn't set)");
+    assert_says(&warnings, "if that leads back");
+
+    let _password = read_policies(&server, &mut setup).await;
+    let (host, wait) = (setup.connect().await, format!("{}-wait", setup.queue));
+    assert_says(&host.source_warnings().await, "leads back to it, so rejected messages return");
+    let info = host.try_source().await.unwrap().info;
+    assert_eq!(info.routes_rejections_to.unwrap(), format!("the exchange {wait}"));
+    assert_eq!(info.native_queue.unwrap().name, wait);
+
+    setup.has_dead_letter = true;
+    assert_eq!(setup.connect().await.source_warnings().await, "[]");
 }
 
 #[tokio::test]

@@ -2,7 +2,6 @@
 
 use pumphouse_contract::ports::PublishError;
 use pumphouse_test_support::{body, outgoing};
-use serde_json::json;
 
 use crate::common::{Setup, assert_says, next, server};
 
@@ -99,8 +98,23 @@ async fn c_15_a_created_native_policy_moves_the_message() {
 }
 
 #[tokio::test]
-async fn a_stream_is_refused() {
+async fn a_long_name_leaves_room_for_the_queue_for_dropped_messages() {
     let server = server().await;
-    let setup = Setup::existing(&server, json!({ "x-queue-type": "stream" }), "").await;
-    assert_says(&setup.connect().await.source_error().await, "its type is \"stream\"");
+    let mut setup = Setup { events: "exchange = 'a'", ..Setup::new(&server, "") };
+    setup.queue = format!("{:x<250}", setup.queue);
+    let dropped = setup.connect().await.try_source().await.unwrap().info.native_queue.unwrap();
+    assert_eq!(server.depth(&dropped.name).await.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn a_queue_to_publish_to_gets_a_dead_letter_exchange_only_if_it_is_a_source() {
+    let server = server().await;
+    let reader = "[tenants.acme.handlers.next]\ncomponent = 'next.wasm'\n\
+                  [subscriptions.second]\nhandler = 'acme/next'\nsource.rabbitmq.queue = 'QUEUE-next'";
+    for (keys, is_source) in [("", false), (reader, true)] {
+        let setup = Setup { events: "queue = 'QUEUE-next'", ..Setup::new(&server, keys) };
+        setup.connect().await.event_sink().await.unwrap();
+        let dropped = format!("{}-next.dropped", setup.queue);
+        assert_eq!(server.depth(&dropped).await.is_ok(), is_source);
+    }
 }

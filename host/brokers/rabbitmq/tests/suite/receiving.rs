@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use pumphouse_broker_common::delay_queue::MAX_MESSAGES;
 use pumphouse_contract::ports::{PublishError, Source};
 use pumphouse_contract::{BrokerCount, Count, Outgoing};
 use pumphouse_test_support::{
@@ -247,5 +248,76 @@ async fn equal_dead_letters_without_ids_keep_different_ids_in_a_classic_queue() 
         assert_eq!(release_two(&*reader, 0, Duration::ZERO).await, ids);
         reader.close().await;
         reader = host.dead_letter_reader().await.unwrap().source;
+    }
+}
+
+#[tokio::test]
+async fn forged_delays_stop_no_other_message() {
+    let server = server().await;
+    let setup = Setup::new(&server, "source.rabbitmq.kind = 'classic'");
+    let source = setup.connect().await.source().await;
+    let publish = format!(
+        "import time\n\
+         forged = pika.BasicProperties(headers={{'x-pumphouse-due': str(int(time.time() + 800) * 1000)}})\n\
+         fast = connection.channel()\n\
+         for _ in range({MAX_MESSAGES} + 300): fast.basic_publish('', '{0}', 'forged', forged)\n\
+         fast.basic_publish('', '{0}', 'honest')",
+        setup.queue
+    );
+    server.pika(&publish).await.unwrap();
+
+    let mut received = Vec::new();
+    while received.last().is_none_or(|it| body(it) != "honest") {
+        let batch = source.receive(request(256, LONG_WAIT, LEASE));
+        received.extend(within_a_minute(batch).await.unwrap());
+    }
+    assert_eq!(received.len(), 301);
+    server.pika(&format!("channel.queue_delete('{}')", setup.queue)).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_paused_single_active_consumer_finishes_its_calls_and_gives_the_queue_up() {
+    let server = server().await;
+    for kind in ["quorum", "classic"] {
+        let setup = Setup::new(&server, &format!("{CLASSIC}\nmax_deliveries = 3"));
+        let arguments = format!("{{'x-queue-type': '{kind}', 'x-single-active-consumer': True}}");
+        let declare = format!(
+            "channel.queue_declare('{}', durable=True, arguments={arguments})",
+            setup.queue
+        );
+        server.pika(&declare).await.unwrap();
+        let host = setup.connect().await;
+        let (first, standby) = (host.source().await, host.source().await);
+        host.send(&["a", "b", "c"]).await;
+
+        let running = next(&*first).await;
+        first.set_paused(true);
+        assert!(poll(&*standby, 1).await.unwrap().is_empty());
+        ack(&*first, &running).await;
+        let delivery = next(&*standby).await;
+        assert_eq!((body(&delivery), count(&delivery)), ("b", Count(0)), "{kind}");
+
+        release(&*standby, &delivery, LONG_WAIT).await;
+        standby.set_paused(true);
+        first.set_paused(false);
+        assert_eq!(body(&next(&*first).await), "c");
+    }
+}
+
+#[tokio::test]
+async fn the_oldest_unfinished_message_keeps_its_age_through_retries() {
+    let server = server().await;
+    for keys in ["", CLASSIC] {
+        let host = Setup::new(&server, keys).connect().await;
+        let source = host.source().await;
+        host.send(&["done", "stuck"]).await;
+        ack(&*source, &next(&*source).await).await;
+        assert_eq!(source.oldest_unfinished(), None);
+
+        let (first, received_at) = (next(&*source).await, Instant::now());
+        assert!(source.oldest_unfinished().is_some());
+        release(&*source, &first, Duration::from_millis(100)).await;
+        release(&*source, &next(&*source).await, LONG_WAIT).await;
+        assert!(received_at.elapsed() <= source.oldest_unfinished().unwrap().age);
     }
 }
