@@ -37,13 +37,18 @@ impl TcpProxy {
     /// # Errors
     /// No port is free.
     pub async fn start(server: &str) -> Result<Self, Error> {
+        Self::start_with_failover(vec![server.to_owned()]).await
+    }
+
+    /// Forwards each connection to the first of these servers that accepts it.
+    ///
+    /// # Errors
+    /// No port is free.
+    pub async fn start_with_failover(servers: Vec<String>) -> Result<Self, Error> {
         let (mut network, markers) = (Network::default(), Markers::default());
         let replacements = Replacements::default();
-        let forwarder = Forwarder {
-            server: server.to_owned(),
-            markers: markers.clone(),
-            replacements: replacements.clone(),
-        };
+        let forwarder =
+            Forwarder { servers, markers: markers.clone(), replacements: replacements.clone() };
         Ok(Self { address: network.listen(|_| forwarder).await?, network, markers, replacements })
     }
 
@@ -82,7 +87,7 @@ impl TcpProxy {
 }
 
 struct Forwarder {
-    server: String,
+    servers: Vec<String>,
     markers: Markers,
     replacements: Replacements,
 }
@@ -95,8 +100,17 @@ impl Serve for Forwarder {
 }
 
 impl Forwarder {
+    async fn connect(&self) -> io::Result<TcpStream> {
+        for server in &self.servers {
+            if let Ok(stream) = TcpStream::connect(server).await {
+                return Ok(stream);
+            }
+        }
+        Err(io::ErrorKind::ConnectionRefused.into())
+    }
+
     async fn forward(&self, client: Connection) -> io::Result<()> {
-        let mut server = TcpStream::connect(&self.server).await?;
+        let mut server = self.connect().await?;
         server.set_nodelay(true)?;
         let (mut from_server, mut to_server) = server.split();
         let (mut from_client, mut to_client) = split(client);

@@ -18,7 +18,7 @@ pub use pgmq_client::run_pgmq_client;
 pub use postgres::Postgres;
 pub use postgres::pgbouncer::PgBouncer;
 pub use pubsub::PubsubEmulator;
-pub use rabbitmq::RabbitMq;
+pub use rabbitmq::{RabbitMq, RabbitMqCluster};
 pub use rocketmq::{JavaClient, JavaMessage, Received, RocketMq, Sent, Setup, TopicKind};
 
 use crate::backend::ServerKind;

@@ -43,7 +43,7 @@ pub(crate) fn original_name(name: &str) -> &str {
 /// The file of one host, without the table `[host]`.
 pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: usize) -> String {
     let random = plan.random_for(&format!("revision {}", revision.number));
-    let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section()] };
+    let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section(host)] };
 
     file.add_tenants();
     for handler in plan.features.handlers {

@@ -24,7 +24,7 @@ pub(crate) struct Features {
     pub(crate) uses_stream: bool,
     /// Classic queues on RabbitMQ, or the classic protocol for groups on Kafka.
     pub(crate) is_classic: bool,
-    /// Only on Kafka.
+    /// Only on Kafka, and on RabbitMQ with quorum queues.
     pub(crate) has_three_servers: bool,
     pub(crate) key: DedupKey,
     pub(crate) has_short_ttl: bool,
@@ -86,14 +86,22 @@ impl Features {
             _ => RetryLimit::Deliveries(random.random_range(1..=4)),
         };
 
+        let is_ordered = random.random_bool(0.35) && !is_rabbitmq;
+        let is_classic = (is_rabbitmq || is_kafka) && random.random_bool(0.4);
+        let has_three_servers = match broker.name {
+            "kafka" => random.random_bool(0.2),
+            "rabbitmq" => !is_classic && random.random_bool(0.6),
+            _ => false,
+        };
+
         Self {
             broker,
             hosts,
             shares_store,
-            is_ordered: random.random_bool(0.35) && !is_rabbitmq,
+            is_ordered,
             uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
-            is_classic: (is_rabbitmq || is_kafka) && random.random_bool(0.4),
-            has_three_servers: is_kafka && random.random_bool(0.2),
+            is_classic,
+            has_three_servers,
             key,
             has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
@@ -120,6 +128,10 @@ impl Features {
     /// All sources except the orders. They get only good messages.
     pub(crate) fn other_sources(&self) -> impl Iterator<Item = Queue> + use<> {
         [Queue::Sibling, Queue::Neighbour].into_iter().chain(self.has_twin.then_some(Queue::Twin))
+    }
+
+    pub(crate) fn servers(&self) -> usize {
+        if self.has_three_servers { 3 } else { 1 }
     }
 
     pub(crate) fn is_on(&self, broker: &str) -> bool {

@@ -32,7 +32,7 @@ impl Embedded {
 }
 
 impl Broker for Embedded {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         String::new()
     }
 

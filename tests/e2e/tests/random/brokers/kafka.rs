@@ -28,8 +28,7 @@ struct Topics {
 }
 
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
-    let cluster =
-        block_on(Kafka::start_cluster(if features.has_three_servers { 3 } else { 1 })).unwrap();
+    let cluster = block_on(Kafka::start_cluster(features.servers())).unwrap();
     let [proxies, events_proxies] = [(); 2].map(|()| block_on(cluster.proxies()).unwrap());
     for source in features.sources() {
         block_on(cluster.create_topic(source.name(), PARTITIONS, json!({}))).unwrap();
@@ -40,7 +39,7 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Broker for Topics {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         let keys = |proxies: &[TcpProxy]| {
             let servers = Vec::from_iter(proxies.iter().map(TcpProxy::address));
             format!(

@@ -101,8 +101,8 @@ pub(crate) fn text_fields(object: &Value) -> BTreeMap<String, String> {
 
 /// The queues of one run.
 pub(crate) trait Broker: Sync {
-    /// The broker's section of the configuration. The hosts create missing queues.
-    fn section(&self) -> String;
+    /// The broker's section of a host's configuration. The hosts create missing queues.
+    fn section(&self, host: usize) -> String;
 
     /// A subscription's key `source`, and any others that this broker needs.
     fn source(&self, queue: Queue) -> String;
@@ -142,9 +142,14 @@ pub(crate) trait Broker: Sync {
     /// Ends [`lose_answers`](Self::lose_answers) and [`refuse_events`](Self::refuse_events).
     fn repair(&self) {}
 
-    /// Kills the server, calls `while_down`, and starts the server again.
+    /// Kills the server or the orders' leader, calls `while_down`, and starts it again.
     fn crash(&self, _while_down: &mut dyn FnMut()) {
         unreachable!("this broker's server is shared with other runs")
+    }
+
+    /// Shuts a node down, calls `while_down`, and starts it again. It may be drained first.
+    fn restart_node(&self, _node: usize, _drains: bool, _while_down: &mut dyn FnMut()) {
+        unreachable!("this broker has no cluster")
     }
 
     /// The URL with which a function deletes its order.

@@ -53,7 +53,7 @@ impl Pgmq {
 }
 
 impl Broker for Pgmq {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         let keys =
             |it: &Route| format!("url.file = {:?}\nprovision = 'create'", it.url_file.path());
         let (main, events) = (keys(&self.main), keys(&self.events));

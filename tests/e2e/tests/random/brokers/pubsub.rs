@@ -69,7 +69,7 @@ impl Pubsub {
 }
 
 impl Broker for Pubsub {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         let keys = |proxy: &GrpcProxy| {
             let (project, endpoint) = (&self.project, proxy.endpoint());
             format!("project = '{project}'\nendpoint = '{endpoint}'\nprovision = 'create'")

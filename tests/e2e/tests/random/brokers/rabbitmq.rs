@@ -1,10 +1,10 @@
-//! RabbitMQ. Each run has its own server, because it crashes it. The test uses it through pika.
+//! RabbitMQ. Each run has its own nodes, because it crashes them. The test uses pika.
 
 use std::collections::BTreeMap;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use pumphouse_e2e::TestEnv;
-use pumphouse_test_brokers::{Network, RabbitMq, TcpProxy, unique};
+use pumphouse_test_brokers::{Error, Network, RabbitMq, RabbitMqCluster, TcpProxy, unique};
 use serde_json::json;
 
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
@@ -20,45 +20,72 @@ const DELIVERY_LIMIT: u32 = 9;
 const FRAMES: [&[u8]; 2] = [b"\x00\x53\x14", b"\x00\x53\x15"];
 
 struct Rabbitmq {
-    /// The test locks it for each request, and so waits during a crash.
-    server: Mutex<RabbitMq>,
+    /// The test locks it for each request, and so waits while a node stops or starts.
+    cluster: Mutex<RabbitMqCluster>,
     /// The keys that let the main connection read policies.
     login: String,
     is_classic: bool,
-    proxy: TcpProxy,
-    events_proxy: TcpProxy,
+    /// One for each node. An outage hits only the first.
+    proxies: Vec<TcpProxy>,
+    events_proxies: Vec<TcpProxy>,
+    /// A host expects the same `management_port` on all nodes, but ours share an IP address.
+    _management_proxy: TcpProxy,
 }
 
 fn connect(features: &Features, env: &TestEnv) -> Box<dyn Broker> {
-    let server = block_on(RabbitMq::start_with_management()).unwrap();
-    let (password, port) = (env.path("rabbitmq-password"), server.management_port().unwrap());
+    let cluster = block_on(RabbitMqCluster::start(features.servers())).unwrap();
+    let nodes = cluster.nodes();
+    let apis = nodes.iter().map(|it| format!("127.0.0.1:{}", it.management_port().unwrap()));
+    let management_proxy = block_on(TcpProxy::start_with_failover(apis.collect())).unwrap();
+    let port = management_proxy.address().replace("127.0.0.1:", "");
+
+    let password = env.path("rabbitmq-password");
     std::fs::write(&password, "guest").unwrap();
     let login =
         format!("username = 'guest'\npassword.file = {password:?}\nmanagement_port = {port}");
-    let [proxy, events_proxy] =
-        [(); 2].map(|()| block_on(TcpProxy::start(&server.address())).unwrap());
+    let start_proxy = |node: &RabbitMq| block_on(TcpProxy::start(&node.address())).unwrap();
+    let [proxies, events_proxies] = [(); 2].map(|()| nodes.iter().map(start_proxy).collect());
 
     // If the host accepts it, the orders' queue has a policy that would drop messages.
     let is_classic = features.is_classic;
     if !is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_)) {
         let policy = json!({ "delivery-limit": DELIVERY_LIMIT });
-        block_on(server.set_policy(Queue::Orders.name(), &policy)).unwrap();
-        block_on(server.create_queue(Queue::Orders.name(), &json!({}))).unwrap();
+        block_on(nodes[0].set_policy(Queue::Orders.name(), &policy)).unwrap();
+        block_on(nodes[0].create_queue(Queue::Orders.name(), &json!({}))).unwrap();
     }
-    Box::new(Rabbitmq { server: Mutex::new(server), login, is_classic, proxy, events_proxy })
+    Box::new(Rabbitmq {
+        cluster: Mutex::new(cluster),
+        login,
+        is_classic,
+        proxies,
+        events_proxies,
+        _management_proxy: management_proxy,
+    })
 }
 
 impl Rabbitmq {
-    fn pika(&self, code: &str) -> String {
-        block_on(self.server.lock().pika(code)).unwrap()
+    fn pika(&self, code: &str) -> Result<String, Error> {
+        block_on(self.cluster.lock().running_node()?.pika(code))
+    }
+
+    fn is_cluster(&self) -> bool {
+        self.proxies.len() > 1
+    }
+
+    fn all_proxies(&self) -> impl Iterator<Item = &TcpProxy> {
+        self.proxies.iter().chain(&self.events_proxies)
     }
 }
 
 impl Broker for Rabbitmq {
-    fn section(&self) -> String {
-        let keys =
-            |it: &TcpProxy| format!("addresses = ['{}']\nprovision = 'create'", it.address());
-        let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
+    /// Each host prefers another node, so some reach a queue through a follower.
+    fn section(&self, host: usize) -> String {
+        let keys = |proxies: &[TcpProxy]| {
+            let mut addresses = Vec::from_iter(proxies.iter().map(TcpProxy::address));
+            addresses.rotate_left(host % proxies.len());
+            format!("addresses = {addresses:?}\nprovision = 'create'")
+        };
+        let (main, events) = (keys(&self.proxies), keys(&self.events_proxies));
         let login = &self.login;
         format!("[rabbitmq]\n{main}\n{login}\n[rabbitmq.connections.{EVENTS_CONNECTION}]\n{events}")
     }
@@ -81,17 +108,22 @@ impl Broker for Rabbitmq {
     fn send(&self, queue: Queue, messages: &[Message]) -> usize {
         let to_json =
             |it: &Message| json!([unique("m"), { KEY_HEADER: it.key.to_string() }, it.text()]);
-        self.pika(&format!(
+        let result = self.pika(&format!(
             "for id, headers, body in {}: channel.basic_publish('', '{}', body, \
                  pika.BasicProperties(message_id=id, headers=headers, delivery_mode=2), True)",
             serde_json::Value::from_iter(messages.iter().map(to_json)),
             queue.name()
         ));
-        messages.len()
+        match result {
+            Ok(_) => messages.len(),
+            // A queue may refuse messages during an election.
+            Err(_) if self.is_cluster() => 0,
+            Err(error) => panic!("{error}"),
+        }
     }
 
     fn depth(&self, queue: Queue) -> usize {
-        block_on(self.server.lock().depth(queue.name())).unwrap() as usize
+        block_on(self.cluster.lock().depth(queue.name())).unwrap() as usize
     }
 
     fn read(&self, queue: Queue) -> Vec<Stored> {
@@ -104,29 +136,43 @@ impl Broker for Rabbitmq {
             let (body, headers): (String, BTreeMap<_, _>) = serde_json::from_str(line).unwrap();
             Stored::new(body.as_bytes(), headers)
         };
-        lines.lines().map(to_stored).collect()
+        lines.unwrap().lines().map(to_stored).collect()
     }
 
     fn network(&self, queue: Queue) -> &Network {
-        if queue == Queue::Events { self.events_proxy.network() } else { self.proxy.network() }
+        if queue == Queue::Events {
+            self.events_proxies[0].network()
+        } else {
+            self.proxies[0].network()
+        }
     }
 
     fn lose_answers(&self) {
         for frame in FRAMES {
-            self.proxy.lose_answers(frame, 3);
-            self.events_proxy.lose_answers(frame, 3);
+            self.all_proxies().for_each(|proxy| proxy.lose_answers(frame, 3));
         }
     }
 
     fn repair(&self) {
-        self.proxy.clear_rules();
-        self.events_proxy.clear_rules();
+        self.all_proxies().for_each(TcpProxy::clear_rules);
     }
 
     fn crash(&self, while_down: &mut dyn FnMut()) {
-        let mut server = self.server.lock();
-        block_on(server.kill()).unwrap();
+        let mut cluster = self.cluster.lock();
+        if self.is_cluster() {
+            let leader = block_on(cluster.leader(Queue::Orders.name())).unwrap();
+            block_on(cluster.kill(leader)).unwrap();
+            MutexGuard::unlocked(&mut cluster, while_down);
+        } else {
+            block_on(cluster.kill(0)).unwrap();
+            while_down();
+        }
+        block_on(cluster.restart()).unwrap();
+    }
+
+    fn restart_node(&self, node: usize, drains: bool, while_down: &mut dyn FnMut()) {
+        block_on(self.cluster.lock().stop(node, drains)).unwrap();
         while_down();
-        block_on(server.restart()).unwrap();
+        block_on(self.cluster.lock().restart()).unwrap();
     }
 }

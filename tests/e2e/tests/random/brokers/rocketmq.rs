@@ -74,7 +74,7 @@ impl Rocketmq {
 }
 
 impl Broker for Rocketmq {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         let keys = |proxy: &RemotingProxy| {
             format!("name_servers = ['{}']\nprovision = 'create'", proxy.namesrv())
         };

@@ -50,7 +50,7 @@ impl Sqs {
 }
 
 impl Broker for Sqs {
-    fn section(&self) -> String {
+    fn section(&self, _: usize) -> String {
         let keys = |proxy: &SqsProxy| {
             format!("region = 'us-east-1'\nendpoint = '{}'\nprovision = 'create'", proxy.endpoint())
         };

@@ -17,7 +17,7 @@ use crate::run::Run;
 const MAX_WAIT: Duration = Duration::from_secs(3);
 /// Longer than the lease of a key.
 const LONG_FREEZE_MS: u64 = 16_000;
-const SLOW_ORDER_MS: u64 = 600;
+pub(super) const SLOW_ORDER_MS: u64 = 600;
 
 pub(super) fn kill(run: &Run<'_>, random: &mut StdRng) {
     let machine = busy_machine(run, random);

@@ -1,5 +1,6 @@
 //! What can happen during a run. Each round has one of the operator's commands, and maybe a fault.
 
+mod cluster;
 mod component;
 mod dead_letters;
 mod deploying;
@@ -40,6 +41,9 @@ pub(crate) const FAULTS: &[Step] = &[
         .only_if(Features::has_database),
     Step::new("broker-outage", 2, faults::broker_outage, &[Interrupts]).only_if(has_network),
     Step::new("crash-broker", 4, faults::crash_broker, &[Interrupts]).only_if(can_crash_broker),
+    Step::new("kill-leader", 20, cluster::kill_leader, &[Interrupts]).only_if(is_rabbitmq_cluster),
+    Step::new("restart-nodes", 10, cluster::restart_nodes, &[Interrupts])
+        .only_if(is_rabbitmq_cluster),
     Step::new("lose-answers", 2, faults::lose_answers, &[Interrupts]).only_if(has_network),
     Step::new("destination-outage", 4, faults::destination_outage, &[Interrupts])
         .only_if(|it| has_network(it) && it.publishes),
@@ -120,6 +124,10 @@ fn has_network(features: &Features) -> bool {
 
 fn can_crash_broker(features: &Features) -> bool {
     features.is_on("pgmq") || features.is_on("rabbitmq") || features.is_on("kafka")
+}
+
+fn is_rabbitmq_cluster(features: &Features) -> bool {
+    features.is_on("rabbitmq") && features.has_three_servers
 }
 
 fn can_refuse_events(features: &Features) -> bool {

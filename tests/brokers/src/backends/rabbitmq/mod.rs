@@ -1,7 +1,10 @@
+mod cluster;
+
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -10,6 +13,7 @@ use tokio::net::UnixStream;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
+pub use self::cluster::RabbitMqCluster;
 use crate::backend::{RunningServer, ServerKind};
 use crate::certificate::write_with_authority;
 use crate::install::{Recipe, Step, install_once};
@@ -20,16 +24,16 @@ use crate::{Error, cache};
 const NAME: &str = "rabbitmq";
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 const START_POLL: Duration = Duration::from_millis(100);
-const SETTINGS: &str = include_str!("../../rabbitmq/rabbitmq.conf");
+const SETTINGS: &str = include_str!("../../../rabbitmq/rabbitmq.conf");
 
 /// Debian 12 and Ubuntu 24.04 have only RabbitMQ 3.
 const RECIPE: Recipe = Recipe {
     server: NAME,
     files: &[
-        ("packages.txt", include_str!("../../rabbitmq/packages.txt")),
-        ("install.sh", include_str!("../../rabbitmq/install.sh")),
-        ("run.sh", include_str!("../../rabbitmq/run.sh")),
-        ("control.erl", include_str!("../../rabbitmq/control.erl")),
+        ("packages.txt", include_str!("../../../rabbitmq/packages.txt")),
+        ("install.sh", include_str!("../../../rabbitmq/install.sh")),
+        ("run.sh", include_str!("../../../rabbitmq/run.sh")),
+        ("control.erl", include_str!("../../../rabbitmq/control.erl")),
     ],
     steps: &[
         Step {
@@ -72,8 +76,8 @@ pub struct RabbitMq {
     management_port: Option<Port>,
     // Declared before the folder, so that the processes end before their files are removed.
     process: Option<Process>,
-    _port_mapper: Process,
-    _internal_ports: [Port; 2],
+    _port_mapper: Arc<PortMapper>,
+    _cluster_port: Port,
     /// Has a link to the folder, because the path of a socket must be short.
     shortcut: TempDir,
     _shortcut_remover: Child,
@@ -101,58 +105,61 @@ impl RabbitMq {
     }
 
     async fn start_with(management_port: Option<Port>) -> Result<Self, Error> {
+        let mut server = Self::prepare(0, &PortMapper::start().await?, management_port, "").await?;
+        server.restart().await?;
+        Ok(server)
+    }
+
+    /// Writes the files of the node with this number, without starting it.
+    async fn prepare(
+        number: usize,
+        mapper: &Arc<PortMapper>,
+        management_port: Option<Port>,
+        more_settings: &str,
+    ) -> Result<Self, Error> {
         let installed = install_once(&RECIPE).await?;
         let folder = cache::run_directory(NAME)?;
         make_private(folder.path())?;
 
         let (port, tls_port) = (Port::reserve()?, Port::reserve()?);
-        let (mapper_port, cluster_port) = (Port::reserve()?, Port::reserve()?);
+        let cluster_port = Port::reserve()?;
         // Erlang accepts no client certificate that is self-signed.
         write_with_authority(folder.path(), &["server", Self::CERTIFICATE_USER])?;
-        write_settings(folder.path(), &port, &tls_port, management_port.as_ref())?;
+        write_settings(folder.path(), &port, &tls_port, management_port.as_ref(), more_settings)?;
         let plugins = match management_port {
             Some(_) => "rabbitmq_auth_mechanism_ssl,rabbitmq_management",
             None => "rabbitmq_auth_mechanism_ssl",
         };
 
-        let command = |program: PathBuf, arguments: &[&dyn ToString]| ServerCommand {
-            server: NAME,
-            program,
-            arguments: arguments.iter().map(|argument| argument.to_string().into()).collect(),
-            folder: folder.path().to_owned(),
-            log: folder.path().join("output.log"),
-        };
-        // Erlang would start its port mapper itself, but then that would outlive the test.
-        let mapper = installed.join("server/bin/epmd");
-        let mapper = command(mapper, &[&"-address", &"127.0.0.1", &"-port", &mapper_port.number]);
-        let script = installed.join("run.sh");
         let launch = command(
-            "sh".into(),
+            folder.path(),
+            "env".into(),
             &[
-                &script.display(),
+                // Overrides the script's name for the node.
+                &format!("ERL_FLAGS=-env RABBITMQ_NODENAME {}", node_name(number)),
+                &"sh",
+                &installed.join("run.sh").display(),
                 &installed.display(),
-                &mapper_port.number,
+                &mapper.port.number,
                 &cluster_port.number,
                 &plugins,
             ],
         );
 
         let shortcut = link_to(folder.path())?;
-        let mut server = Self {
+        Ok(Self {
             launch,
             python: installed.join("venv/bin/python"),
             port,
             tls_port,
             management_port,
             process: None,
-            _port_mapper: Process::spawn(&mapper)?,
-            _internal_ports: [mapper_port, cluster_port],
+            _port_mapper: mapper.clone(),
+            _cluster_port: cluster_port,
             _shortcut_remover: remove_at_exit(shortcut.path())?,
             shortcut,
             folder,
-        };
-        server.restart().await?;
-        Ok(server)
+        })
     }
 
     /// `127.0.0.1:PORT`
@@ -202,8 +209,10 @@ impl RabbitMq {
     /// # Errors
     /// The server doesn't start.
     pub async fn restart(&mut self) -> Result<(), Error> {
-        let mut process = Process::spawn(&self.launch)?;
+        self.wait_until_running(Process::spawn(&self.launch)?).await
+    }
 
+    async fn wait_until_running(&mut self, mut process: Process) -> Result<(), Error> {
         let deadline = Instant::now() + START_TIMEOUT;
         while !self.eval("rabbit:is_running()").await.is_ok_and(|answer| answer == "true") {
             if process.has_ended() || Instant::now() > deadline {
@@ -302,6 +311,41 @@ impl RabbitMq {
     }
 }
 
+/// Tells nodes each other's ports. Erlang would start one itself, but that would outlive the test.
+#[derive(Debug)]
+struct PortMapper {
+    _process: Process,
+    port: Port,
+    _folder: TempDir,
+}
+
+impl PortMapper {
+    async fn start() -> Result<Arc<Self>, Error> {
+        let program = install_once(&RECIPE).await?.join("server/bin/epmd");
+        let (folder, port) = (cache::run_directory(NAME)?, Port::reserve()?);
+        let launch =
+            command(folder.path(), program, &[&"-address", &"127.0.0.1", &"-port", &port.number]);
+        Ok(Arc::new(Self { _process: Process::spawn(&launch)?, port, _folder: folder }))
+    }
+}
+
+fn command(folder: &Path, program: PathBuf, arguments: &[&dyn ToString]) -> ServerCommand {
+    ServerCommand {
+        server: NAME,
+        program,
+        arguments: arguments.iter().map(|argument| argument.to_string().into()).collect(),
+        folder: folder.to_owned(),
+        log: folder.join("output.log"),
+    }
+}
+
+fn node_name(number: usize) -> String {
+    match number {
+        0 => "rabbit@localhost".to_owned(),
+        _ => format!("rabbit{number}@localhost"),
+    }
+}
+
 /// Anybody who reaches the control socket can run any code.
 fn make_private(folder: &Path) -> Result<(), Error> {
     let only_owner = std::os::unix::fs::PermissionsExt::from_mode(0o700);
@@ -328,9 +372,10 @@ fn write_settings(
     port: &Port,
     tls_port: &Port,
     management_port: Option<&Port>,
+    more_settings: &str,
 ) -> Result<(), Error> {
     let mut text = format!(
-        "{SETTINGS}\n\
+        "{SETTINGS}\n{more_settings}\n\
          listeners.tcp.1 = 127.0.0.1:{}\n\
          listeners.ssl.1 = 127.0.0.1:{}\n\
          ssl_options.cacertfile = {folder}/ca.pem\n\
