@@ -43,7 +43,9 @@ pub(crate) fn original_name(name: &str) -> &str {
 /// The file of one host, without the table `[host]`.
 pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: usize) -> String {
     let random = plan.random_for(&format!("revision {}", revision.number));
-    let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section(host)] };
+    let provision = if plan.features.has_existing_queues { "" } else { "provision = 'create'" };
+    let lines = vec![broker.section(host, provision)];
+    let mut file = File { plan, broker, revision, host, random, lines };
 
     file.add_tenants();
     for handler in plan.features.handlers {

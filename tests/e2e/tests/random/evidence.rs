@@ -234,7 +234,9 @@ impl Evidence {
 
         let without_database = &features.handlers[features.handlers_with_database.len()..];
         for ((key, handler), history) in &mut self.histories {
-            if without_database.contains(&handler.as_str()) {
+            // The hosts create the table, so they begin with a backlog before the test can watch it.
+            let is_recorded = history.messages[0].sent_at >= self.journal.ready_at;
+            if is_recorded && without_database.contains(&handler.as_str()) {
                 // A key as the store's schema has it.
                 let hash = Sha256::digest(format!("dacme/orders/acme/{handler}\0{key}"));
                 let hash = u128::from_be_bytes(hash[..16].try_into().unwrap());

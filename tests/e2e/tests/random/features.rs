@@ -26,6 +26,8 @@ pub(crate) struct Features {
     pub(crate) is_classic: bool,
     /// Only on Kafka, and on RabbitMQ with quorum queues.
     pub(crate) has_three_servers: bool,
+    /// Whether another client creates and fills the queues before the first host starts.
+    pub(crate) has_existing_queues: bool,
     pub(crate) key: DedupKey,
     pub(crate) has_short_ttl: bool,
     pub(crate) handlers: &'static [&'static str],
@@ -102,6 +104,7 @@ impl Features {
             uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
             is_classic,
             has_three_servers,
+            has_existing_queues: false,
             key,
             has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
@@ -123,6 +126,11 @@ impl Features {
 
     pub(crate) fn sources(&self) -> impl Iterator<Item = Queue> + use<> {
         [Queue::Orders].into_iter().chain(self.other_sources())
+    }
+
+    /// The destinations, and then the sources.
+    pub(crate) fn queues(&self) -> impl Iterator<Item = Queue> + use<> {
+        Queue::DESTINATIONS.into_iter().chain(self.sources())
     }
 
     /// All sources except the orders. They get only good messages.
@@ -167,6 +175,7 @@ impl Features {
             (self.uses_stream, "stream"),
             (self.is_classic, "classic"),
             (self.has_three_servers, "three-servers"),
+            (self.has_existing_queues, "existing-queues"),
             (self.has_short_ttl, "short-ttl"),
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),

@@ -108,6 +108,8 @@ pub(crate) struct Redriven {
 
 #[derive(Default)]
 pub(crate) struct Journal {
+    /// When all hosts were first working. Earlier messages are the backlog of existing queues.
+    pub(crate) ready_at: Timestamp,
     pub(crate) steps: Vec<StepRecord>,
     pub(crate) versions: Vec<VersionChange>,
     /// From the end of a confirmed `pause` to the beginning of `resume`.

@@ -43,10 +43,12 @@ impl Plan {
         });
         let rounds = rounds.collect();
 
-        // This comes last, so that it doesn't change what else a seed means. A handler that deletes
+        // These come last, so that they don't change what else a seed means. A handler that deletes
         // needs the receipt handle in the event for SQS.
         let has_sns_trigger = !features.deletes && random.random_bool(0.4);
-        Self { seed, messages, rounds, features: Features { has_sns_trigger, ..features } }
+        let has_existing_queues = random.random_bool(0.4) && !features.is_on("embedded");
+        let features = Features { has_sns_trigger, has_existing_queues, ..features };
+        Self { seed, messages, rounds, features }
     }
 
     /// Random numbers that depend only on the seed and their purpose.
@@ -57,6 +59,11 @@ impl Plan {
     /// Whether the run has all of these tags, which are separated by commas.
     pub(crate) fn has_all(&self, tags: &str) -> bool {
         tags.split_terminator(',').all(|tag| self.has(tag))
+    }
+
+    /// How many of the orders are waiting when the first host starts.
+    pub(crate) fn backlog(&self) -> usize {
+        if self.features.has_existing_queues { self.messages / 3 } else { 0 }
     }
 
     /// A large run must be fast, so it has no low limits and few costly messages.

@@ -69,9 +69,14 @@ impl<'a> Run<'a> {
     /// Leaves no host running.
     pub(crate) fn execute(&self) {
         let random = &mut self.plan.random_for("steps");
+        if self.features.has_existing_queues {
+            self.broker.create_queues(self.features);
+            self.send(self.plan.backlog());
+        }
         steps::set_up(self);
+        self.journal.lock().ready_at = Timestamp::now();
 
-        let orders = self.plan.messages.div_ceil(self.plan.rounds.len());
+        let orders = (self.plan.messages - self.plan.backlog()).div_ceil(self.plan.rounds.len());
         let is_moving = self.plan.rounds.iter().all(|steps| {
             self.run_round(steps, orders, random);
             self.wait_for_depth(Queue::Orders, MAX_BACKLOG.max(2 * orders))

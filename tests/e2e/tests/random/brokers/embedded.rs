@@ -32,7 +32,7 @@ impl Embedded {
 }
 
 impl Broker for Embedded {
-    fn section(&self, _: usize) -> String {
+    fn section(&self, _: usize, _: &str) -> String {
         String::new()
     }
 

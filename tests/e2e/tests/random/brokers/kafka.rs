@@ -39,17 +39,24 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Broker for Topics {
-    fn section(&self, _: usize) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxies: &[TcpProxy]| {
             let servers = Vec::from_iter(proxies.iter().map(TcpProxy::address));
             format!(
-                "bootstrap_servers = {servers:?}\nprovision = 'create'\ngroup_protocol = '{}'\n{}",
+                "bootstrap_servers = {servers:?}\n{provision}\ngroup_protocol = '{}'\n{}",
                 self.protocol,
                 Kafka::SESSION_TIMEOUT
             )
         };
         let (main, events) = (keys(&self.proxies), keys(&self.events_proxies));
         format!("[kafka]\n{main}\n[kafka.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, _: &Features) {
+        for queue in Queue::DESTINATIONS {
+            block_on(self.cluster.lock().create_topic(queue.name(), PARTITIONS, json!({})))
+                .unwrap();
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -58,6 +58,8 @@ pub(crate) enum Queue {
 }
 
 impl Queue {
+    pub(crate) const DESTINATIONS: [Self; 3] = [Self::DeadLetters, Self::Invalid, Self::Events];
+
     /// The handler of a source other than the orders.
     pub(crate) fn handler(self) -> &'static str {
         if self == Self::Twin { Self::Sibling.name() } else { self.name() }
@@ -101,8 +103,14 @@ pub(crate) fn text_fields(object: &Value) -> BTreeMap<String, String> {
 
 /// The queues of one run.
 pub(crate) trait Broker: Sync {
-    /// The broker's section of a host's configuration. The hosts create missing queues.
-    fn section(&self, host: usize) -> String;
+    /// The broker's section of a host's configuration. Each connection gets the line `provision`.
+    fn section(&self, host: usize, provision: &str) -> String;
+
+    /// Creates the missing queues as another program would, with the broker's defaults if the hosts
+    /// accept them.
+    fn create_queues(&self, _: &Features) {
+        unreachable!("only a host creates queues on this broker")
+    }
 
     /// A subscription's key `source`, and any others that this broker needs.
     fn source(&self, queue: Queue) -> String;

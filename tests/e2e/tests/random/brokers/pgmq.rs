@@ -53,11 +53,17 @@ impl Pgmq {
 }
 
 impl Broker for Pgmq {
-    fn section(&self, _: usize) -> String {
-        let keys =
-            |it: &Route| format!("url.file = {:?}\nprovision = 'create'", it.url_file.path());
+    fn section(&self, _: usize, provision: &str) -> String {
+        let keys = |it: &Route| format!("url.file = {:?}\n{provision}", it.url_file.path());
         let (main, events) = (keys(&self.main), keys(&self.events));
         format!("[pgmq]\n{main}\n[pgmq.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, features: &Features) {
+        block_on(Postgres::install_pgmq(&self.database.url)).unwrap();
+        for queue in features.queues() {
+            self.database.execute(&format!("SELECT pgmq.create('{}')", queue.name()));
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -17,6 +17,9 @@ use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pubsub", connect };
 
+/// Enough for the longest deadlines of a run.
+const ACK_SECONDS: u32 = 40;
+
 static SERVER: LazyLock<PubsubEmulator> =
     LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
 
@@ -41,7 +44,7 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
     for queue in features.sources() {
         pubsub.create_topic(queue);
     }
-    for queue in [Queue::DeadLetters, Queue::Invalid, Queue::Events] {
+    for queue in Queue::DESTINATIONS {
         let topic = pubsub.create_topic(queue);
         pubsub.call("PUT", &format!("subscriptions/{}", queue.name()), json!({ "topic": topic }));
     }
@@ -69,13 +72,25 @@ impl Pubsub {
 }
 
 impl Broker for Pubsub {
-    fn section(&self, _: usize) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxy: &GrpcProxy| {
             let (project, endpoint) = (&self.project, proxy.endpoint());
-            format!("project = '{project}'\nendpoint = '{endpoint}'\nprovision = 'create'")
+            format!("project = '{project}'\nendpoint = '{endpoint}'\n{provision}")
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[pubsub]\n{main}\n[pubsub.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, features: &Features) {
+        let topic = |queue: Queue| format!("projects/{}/topics/{}", self.project, queue.name());
+        for queue in features.sources() {
+            let mut input = json!({ "topic": topic(queue), "ackDeadlineSeconds": ACK_SECONDS });
+            if queue == Queue::Orders {
+                input["enableMessageOrdering"] = self.is_ordered.into();
+                input["deadLetterPolicy"] = json!({ "deadLetterTopic": topic(Queue::DeadLetters), "maxDeliveryAttempts": 100 });
+            }
+            self.call("PUT", &format!("subscriptions/{}", queue.name()), input);
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -46,9 +46,7 @@ fn connect(features: &Features, env: &TestEnv) -> Box<dyn Broker> {
     let start_proxy = |node: &RabbitMq| block_on(TcpProxy::start(&node.address())).unwrap();
     let [proxies, events_proxies] = [(); 2].map(|()| nodes.iter().map(start_proxy).collect());
 
-    // If the host accepts it, the orders' queue has a policy that would drop messages.
-    let is_classic = features.is_classic;
-    if !is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_)) {
+    if has_delivery_limit(features) {
         let policy = json!({ "delivery-limit": DELIVERY_LIMIT });
         block_on(nodes[0].set_policy(Queue::Orders.name(), &policy)).unwrap();
         block_on(nodes[0].create_queue(Queue::Orders.name(), &json!({}))).unwrap();
@@ -56,11 +54,16 @@ fn connect(features: &Features, env: &TestEnv) -> Box<dyn Broker> {
     Box::new(Rabbitmq {
         cluster: Mutex::new(cluster),
         login,
-        is_classic,
+        is_classic: features.is_classic,
         proxies,
         events_proxies,
         _management_proxy: management_proxy,
     })
+}
+
+/// If the host accepts it, the orders' queue has a policy that would drop messages.
+fn has_delivery_limit(features: &Features) -> bool {
+    !features.is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_))
 }
 
 impl Rabbitmq {
@@ -79,15 +82,35 @@ impl Rabbitmq {
 
 impl Broker for Rabbitmq {
     /// Each host prefers another node, so some reach a queue through a follower.
-    fn section(&self, host: usize) -> String {
+    fn section(&self, host: usize, provision: &str) -> String {
         let keys = |proxies: &[TcpProxy]| {
             let mut addresses = Vec::from_iter(proxies.iter().map(TcpProxy::address));
             addresses.rotate_left(host % proxies.len());
-            format!("addresses = {addresses:?}\nprovision = 'create'")
+            format!("addresses = {addresses:?}\n{provision}")
         };
         let (main, events) = (keys(&self.proxies), keys(&self.events_proxies));
         let login = &self.login;
         format!("[rabbitmq]\n{main}\n{login}\n[rabbitmq.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, features: &Features) {
+        let kind = if self.is_classic { "classic" } else { "quorum" };
+        let names = Vec::from_iter(features.queues().map(Queue::name));
+        self.pika(&format!(
+            "for name in {names:?}: \
+                 channel.queue_declare(name, durable=True, arguments={{'x-queue-type': '{kind}'}})"
+        ))
+        .unwrap();
+
+        // The hosts refuse the default limit for dead letters and for unlimited retries.
+        let (cluster, no_limit) = (self.cluster.lock(), json!({ "delivery-limit": -1 }));
+        for queue in features.queues() {
+            let keeps_limit =
+                queue == Queue::Events || (queue == Queue::Orders && has_delivery_limit(features));
+            if !self.is_classic && !keeps_limit {
+                block_on(cluster.nodes()[0].set_policy(queue.name(), &no_limit)).unwrap();
+            }
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

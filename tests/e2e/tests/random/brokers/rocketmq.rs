@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use pumphouse_e2e::TestEnv;
 use pumphouse_test_brokers::backlog::rocketmq::{Backlog, Log};
 use pumphouse_test_brokers::remoting::{self, READER_GROUP, RemotingProxy, code};
-use pumphouse_test_brokers::{Network, RocketMq, Setup, unique};
+use pumphouse_test_brokers::{Network, RocketMq, Setup, TopicKind, unique};
 
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
 use crate::common::block_on;
@@ -74,12 +74,21 @@ impl Rocketmq {
 }
 
 impl Broker for Rocketmq {
-    fn section(&self, _: usize) -> String {
-        let keys = |proxy: &RemotingProxy| {
-            format!("name_servers = ['{}']\nprovision = 'create'", proxy.namesrv())
-        };
+    fn section(&self, _: usize, provision: &str) -> String {
+        let keys =
+            |proxy: &RemotingProxy| format!("name_servers = ['{}']\n{provision}", proxy.namesrv());
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[rocketmq]\n{main}\n[rocketmq.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, features: &Features) {
+        for queue in features.queues() {
+            let kind = if self.is_fifo(queue) { TopicKind::Fifo } else { TopicKind::Normal };
+            block_on(SERVER.create_topic(&self.name(queue), QUEUES, kind)).unwrap();
+        }
+        for source in features.sources() {
+            block_on(SERVER.create_group(&self.name(source), self.is_fifo(source))).unwrap();
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -50,12 +50,31 @@ impl Sqs {
 }
 
 impl Broker for Sqs {
-    fn section(&self, _: usize) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxy: &SqsProxy| {
-            format!("region = 'us-east-1'\nendpoint = '{}'\nprovision = 'create'", proxy.endpoint())
+            format!("region = 'us-east-1'\nendpoint = '{}'\n{provision}", proxy.endpoint())
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[sqs]\n{main}\n[sqs.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, features: &Features) {
+        for queue in features.queues() {
+            let (name, mut attributes) = (self.name(queue), json!({}));
+            if name.ends_with(".fifo") {
+                attributes["FifoQueue"] = "true".into();
+            }
+            if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
+                let arn =
+                    format!("arn:aws:sqs:us-east-1:000000000000:{}", self.name(Queue::DeadLetters));
+                let policy = json!({ "deadLetterTargetArn": arn, "maxReceiveCount": limit });
+                attributes["RedrivePolicy"] = policy.to_string().into();
+            }
+
+            let input = json!({ "QueueName": name, "Attributes": attributes });
+            let answer = block_on(raw::sqs(&SERVER.endpoint(), "CreateQueue", &input)).unwrap();
+            assert_eq!(answer.status, 200, "{answer:?}");
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -23,6 +23,8 @@ impl Figures {
         let mut figures = Self::new();
         let confirmed = || evidence.messages.iter().filter(|message| message.is_confirmed);
         figures.add("messages", confirmed().count());
+        let backlog = confirmed().filter(|it| it.sent_at < evidence.journal.ready_at);
+        figures.add("sent before the start", backlog.count());
         figures.add("duplicates", confirmed().filter(|it| it.original != it.body.number).count());
 
         for step in &evidence.journal.steps {

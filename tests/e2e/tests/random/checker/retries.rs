@@ -82,7 +82,7 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
 fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let Some(first) = calls.first() else { return };
     let message = &checker.evidence.messages[first.number];
-    let wait = checker.period_since_sent(first.number, first.time());
+    let wait = Period { from: message.sent_at.max(checker.journal.ready_at), to: first.time() };
 
     // A reload gives up a receive that the broker answers late. Its messages wait for their leases.
     let has_lost_delivery = first.count > 0 && checker.is_affected(Effect::Releases, wait);
