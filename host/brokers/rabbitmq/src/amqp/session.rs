@@ -366,7 +366,8 @@ impl Shared {
                 }
                 // A node that is cut off from its cluster still sends heartbeats.
                 if state.waiting_since.is_some_and(|since| since.elapsed() > max_silence) {
-                    return Err(Error::unavailable("the queue doesn't answer"));
+                    let text = "the queue doesn't answer; check that most of its nodes are running";
+                    return Err(Error::unavailable(text));
                 }
                 Ok(())
             })??;
