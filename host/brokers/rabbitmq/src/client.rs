@@ -85,15 +85,13 @@ impl Client {
         for (index, address) in
             addresses.iter().enumerate().cycle().skip(first).take(addresses.len())
         {
-            // A caller may give up on a silent node before we do. Its next call must try another.
-            self.preferred.store(index + 1, Ordering::Relaxed);
-
+            let mut attempt = Attempt { preferred: &self.preferred, next: index + 1 };
             match with_timeout(OPEN_TIMEOUT, self.open(index, address, &credentials)).await {
                 Err(error) if error.kind.is_retryable() => {
                     problems.push(format!("{address}: {}", error.text));
                 }
                 answer => {
-                    self.preferred.store(index, Ordering::Relaxed);
+                    attempt.next = index;
                     return answer;
                 }
             }
@@ -152,6 +150,19 @@ impl Client {
 
     pub(crate) fn virtual_host(&self) -> &str {
         &self.settings.virtual_host
+    }
+}
+
+/// Sets the preferred address when an attempt to connect ends. A caller may give up on a silent node
+/// before we do, and its next call must try another.
+struct Attempt<'a> {
+    preferred: &'a AtomicUsize,
+    next: usize,
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.preferred.store(self.next, Ordering::Relaxed);
     }
 }
 

@@ -58,6 +58,36 @@ async fn the_host_leaves_a_silent_node_for_the_next_address() {
 }
 
 #[tokio::test]
+async fn a_connection_in_progress_does_not_send_the_next_one_to_another_node() {
+    let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let second = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut setup = Setup::new(&*server().await, "");
+    setup.addresses = [&first, &second].map(|it| it.local_addr().unwrap().to_string()).into();
+    let host = setup.connect().await;
+
+    let connect_twice = async {
+        let (mut attempts, mut streams) = (Vec::new(), Vec::new());
+        for _ in 0..2 {
+            let mut attempt = Box::pin(host.try_source());
+            tokio::select! {
+                stream = first.accept() => streams.push(stream),
+                _ = second.accept() => panic!("the first node hasn't failed"),
+                _ = &mut attempt => panic!("no node has answered"),
+            }
+            attempts.push(attempt);
+        }
+    };
+    within_a_minute(connect_twice).await;
+
+    // Both callers have given up.
+    tokio::select! {
+        _ = second.accept() => {}
+        _ = first.accept() => panic!("the first node was silent"),
+        _ = host.try_source() => panic!("no node has answered"),
+    }
+}
+
+#[tokio::test]
 async fn a_deleted_queue_is_reported_and_used_again_when_it_is_back() {
     let server = server().await;
     let setup = Setup::new(&server, "");
